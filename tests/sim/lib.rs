@@ -41,6 +41,7 @@ mod disk;
 pub mod faults;
 mod member;
 mod network;
+mod observed_lease;
 mod passwords;
 mod plan;
 mod planted;

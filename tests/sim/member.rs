@@ -17,7 +17,7 @@ use quorate_core::{
     parts::{
         Assembly, AuthService, Authenticator, ClusterService, Flushing, Identity, LeaseService,
         LoopOptions, Metrics, OnDisk, Parts, RequestLimits, ServerHandle, Transport, Turn, Wake,
-        first_proposal_id, peers_of, publish, run_background_jobs,
+        first_proposal_id, peers_of, publish, run_background_jobs, run_lease_ages,
     },
     runtime::clock::Clock,
 };
@@ -342,9 +342,14 @@ impl Member {
         })
         .map_err(|error| text(&error))?;
         let serves_clients = Rc::new(Cell::new(options.bug == Some(Bug::ServedTooEarly)));
+        let mut pool = self.spawn_jobs(&assembly.server, &serves_clients);
+        pool.spawn(run_lease_ages(
+            assembly.server.clone(),
+            Arc::clone(&transport) as _,
+        ));
         let mut process = Process {
             writes,
-            pool: self.spawn_jobs(&assembly.server, &serves_clients),
+            pool,
             lease: LeaseService::new(assembly.server.clone(), Arc::clone(&transport) as _),
             done: Done::default(),
             cluster: ClusterService::new(assembly.server.clone(), Arc::clone(&transport) as _),

@@ -18,6 +18,7 @@ use quorate_verify::history::{Answer, Call, Outcome};
 
 use super::{
     administrator::Administrator,
+    observed_lease::ObservedLease,
     plan::{Plan, Traffic},
     random::Random,
     session::Session,
@@ -38,6 +39,7 @@ pub(crate) struct Client {
     /// Revisions of deletions that it saw, newest last.
     deletions: Vec<i64>,
     leases: Vec<i64>,
+    observed: ObservedLease,
     sequence: u64,
     random: Random,
     traffic: Traffic,
@@ -69,6 +71,7 @@ impl Client {
             revision: 1,
             deletions: Vec::new(),
             leases: Vec::new(),
+            observed: ObservedLease::new(id.into()),
             sequence: 0,
             traffic: plan.traffic,
             keys: plan.keys,
@@ -189,6 +192,7 @@ impl Client {
                     }
                 }
             }
+            _ if self.observed.take_answer(answer) => {}
             (_, Answer::LeaseGrant(reply)) => self.leases.push(reply.id),
             (Call::LeaseRevoke(request), _) => self.leases.retain(|held| *held != request.id),
             (_, Answer::LeaseKeepAlive(reply)) if reply.ttl <= 0 => {
@@ -402,6 +406,9 @@ impl Client {
     }
 
     fn lease(&mut self) -> Call {
+        if self.random.percent(20) {
+            return self.observed.next_call();
+        }
         if self.leases.is_empty() || (self.leases.len() < LEASES_MAX && self.random.percent(20)) {
             self.sequence += 1;
             let id = i64::from(self.id + 1) * 1_000_000 + self.sequence as i64;

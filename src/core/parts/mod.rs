@@ -39,7 +39,7 @@ pub use crate::{
         },
         first_proposal_id,
         metrics::Metrics,
-        peers_of, publish, run_background_jobs,
+        peers_of, publish, run_background_jobs, run_lease_ages,
         watch::{
             handle::WatchHandle,
             stream::{WatchRequests, WatchResponses},

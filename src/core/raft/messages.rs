@@ -80,6 +80,7 @@ pub(super) fn to_wire(mut message: Message, append_bytes_max: u64, out: &mut Vec
         context: message.take_context(),
         priority: message.priority,
         snapshot,
+        ..wire::Message::default()
     };
 
     let mut bytes = 0;

@@ -25,7 +25,7 @@ use super::{
     apply::{apply_loop::ApplyLoop, apply_progress::ApplyProgress},
     consensus::{
         group_writer::StartWriter,
-        node_loop::{LoopOptions, NodeLoop, Wiring},
+        node_loop::{LoopOptions, NodeLoop, OnEffects, Wiring},
         pending_requests::{PendingRequests, first_proposal_id},
         shared_reads::SharedReads,
         tasks::ApplyTask,
@@ -162,6 +162,7 @@ impl Assembly {
             limits.election_timeout,
             clock.now(),
         ));
+        raft.on_effects = inform_leases(Arc::clone(&leases), Arc::clone(&progress), clock.clone());
         let (flush, woken) = FlushSignal::new(slow_apply);
         let StoredRevisions { compact, swept, .. } =
             StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
@@ -193,6 +194,7 @@ impl Assembly {
             response_budget: Arc::clone(&response_budget),
             write_admission: WriteAdmission::default(),
             shared_reads: SharedReads::default(),
+            shared_renewals: SharedReads::default(),
             on_fault,
         });
         let inbound = Arc::new(PeerHandler {
@@ -270,6 +272,16 @@ fn send_tasks(
     Box::new(move |task| {
         // This fails only after the apply thread has ended with a fault, which it has reported.
         let _ = tasks.send((clock.now(), task));
+    })
+}
+
+/// Returns a function that attaches renewals to heartbeats, and notes committed changes of leases.
+fn inform_leases(leases: Arc<LeaseClock>, progress: Arc<ApplyProgress>, clock: Clock) -> OnEffects {
+    Box::new(move |effects| {
+        leases.sending(&mut effects.send, || clock.now());
+        if !effects.committed.is_empty() {
+            leases.committed(&effects.committed, progress.index());
+        }
     })
 }
 

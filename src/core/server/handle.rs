@@ -112,6 +112,8 @@ pub struct ServerParts {
     pub response_budget: Arc<ResponseBudget>,
     pub write_admission: WriteAdmission,
     pub shared_reads: SharedReads,
+    /// The groups of renewals, which wait for a read index but not for its entries.
+    pub shared_renewals: SharedReads<Result<u64, Unavailable>>,
     /// Set when the other members have removed this one. It stops then.
     pub removed: Arc<AtomicBool>,
     /// Stops this member, with the reason for the log.
@@ -359,8 +361,22 @@ impl ServerHandle {
         (index_known, confirmed.unwrap_or(Err(Unavailable::Timeout)))
     }
 
+    /// Returns an index that covers every write that was acknowledged before this call. Unlike
+    /// [`Self::linearizable`], it does not wait until that index is applied.
+    pub(super) async fn confirmed_commit_index(&self) -> Result<u64, Unavailable> {
+        let confirm = |is_closed| {
+            let server = self.clone();
+            async move {
+                let round = server.node.read_index(is_closed);
+                let index = server.clock.timeout(server.limits.request_timeout, round);
+                index.await.unwrap_or(Err(Unavailable::Timeout))
+            }
+        };
+        self.shared_renewals.join(self.clock.now(), confirm).await
+    }
+
     /// Whether this is the only member, leads, and has applied an entry of its term.
-    fn decides_alone(&self) -> bool {
+    pub(super) fn decides_alone(&self) -> bool {
         let status = self.node.status();
         status.is_alone
             && status.leader == self.identity.member_id

@@ -87,6 +87,7 @@ pub use self::{
         sweep_progress::SweepProgress,
     },
     handle::{Identity, RequestLimits, ServerHandle},
+    leases::ages::run_lease_ages,
     members::publishing::publish,
     watch::history::StoreHistory,
 };

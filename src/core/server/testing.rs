@@ -113,6 +113,7 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
         response_budget: ResponseBudget::new(1000),
         write_admission: Default::default(),
         shared_reads: Default::default(),
+        shared_renewals: Default::default(),
         metrics: Arc::new(Metrics::new(&[], false)),
         clock,
     }

@@ -26,7 +26,7 @@ use crate::{
     runtime::{background::return_free_memory, clock::now},
     server::{
         ServerHandle, agree_on_origin, metrics::Metrics, peers_of, publish, run_auto_compaction,
-        run_background_jobs,
+        run_background_jobs, run_lease_ages,
     },
 };
 
@@ -99,6 +99,7 @@ fn serve(
     member_tls.report_to(&metrics);
     let member = RunningMember::start(config, new_member, stop, &metrics, peers, &member_tls)?;
     let server = member.server().clone();
+    jobs.spawn(run_lease_ages(server.clone(), Arc::clone(member.outbox()) as _).boxed());
     jobs.spawn(run_background_jobs(server.clone()).boxed());
     if is_restart {
         jobs.spawn(

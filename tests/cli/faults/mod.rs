@@ -1,6 +1,7 @@
 //! Fault runs that need no other programs. `common/faults` explains them.
 
 mod failover;
+mod leases;
 mod old_leader;
 
 use crate::common::{

@@ -24,7 +24,7 @@ const CHECK_INTERVAL: Nanos = 300 * MILLIS;
 const HEALED_TIME: Nanos = 4 * SECONDS;
 /// Longest life of a lease after its last renewal: its TTL, a new leader's grace period, and the
 /// interval of expiry checks.
-const LEASE_EXPIRY_TIME: Nanos = 14 * SECONDS;
+const LEASE_EXPIRY_TIME: Nanos = 17 * SECONDS;
 /// How long members may take to reach the same applied index.
 const CATCH_UP_TIMEOUT: Nanos = 30 * SECONDS;
 

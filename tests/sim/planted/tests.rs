@@ -45,6 +45,11 @@ const PLANTED: &[(Bug, Option<Scenario>, u64)] = &[
     (Bug::RenewedWithoutLeader, None, 1),
     (Bug::LeaseKeepsKey, None, 1),
     (Bug::LeaseTimeLost, None, 1),
+    (
+        Bug::RenewalsNotAnnounced,
+        Some(Scenario::SleepingLeaders),
+        1,
+    ),
     (Bug::RevokeInParts, Some(Scenario::SleepingLeaders), 1),
     (Bug::PermissionCheckedEarly, Some(Scenario::Users), 10),
     (Bug::PutNotChecked, Some(Scenario::Users), 1),

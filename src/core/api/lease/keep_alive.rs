@@ -2,7 +2,9 @@
 
 use std::{
     collections::VecDeque,
+    convert::Infallible,
     task::{Poll, ready},
+    time::Duration,
 };
 
 use futures_util::{FutureExt, Stream, StreamExt, stream, stream::BoxStream};
@@ -26,6 +28,8 @@ use crate::{
 const ANSWERS_AHEAD: usize = 128;
 /// Requests of a stream that are renewed together, with one confirmation of leadership.
 const RENEWALS_AT_ONCE: usize = 1000;
+/// A request waits this long behind unanswered ones before its lease is renewed ahead of its turn.
+const OVERTAKE_AFTER: Duration = Duration::from_millis(250);
 
 impl LeaseService {
     /// Serves `LeaseKeepAlive`, and returns its responses.
@@ -41,10 +45,12 @@ impl LeaseService {
         let renewals = Box::new(Renewals {
             service: self,
             credentials: credentials.clone(),
-            requests,
-            ids: Vec::new(),
+            queue: RequestQueue {
+                requests,
+                ids: Vec::new(),
+                end: None,
+            },
             responses: VecDeque::new(),
-            end: None,
         });
         let next = |mut renewals: Box<Renewals>| async {
             Ok(renewals.next().await?.map(|response| (response, renewals)))
@@ -62,10 +68,15 @@ type Renewed = Result<LeaseKeepAliveResponse, Status>;
 struct Renewals {
     service: LeaseService,
     credentials: RequestCredentials,
+    queue: RequestQueue,
+    responses: VecDeque<LeaseKeepAliveResponse>,
+}
+
+/// The requests of a stream that wait for their turn.
+struct RequestQueue {
     requests: Requests<RequestBody>,
     /// The leases that are still to be renewed.
     ids: Vec<i64>,
-    responses: VecDeque<LeaseKeepAliveResponse>,
     /// How the requests have ended.
     end: Option<Result<(), Status>>,
 }
@@ -75,21 +86,60 @@ impl Renewals {
     /// together.
     async fn next(&mut self) -> Result<Option<LeaseKeepAliveResponse>, Status> {
         if self.responses.is_empty() {
-            self.requests.end_long_turn().await;
-            self.read_requests().await;
-            if self.ids.is_empty() {
-                return match self.end.take() {
+            self.queue.requests.end_long_turn().await;
+            self.queue.read_requests().await;
+            if self.queue.ids.is_empty() {
+                return match self.queue.end.take() {
                     Some(Err(status)) => Err(status),
                     _ => Ok(None),
                 };
             }
             // The future is boxed, so that an idle stream needs little memory.
-            self.responses = Box::pin(self.service.keep_alive(&self.credentials, &self.ids))
-                .await?
-                .into();
-            self.ids.drain(..self.responses.len());
+            self.responses = Box::pin(self.renew_batch()).await?.into();
         }
         Ok(self.responses.pop_front())
+    }
+
+    /// Renews the leases of all requests that were read.
+    async fn renew_batch(&mut self) -> Result<Vec<LeaseKeepAliveResponse>, Status> {
+        let Self {
+            service,
+            credentials,
+            queue,
+            ..
+        } = self;
+        let batch = std::mem::take(&mut queue.ids);
+        let responses = tokio::select! {
+            biased;
+            responses = service.keep_alive(credentials, &batch) => responses?,
+            never = queue.keep_leases_alive(service, credentials) => match never {},
+        };
+        queue
+            .ids
+            .splice(..0, batch[responses.len()..].iter().copied());
+        Ok(responses)
+    }
+}
+
+impl RequestQueue {
+    /// Renews the leases of later requests while a batch waits, such as for the revocation of an
+    /// expired lease. The requests stay in the queue, and get their results in their own turn.
+    async fn keep_leases_alive(
+        &mut self,
+        service: &LeaseService,
+        credentials: &RequestCredentials,
+    ) -> Infallible {
+        self.read_requests().await;
+        if self.ids.is_empty() {
+            return std::future::pending().await;
+        }
+        let clock = &service.server.clock;
+        loop {
+            clock.sleep(OVERTAKE_AFTER).await;
+            self.read_requests().await;
+            let renewal = Box::pin(service.keep_alive(credentials, &self.ids));
+            drop(clock.timeout(OVERTAKE_AFTER, renewal).await);
+        }
     }
 
     /// Waits until there is a lease to renew, and adds all further requests that have arrived.

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveResponse, LeaseLeasesRequest,
     LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus,
@@ -9,9 +10,8 @@ use quorate_proto::etcdserverpb::{
 };
 use quorate_state::{
     apply::{Command, Reply},
-    auth::{AuthStore, Author},
+    auth::Author,
     lease::Lessor,
-    refusal::AuthRefusal,
 };
 use tonic::Status;
 
@@ -26,7 +26,7 @@ use crate::{
         space_quota::{LEASE_COST_BYTES, check_space},
     },
     config::limits,
-    peer::{LeaderFuture, LeaderLink},
+    peer::LeaderLink,
     security::{audit::Change, users::Caller},
     server::{
         ServerHandle, Unavailable,
@@ -38,6 +38,8 @@ use crate::{
 const LEASES_AT_A_TIME: usize = 10_000;
 /// Pause before the next attempt to find a leader that can respond.
 const LEADER_POLL: Duration = Duration::from_millis(50);
+/// How often a forwarded renewal is repeated while the leader has not answered it.
+const REPEATS_MAX: usize = 3;
 
 /// Serves `etcdserverpb.Lease`.
 #[derive(Clone)]
@@ -150,13 +152,7 @@ impl LeaseService {
         ids: &[i64],
     ) -> Result<Vec<LeaseKeepAliveResponse>, Status> {
         let caller = credentials.require_user(&self.server).await?;
-        let permitted = count_permitted(
-            &self.server,
-            &caller.author,
-            ids,
-            AuthStore::check_lease_write,
-        )
-        .await?;
+        let permitted = count_renewable(&self.server, &caller.author, ids)?;
         let ids = &ids[..permitted];
         // As in etcd, the header shows the revision before the renewal.
         let header = self.server.header_at(0);
@@ -184,14 +180,15 @@ impl LeaseService {
         // token. Source: etcd 3.7, `server/etcdserver/v3_server.go`.
         let auth_revision = self.server.state.auth.revision();
         let caller = credentials.require_user(&self.server).await?;
-        if keys {
-            count_permitted(
-                &self.server,
-                &caller.author,
-                &[id],
-                AuthStore::check_lease_read,
-            )
-            .await?;
+        if keys && self.server.state.auth.is_enabled() {
+            let auth = Arc::clone(&self.server.state.auth);
+            let author = caller.author.clone();
+            // Others lock in the opposite order. That is safe, because only apply writes the two,
+            // and never both at once.
+            let check = move |lessor: &Lessor| auth.read().check_lease_read(&author, id, lessor);
+            read_lessor(&self.server, None, check)
+                .await?
+                .map_err(ApiError::from)?;
         }
         let has_many_keys = keys
             && read_lessor(&self.server, None, move |lessor| has_many_keys(lessor, id)).await?;
@@ -248,27 +245,40 @@ impl LeaseService {
         while ttls.len() < ids.len() {
             let left = &ids[ttls.len()..];
             let here = || renew_leases_here(&self.server, left);
-            ttls.extend(
-                self.ask_leader(here, |leader| {
-                    self.link.lease_keep_alive(leader, left.to_vec())
-                })
-                .await?,
-            );
+            let there = |leader| Box::pin(self.forward_renewal(leader, left));
+            ttls.extend(self.ask_leader(here, there).await?);
         }
         Ok(ttls)
+    }
+
+    /// Forwards renewals, and repeats the call after each half of an election timeout. The first
+    /// result counts. A call over a link that was just cut fails too late for a short lease.
+    async fn forward_renewal(&self, leader: u64, ids: &[i64]) -> Result<Vec<i64>, Status> {
+        let pause = self.server.limits.election_timeout / 2;
+        let mut calls = FuturesUnordered::new();
+        loop {
+            calls.push(self.link.lease_keep_alive(leader, ids.to_vec()));
+            let may_repeat = calls.len() <= REPEATS_MAX;
+            tokio::select! {
+                biased;
+                result = calls.select_next_some() => return result,
+                () = self.server.clock.sleep(pause), if may_repeat => {}
+            }
+        }
     }
 
     /// Asks the leader until it responds or the request times out: with `here` if it is this
     /// member, else with `there`.
     ///
     /// If the leader loses its leadership or its connection, the next leader is asked.
-    async fn ask_leader<T, H>(
+    async fn ask_leader<T, H, F>(
         &self,
         here: impl Fn() -> H,
-        there: impl Fn(u64) -> LeaderFuture<T>,
+        there: impl Fn(u64) -> F,
     ) -> Result<T, Status>
     where
         H: Future<Output = Result<Option<T>, Unavailable>>,
+        F: Future<Output = Result<T, Status>>,
     {
         let deadline = self.server.clock.now() + self.server.limits.request_timeout;
         loop {
@@ -287,7 +297,9 @@ impl LeaseService {
                     _ = leadership.wait_for(|now| now.leader != leader) => {}
                 }
             }
-            if self.server.clock.now() >= deadline {
+            // A member that is cut off fails early, so that its client can renew at another one.
+            let is_cut_off = leader == 0 && self.server.node.status().is_cut_off;
+            if is_cut_off || self.server.clock.now() >= deadline {
                 let leader = self.server.node.status().leader;
                 let error = if leader == 0 {
                     ApiError::NoLeader
@@ -301,31 +313,16 @@ impl LeaseService {
     }
 }
 
-/// Returns the number of leases before the first one that fails `check`, or its refusal if that
-/// number is 0.
-async fn count_permitted(
-    server: &ServerHandle,
-    author: &Author,
-    ids: &[i64],
-    check: fn(&AuthStore, &Author, i64, &Lessor) -> Result<(), AuthRefusal>,
-) -> Result<usize, Status> {
-    if !server.state.auth.is_enabled() || server.state.auth.read().check_root(author).is_ok() {
+/// Returns the number of leases before the first one that `author` may not renew, or the refusal
+/// if that number is 0.
+fn count_renewable(server: &ServerHandle, author: &Author, ids: &[i64]) -> Result<usize, ApiError> {
+    if !server.state.auth.is_enabled() {
         return Ok(ids.len());
     }
-    let auth = Arc::clone(&server.state.auth);
-    let author = author.clone();
-    let ids = ids.to_vec();
-    let count = move |lessor: &Lessor| {
-        // Others lock in the opposite order. That is safe, because only apply writes the two, and
-        // never both at once.
-        let auth = auth.read();
-        check(&auth, &author, ids[0], lessor).map_err(ApiError::from)?;
-        Ok(1 + ids[1..]
-            .iter()
-            .take_while(|id| check(&auth, &author, **id, lessor).is_ok())
-            .count())
-    };
-    read_lessor(server, None, count).await?
+    let auth = server.state.auth.read();
+    let check = |id| auth.check_renewal(author, server.leases.attached_keys(id).as_ref());
+    check(ids[0])?;
+    Ok(1 + ids[1..].iter().take_while(|id| check(**id).is_ok()).count())
 }
 
 impl PlainResponse for LeaseGrantResponse {}
@@ -376,49 +373,4 @@ fn random_lease_id() -> i64 {
 }
 
 #[cfg(test)]
-mod tests {
-    use futures_util::FutureExt;
-    use quorate_storage::{backend::Generation, revision::Revision};
-
-    use super::*;
-    use crate::server::testing::isolated_server_with_users;
-
-    /// Regression: they blocked all connections of their thread until the write had ended.
-    #[tokio::test]
-    async fn permission_checks_wait_for_a_write_without_blocking_their_thread() {
-        let server = isolated_server_with_users();
-        let out = Generation::default();
-        let [root, other] = ["root", "other"].map(|user| Author {
-            user: user.into(),
-            revision: server.state.auth.revision(),
-        });
-        let count = |author, ids: &'static [i64]| {
-            Box::pin(count_permitted(
-                &server,
-                author,
-                ids,
-                AuthStore::check_lease_write,
-            ))
-        };
-        let mut waiting = count(&other, &[5, 6, 7, 8]);
-        {
-            let mut applying = server.state.lessor.write();
-            assert!(waiting.as_mut().now_or_never().is_none());
-            assert!(matches!(count(&root, &[7]).now_or_never(), Some(Ok(1))));
-            let revoke = Command::LeaseRevoke(LeaseRevokeRequest { id: 7 });
-            assert_eq!(
-                server
-                    .state
-                    .refusal_without_user(&Author::default(), &revoke),
-                Some(AuthRefusal::UserEmpty.into())
-            );
-            applying.grant(7, 60, &out);
-            applying.attach(7, &"key".into(), Revision::new(2, 0), &out);
-        }
-        assert_eq!(waiting.await.unwrap(), 2);
-        assert_eq!(
-            count(&other, &[7, 8]).await.unwrap_err().code(),
-            tonic::Code::PermissionDenied
-        );
-    }
-}
+mod tests;

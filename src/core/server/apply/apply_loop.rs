@@ -271,13 +271,14 @@ impl ApplyLoop {
             ..
         } = batch;
         self.progress.set_role(&self.members.read(), self.member_id);
+        // Renewals rely on the leases being as new as the applied index.
+        self.leases.applied(last.term, &effects, self.clock.now());
         self.progress.advance(last.index, last.term);
         counts.add_to(&self.metrics, &changes, &effects);
         if !changes.is_empty() && self.watch.active() {
             self.watch
                 .publish(changes.into_iter().map(Arc::new).collect());
         }
-        self.leases.applied(last.term, &effects, self.clock.now());
         self.handle_effects(&effects);
         self.pending_requests.deliver(outcomes.into_iter());
         self.node.progress(Progress::Applied(last.index));
@@ -402,8 +403,8 @@ impl ApplyLoop {
         );
 
         self.progress.set_role(&self.members.read(), self.member_id);
+        self.leases.reload(&self.clock);
         self.progress.advance(applied.index, applied.term);
-        self.leases.reload();
         (self.on_members_changed)();
         self.watch.reset();
         self.pending_requests.expire_early(self.clock.now());

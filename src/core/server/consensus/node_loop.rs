@@ -97,6 +97,9 @@ pub struct Wiring {
     pub metrics: Arc<Metrics>,
 }
 
+/// Sees all effects of the node before they are carried out, and may add to their messages.
+pub(crate) type OnEffects = Box<dyn Fn(&mut quorate_raft::Effects) + Send>;
+
 /// Drives the Raft node of one member, turn by turn.
 pub struct NodeLoop {
     options: LoopOptions,
@@ -110,6 +113,7 @@ pub struct NodeLoop {
     published: Arc<PublishedStatus>,
     leadership: watch::Sender<Leadership>,
     wiring: Wiring,
+    pub(crate) on_effects: OnEffects,
     /// Applies an entry at once if it can. Only a member that is alone uses it, because it sends no
     /// heartbeats.
     pub(crate) try_apply: Box<dyn Fn(&Committed) -> bool + Send>,
@@ -180,6 +184,7 @@ impl NodeLoop {
             leadership: leadership_out,
             binds_proposals: !(wiring.may_have_etcd)(),
             wiring,
+            on_effects: Box::new(|_| {}),
             try_apply: Box::new(|_| false),
             queued_proposals: QueuedProposals::default(),
             in_flight: InFlight::default(),

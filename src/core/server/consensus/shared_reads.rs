@@ -26,31 +26,36 @@ const JOIN_WITHIN: Duration = Duration::from_millis(100);
 /// When the read index became known, if it did, and whether this member has applied it.
 pub(crate) type Confirmation = (Option<Instant>, Result<(), Unavailable>);
 
-/// The newest group of each thread.
-#[derive(Default)]
-pub struct SharedReads(ThreadLocal<RefCell<Option<Group>>>);
+/// The newest group of each thread. `T` is what a group waits for.
+pub struct SharedReads<T: Send + Sync = Confirmation>(ThreadLocal<RefCell<Option<Group<T>>>>);
 
-struct Group {
-    began: Instant,
-    is_closed: Arc<AtomicBool>,
-    confirmation: WeakShared<BoxFuture<'static, Confirmation>>,
+impl<T: Send + Sync> Default for SharedReads<T> {
+    fn default() -> Self {
+        Self(ThreadLocal::new())
+    }
 }
 
-impl Group {
+struct Group<T> {
+    began: Instant,
+    is_closed: Arc<AtomicBool>,
+    confirmation: WeakShared<BoxFuture<'static, T>>,
+}
+
+impl<T> Group<T> {
     /// Whether further reads may join.
     fn is_open(&self, now: Instant) -> bool {
         now < self.began + JOIN_WITHIN && !self.is_closed.load(Ordering::SeqCst)
     }
 }
 
-impl SharedReads {
+impl<T: Clone + Send + Sync> SharedReads<T> {
     /// Joins this thread's group, or begins one with `confirm`. That must set its flag before the
     /// read index is determined. It is cancelled when all reads of the group are.
-    pub(crate) fn join<F: Future<Output = Confirmation> + Send + 'static>(
+    pub(crate) fn join<F: Future<Output = T> + Send + 'static>(
         &self,
         now: Instant,
         confirm: impl FnOnce(Arc<AtomicBool>) -> F,
-    ) -> Shared<BoxFuture<'static, Confirmation>> {
+    ) -> Shared<BoxFuture<'static, T>> {
         let mut newest = self.0.get_or_default().borrow_mut();
         if let Some(group) = &*newest
             && group.is_open(now)
@@ -76,7 +81,7 @@ mod tests {
 
     #[test]
     fn read_joins_only_a_group_that_is_open_young_and_alive() {
-        let reads = SharedReads::default();
+        let reads = SharedReads::<()>::default();
         let start = Instant::now();
         let flags = RefCell::new(Vec::new());
         let join = |now| {

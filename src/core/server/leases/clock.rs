@@ -1,4 +1,4 @@
-//! [`LeaseClock`]: the deadlines of all leases, which only the leader keeps.
+//! [`LeaseClock`]: the times of all leases. Only the leader keeps deadlines.
 //!
 //! [`expiry`](super::expiry) describes how they are used.
 
@@ -9,18 +9,27 @@ use std::{
 };
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
-use quorate_state::{apply::Effect, lease::Lessor};
-use tokio::sync::Notify;
+use quorate_raft::Committed;
+use quorate_state::{
+    apply::Effect,
+    lease::{AttachedKeys, Lessor},
+};
+use tokio::sync::{Notify, Semaphore};
 
-use super::deadlines::Deadlines;
+use super::{
+    deadlines::Deadlines, heartbeats::Heartbeats, known::KnownLeases, unapplied::Unapplied,
+};
 use crate::runtime::clock::Clock;
 
 /// At most this many blocking threads wait for the lessor. Further calls wait without a thread.
-const WAITING_THREADS_MAX: u32 = 16;
+const WAITING_THREADS_MAX: usize = 16;
+/// A new leader shortens no lease to less than this. A client that could not renew during the
+/// election needs the time to reconnect.
+const RECONNECT_TIME: Duration = Duration::from_secs(3);
 
 /// The result of a renewal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Renewal {
+pub(super) enum Renewal {
     /// The lease has its full TTL again. With `was_checkpointed`, the replicated remaining time
     /// must be cleared.
     Renewed {
@@ -31,20 +40,25 @@ pub enum Renewal {
     Gone,
     /// It has expired but is not revoked yet. The caller waits for the revocation.
     Expired,
-    /// This member does not lead, or has not set the deadlines yet.
-    NotLeader,
 }
 
-/// The deadlines while this member leads.
+/// The ages of the leases, and their deadlines while this member leads.
+///
+/// `inner` is locked before `known`. It may stay locked while all deadlines are sorted, so
+/// heartbeats never need it.
 pub struct LeaseClock {
     lessor: Arc<RwLock<Lessor>>,
     inner: Mutex<Inner>,
     origin: Instant,
-    election_timeout: Duration,
+    pub(super) election_timeout: Duration,
     revoked: Notify,
-    /// Each call that waits for the lessor on a blocking thread holds a read lock. The lock is
-    /// fair, so the expiry takes the write lock to wait for all earlier renewals.
-    pub(super) waiting: Arc<tokio::sync::RwLock<()>>,
+    pub(super) known: Mutex<KnownLeases>,
+    pub(super) heartbeats: Mutex<Heartbeats>,
+    pub(super) unapplied: Mutex<Unapplied>,
+    /// Notified when this member has set the deadlines of its term.
+    pub(super) began_leading: Notify,
+    /// A permit for each call that waits for the lessor on a blocking thread.
+    pub(super) waiting: Arc<Semaphore>,
 }
 
 #[derive(Default)]
@@ -68,17 +82,18 @@ struct Leading {
 impl LeaseClock {
     /// Creates the clock of a member that does not lead yet.
     pub fn new(lessor: Arc<RwLock<Lessor>>, election_timeout: Duration, now: Instant) -> Self {
-        let waiting = Arc::new(tokio::sync::RwLock::with_max_readers(
-            (),
-            WAITING_THREADS_MAX,
-        ));
+        let known = KnownLeases::load(&lessor.read(), now);
         Self {
             lessor,
             inner: Mutex::default(),
             origin: now,
             election_timeout,
             revoked: Notify::new(),
-            waiting,
+            known: Mutex::new(known),
+            heartbeats: Mutex::default(),
+            unapplied: Mutex::default(),
+            began_leading: Notify::new(),
+            waiting: Arc::new(Semaphore::new(WAITING_THREADS_MAX)),
         }
     }
 
@@ -92,6 +107,7 @@ impl LeaseClock {
         if is_self && inner.leading.is_some_and(|leading| leading.term == term) {
             return;
         }
+        self.known.lock().is_complete = false;
         *inner = Inner {
             leading: is_self.then_some(Leading {
                 term,
@@ -101,9 +117,16 @@ impl LeaseClock {
         };
     }
 
-    /// Removes the deadlines because a received snapshot replaced all leases. This never happens on
-    /// a leader.
-    pub(crate) fn reload(&self) {
+    /// Reads all leases again, because a received snapshot replaced them. This never happens on a
+    /// leader.
+    pub(crate) fn reload(&self, clock: &Clock) {
+        let mut leases = KnownLeases::load(&self.lessor.read(), clock.now());
+        let mut known = self.known.lock();
+        std::mem::swap(&mut *known, &mut leases);
+        // Heartbeats have continued during the copy.
+        known.assume_all_renewed(clock.now());
+        drop(known);
+
         let mut inner = self.inner.lock();
         *inner = Inner {
             leading: inner.leading,
@@ -111,16 +134,20 @@ impl LeaseClock {
         };
     }
 
+    /// Notes committed entries before they are applied. `applied` is the applied index.
+    pub(crate) fn committed(&self, entries: &[Committed], applied: u64) {
+        self.unapplied.lock().add(entries, applied);
+    }
+
     /// Updates the deadlines after a batch of entries whose last one has `term`. A new leader sets
     /// all deadlines at the first entry of its own term.
     pub fn applied(&self, term: u64, effects: &[Effect], now: Instant) {
         let at = self.since_origin(now);
         let mut inner = self.inner.lock();
+        self.update_known(effects, now);
         match inner.leading {
             Some(leading) if leading.has_deadlines => apply_effects(&mut inner, effects, at),
             Some(leading) if leading.term <= term => {
-                // Renewals lock in the other order. That is safe, because only this thread writes
-                // the lessor.
                 let lessor = self.lessor.read();
                 let start = at + self.election_timeout;
                 inner.deadlines.replace_all(
@@ -132,6 +159,8 @@ impl LeaseClock {
                     has_deadlines: true,
                     ..leading
                 });
+                self.known.lock().is_complete = lessor.is_empty();
+                self.began_leading.notify_one();
             }
             _ => {}
         }
@@ -144,28 +173,85 @@ impl LeaseClock {
         }
     }
 
-    /// Renews a lease from `now` on, unless it had expired when the renewal `arrived`. A deadline
-    /// never moves back.
-    pub fn renew(&self, lessor: &Lessor, id: i64, arrived: Instant, now: Instant) -> Renewal {
-        let Some(mut inner) = self.leading() else {
-            return Renewal::NotLeader;
-        };
-        let Some(lease) = lessor.get(id) else {
-            return Renewal::Gone;
-        };
+    /// Copies the leases that `effects` have changed.
+    fn update_known(&self, effects: &[Effect], now: Instant) {
+        for effect in effects {
+            match effect {
+                Effect::LeaseGranted { id, .. } | Effect::LeaseCheckpointed { id, .. } => {
+                    // This never waits, because only the calling thread writes the lessor.
+                    let lessor = self.lessor.read();
+                    self.known.lock().update(*id, lessor.get(*id), now);
+                }
+                Effect::LeaseRevoked { id } => self.known.lock().update(*id, None, now),
+                // After two changes, a quorum may share no member with one that heard a renewal.
+                Effect::ConfChange { accepted: true, .. } => self.known.lock().doubt_ages(now),
+                _ => {}
+            }
+        }
+    }
+
+    /// Renews leases from `now` on, unless they have expired. A deadline never moves back. Returns
+    /// `None` unless this member holds the deadlines of `term`.
+    pub(super) fn renew(&self, term: u64, ids: &[i64], now: Instant) -> Option<Vec<Renewal>> {
+        let mut inner = self.leading_in(term)?;
+        let mut known = self.known.lock();
         let at = self.since_origin(now);
-        let deadline = inner.deadlines.get(id);
-        if deadline.is_some_and(|deadline| deadline <= self.since_origin(arrived)) {
-            return Renewal::Expired;
+        let renew = |id: &i64| {
+            let Some(deadline) = inner.deadlines.get(*id) else {
+                return Renewal::Gone;
+            };
+            if deadline <= at {
+                return Renewal::Expired;
+            }
+            let lease = known
+                .note_renewal(*id, now)
+                .expect("a lease with a deadline is known");
+            let renewed = at + seconds(lease.granted_secs);
+            inner.deadlines.set(*id, renewed.max(deadline));
+            Renewal::Renewed {
+                ttl_secs: lease.granted_secs,
+                was_checkpointed: lease.is_checkpointed,
+            }
+        };
+        Some(ids.iter().map(renew).collect())
+    }
+
+    /// Shortens the deadlines that this member has set in `term`, after a quorum has reported the
+    /// ages of these leases. Each keeps the rest of its TTL plus an election timeout.
+    pub(super) fn shorten(&self, term: u64, ids: &[i64], now: Instant) {
+        let Some(mut inner) = self.leading_in(term) else {
+            return;
+        };
+        for id in ids {
+            let known = self.known.lock();
+            let Some(lease) = known.get(*id) else {
+                continue;
+            };
+            let left = seconds(lease.granted_secs).saturating_sub(known.age(*id, now));
+            drop(known);
+            let deadline =
+                self.since_origin(now) + RECONNECT_TIME.max(left + self.election_timeout);
+            if inner.deadlines.get(*id).is_some_and(|set| deadline < set) {
+                inner.deadlines.set(*id, deadline);
+            }
         }
-        let renewed = at + seconds(lease.granted_secs);
-        inner
-            .deadlines
-            .set(id, renewed.max(deadline.unwrap_or_default()));
-        Renewal::Renewed {
-            ttl_secs: lease.granted_secs,
-            was_checkpointed: lease.remaining_secs > 0,
+    }
+
+    /// Records that the ages cover all renewals before `term`, if this member still leads in it.
+    pub(super) fn finish_collection(&self, term: u64) {
+        if let Some(_inner) = self.leading_in(term) {
+            self.known.lock().is_complete = true;
         }
+    }
+
+    /// Whether this member leads, and will shorten no deadline any more.
+    pub(super) fn knows_all_renewals(&self) -> bool {
+        self.known.lock().is_complete
+    }
+
+    /// Returns the keys of a lease for a check of permissions, without waiting for a write.
+    pub(crate) fn attached_keys(&self, id: i64) -> Option<AttachedKeys> {
+        Some(self.known.lock().get(id)?.keys.clone())
     }
 
     /// Waits until a lease is revoked, for at most 100 ms.
@@ -200,6 +286,12 @@ impl LeaseClock {
         } else {
             None
         }
+    }
+
+    /// The deadlines, if this member has set them in `term`.
+    fn leading_in(&self, term: u64) -> Option<MutexGuard<'_, Inner>> {
+        let inner = self.leading()?;
+        (inner.leading?.term == term).then_some(inner)
     }
 
     /// Returns expired leases. Each is returned again after `retry` unless it was revoked by then.

@@ -13,7 +13,7 @@
 //!    again after the request timeout.
 //!
 //! A new leader sets the deadlines once it has applied the first entry of its own term. Each lease
-//! gets its remaining time plus an election timeout.
+//! gets its remaining time ([`ages`](super::ages)) plus an election timeout.
 //!
 //! [`LeaseClock`]: super::clock::LeaseClock
 //! [`LeaseClock::applied`]: super::clock::LeaseClock::applied
@@ -54,11 +54,6 @@ pub(crate) async fn run_lease_expiry(server: &ServerHandle) {
 /// Does steps 2 to 4 for the leases that have expired by now.
 async fn expire_leases(server: &ServerHandle, in_flight: &mut InFlight) {
     let now = server.clock.now();
-    // Renewals that have arrived in time may still wait for a long write. They come first.
-    let earlier_renewals = server.leases.waiting.write();
-    let timeout = server.limits.request_timeout;
-    drop(server.clock.timeout(timeout, earlier_renewals).await);
-
     let Some(term) = server.leases.leading_term() else {
         return;
     };

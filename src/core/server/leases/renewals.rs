@@ -1,6 +1,6 @@
 //! Renewals and remaining times of leases, answered by the leader.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use quorate_proto::{
     etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest},
@@ -12,12 +12,14 @@ use tokio::task::spawn_blocking;
 use super::clock::Renewal;
 use crate::server::{handle::ServerHandle, unavailable::Unavailable};
 
+/// How often the leases of a call are renewed again while its answer waits for an entry.
+const RENEW_AGAIN_AFTER: Duration = Duration::from_millis(100);
+
 /// Renews leases if this member leads, else returns `None`. The result is the TTL of each lease
 /// in seconds, 0 for an unknown lease.
 ///
-/// A paused leader may have been deposed, so it first confirms its leadership, once for all
-/// leases. It may also be behind another member that has already acknowledged a grant. So it
-/// catches up before it reports a lease as unknown.
+/// The deadlines move at once. A paused leader may have been deposed, so it confirms its leadership
+/// before it answers, once for all leases.
 ///
 /// # Errors
 /// When leadership cannot be confirmed.
@@ -25,16 +27,13 @@ pub(crate) async fn renew_leases_here(
     server: &ServerHandle,
     ids: &[i64],
 ) -> Result<Option<Vec<i64>>, Unavailable> {
-    if !confirm_leadership(server).await? {
-        return Ok(None);
-    }
     let Some(renewals) = renew_until_decided(server, ids).await? else {
         return Ok(None);
     };
 
     let mut ttls = vec![0; ids.len()];
     let mut checkpoints = Vec::new();
-    for (ttl, (id, renewal)) in ttls.iter_mut().zip(renewals) {
+    for ((ttl, &id), renewal) in ttls.iter_mut().zip(ids).zip(renewals) {
         if let Renewal::Renewed {
             ttl_secs,
             was_checkpointed,
@@ -66,41 +65,46 @@ pub(crate) async fn renew_leases_here(
 async fn renew_until_decided(
     server: &ServerHandle,
     ids: &[i64],
-) -> Result<Option<Vec<(i64, Renewal)>>, Unavailable> {
+) -> Result<Option<Vec<Renewal>>, Unavailable> {
     let clock = &server.clock;
-    let deadline = clock.now() + server.limits.request_timeout;
-    let mut renewals: Vec<_> = ids.iter().map(|id| (*id, Renewal::Gone)).collect();
-    let mut caught_up = false;
-    loop {
-        let leases = Arc::clone(&server.leases);
-        let arrived = clock.now();
-        let own_clock = clock.clone();
-        // A client counts the TTL from the response. So each pass renews all leases again.
-        let renew = move |lessor: &Lessor| {
-            let now = own_clock.now();
-            for (id, renewal) in &mut renewals {
-                *renewal = leases.renew(lessor, *id, arrived, now);
-            }
-            renewals
-        };
-        renewals = read_lessor(server, None, renew).await?;
-
-        let has = |wanted| renewals.iter().any(|(_, renewal)| *renewal == wanted);
-        if has(Renewal::NotLeader) {
+    let leases = &server.leases;
+    let arrived = clock.now();
+    let term = server.node.status().term;
+    let committed = if server.decides_alone() {
+        leases.unapplied.lock().last_index
+    } else {
+        if leases.renew(term, ids, arrived).is_none() {
             return Ok(None);
         }
-        if has(Renewal::Gone) && !caught_up {
-            caught_up = true;
-            server.linearizable().await?;
-            continue;
+        let _announced = leases.announce(ids.to_vec());
+        match server.confirmed_commit_index().await {
+            // In a later term, another leader may have answered the round.
+            _ if server.node.status().term != term => return Ok(None),
+            index => index?,
         }
-        if !has(Renewal::Expired) {
+    };
+    loop {
+        let applied = server.progress.index();
+        let is_behind = leases.unapplied.lock().may_change(ids, applied, committed);
+        // A client counts the TTL from the response. So each pass renews all leases again.
+        let now = clock.now();
+        let Some(renewals) = leases.renew(term, ids, now) else {
+            return Ok(None);
+        };
+        if !is_behind && !renewals.contains(&Renewal::Expired) {
             return Ok(Some(renewals));
         }
-        if arrived >= deadline {
+        if now >= arrived + server.limits.request_timeout {
             return Err(Unavailable::Timeout);
         }
-        Box::pin(server.leases.wait_for_revocation(clock)).await;
+        let _announced = leases.announce(ids.to_vec());
+        if is_behind {
+            let caught_up = server.progress.reached(committed);
+            // After a timeout, the next pass is due as well.
+            let _ = Box::pin(clock.timeout(RENEW_AGAIN_AFTER, caught_up)).await;
+        } else {
+            Box::pin(leases.wait_for_revocation(clock)).await;
+        }
     }
 }
 
@@ -150,9 +154,9 @@ pub(crate) async fn lease_time_left_here(
     }))
 }
 
-/// Returns whether this member holds the deadlines, and still leads after a read-index round.
+/// Returns whether this member holds the final deadlines, and still leads after a read-index round.
 async fn confirm_leadership(server: &ServerHandle) -> Result<bool, Unavailable> {
-    if !server.leases.is_leading() {
+    if !server.leases.knows_all_renewals() {
         return Ok(false);
     }
     server.linearizable().await?;
@@ -173,7 +177,10 @@ pub(crate) async fn read_lessor<T: Send + 'static>(
             return Ok(read(&lessor));
         }
     }
-    let turn = Arc::clone(&server.leases.waiting).read_owned().await;
+    let turn = Arc::clone(&server.leases.waiting)
+        .acquire_owned()
+        .await
+        .expect("the semaphore is never closed");
     let lessor = Arc::clone(&server.state.lessor);
     let read_in_turn = move || {
         let result = read(&lessor.read());

@@ -14,6 +14,8 @@ use super::{command::Command, v2_request::V2Request};
 use crate::auth::Author;
 
 const TAG_HEADER: u32 = 100;
+/// The tags of the commands that grant, revoke and expire a lease.
+const TAGS_OF_LEASES: [u32; 3] = [8, 9, 20_002];
 
 /// A replicated command with its origin.
 #[derive(Clone, Debug, PartialEq)]
@@ -77,6 +79,25 @@ impl Proposal {
             return None;
         }
         decode_varint(&mut bytes).ok()
+    }
+
+    /// Returns the lease that an encoded proposal grants or revokes. Other commands are not
+    /// decoded, so the cost does not depend on their size.
+    pub fn granted_or_revoked_lease(data: &Bytes) -> Option<i64> {
+        let mut rest = &data[..];
+        while !rest.is_empty() {
+            let (tag, wire_type) = decode_key(&mut rest).ok()?;
+            if TAGS_OF_LEASES.contains(&tag) {
+                return match Self::decode(data.clone()).ok()?.command {
+                    Command::LeaseGrant(grant) => Some(grant.id),
+                    Command::LeaseRevoke(revoke) => Some(revoke.id),
+                    Command::LeaseExpire(expiry) => Some(expiry.id),
+                    _ => None,
+                };
+            }
+            skip_field(wire_type, tag, &mut rest, DecodeContext::default()).ok()?;
+        }
+        None
     }
 
     /// Decodes the data of a log entry.

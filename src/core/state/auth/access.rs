@@ -4,7 +4,7 @@
 //! old revision, missing permission. A user with the role root passes without a check of keys. For
 //! leases, root also passes with an old revision.
 
-use std::{cell::OnceCell, collections::BTreeSet};
+use std::{cell::OnceCell, collections::BTreeSet, ops::Bound};
 
 use bytes::Bytes;
 use quorate_proto::{
@@ -13,7 +13,10 @@ use quorate_proto::{
 };
 
 use super::{
-    super::{lease::Lessor, refusal::AuthRefusal},
+    super::{
+        lease::{AttachedKeys, Lease, Lessor},
+        refusal::AuthRefusal,
+    },
     AuthStore, ROOT, User,
     intervals::Intervals,
     reversed::GrantTree,
@@ -144,12 +147,21 @@ impl AuthStore {
     /// Checks whether the author may write all keys of a lease, which is needed to revoke or renew
     /// it. Source: etcd 3.7, `server/etcdserver/apply/auth.go`.
     pub fn check_lease_write(&self, author: &Author, lease: i64, lessor: &Lessor) -> Verdict {
-        self.check_lease(Access::Write, author, lease, lessor)
+        self.check_lease(
+            Access::Write,
+            author,
+            lessor.get(lease).map(Lease::attached),
+        )
+    }
+
+    /// Like [`Self::check_lease_write`], without the lessor. `keys` is `None` for an unknown lease.
+    pub fn check_renewal(&self, author: &Author, keys: Option<&AttachedKeys>) -> Verdict {
+        self.check_lease(Access::Write, author, keys)
     }
 
     /// Checks whether the author may read all keys of a lease, which is needed to list them.
     pub fn check_lease_read(&self, author: &Author, lease: i64, lessor: &Lessor) -> Verdict {
-        self.check_lease(Access::Read, author, lease, lessor)
+        self.check_lease(Access::Read, author, lessor.get(lease).map(Lease::attached))
     }
 
     /// Checks whether the author may read these keys, which are attached to a lease.
@@ -222,13 +234,12 @@ impl AuthStore {
         }
     }
 
-    fn check_lease(&self, access: Access, author: &Author, lease: i64, lessor: &Lessor) -> Verdict {
+    fn check_lease(&self, access: Access, author: &Author, keys: Option<&AttachedKeys>) -> Verdict {
         self.check_authenticated(author)?;
-        if !has_keys(lessor, lease) || self.check_root(author).is_ok() {
+        if keys.is_none_or(|keys| keys.read().is_empty()) || self.check_root(author).is_ok() {
             return Ok(());
         }
-        self.permissions(author)?
-            .may_keys_of_lease(access, lease, lessor)
+        self.permissions(author)?.may_keys_of_lease(access, keys)
     }
 
     /// Returns the author's permissions: all of them for the root role or if authentication is off.
@@ -280,7 +291,7 @@ impl Permissions<'_> {
     fn may_put(&self, put: &PutRequest, lessor: &Lessor, checked: &mut BTreeSet<i64>) -> Verdict {
         self.may(Access::Write, &put.key, &Bytes::new())?;
         if !checked.contains(&put.lease) {
-            self.may_keys_of_lease(Access::Write, put.lease, lessor)?;
+            self.may_keys_of_lease(Access::Write, lessor.get(put.lease).map(Lease::attached))?;
             checked.insert(put.lease);
         }
         if put.prev_kv {
@@ -321,12 +332,15 @@ impl Permissions<'_> {
         Ok(())
     }
 
-    fn may_keys_of_lease(&self, access: Access, lease: i64, lessor: &Lessor) -> Verdict {
-        let Some(lease) = lessor.get(lease) else {
+    fn may_keys_of_lease(&self, access: Access, keys: Option<&AttachedKeys>) -> Verdict {
+        let Some(keys) = keys.map(AttachedKeys::read) else {
             return Ok(());
         };
         self.granted(access, |granted| {
-            granted.cover_keys(|from| lease.key_from(from))
+            granted.cover_keys(|from| {
+                let mut rest = keys.range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
+                rest.next().map(|(key, _)| &**key)
+            })
         })
     }
 }
@@ -353,9 +367,7 @@ fn all_ranges(txn: &TxnRequest, holds: &dyn Fn(Access, &Bytes, &Bytes) -> bool) 
 }
 
 pub(crate) fn has_keys(lessor: &Lessor, lease: i64) -> bool {
-    lessor
-        .get(lease)
-        .is_some_and(|lease| lease.key_from(&[]).is_some())
+    lessor.get(lease).is_some_and(|lease| lease.key_count() > 0)
 }
 
 /// Whether a transaction has no compare and no operation on keys, at any depth.

@@ -1,46 +1,59 @@
 //! The replicated leases and the keys attached to them. There is no clock here: the leader decides
 //! when a lease expires.
 
-use std::{collections::BTreeMap, ops::Bound};
+use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 
 use bytes::Bytes;
+use parking_lot::RwLock;
 use quorate_storage::{
     backend::{BackendError, DurableRead, Generation, Result, Table, table},
     revision::Revision,
 };
 
 /// A granted lease.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub struct Lease {
     /// The time to live that a renewal restores, in seconds.
     pub granted_secs: i64,
     /// Remaining seconds at the leader's last checkpoint. 0 stands for the full TTL.
     pub remaining_secs: i64,
-    /// Attached keys, each with the revision of the put that attached it. Sorted, so that
-    /// permissions can be checked by range.
-    keys: BTreeMap<Box<[u8]>, Revision>,
+    keys: AttachedKeys,
+}
+
+/// The keys of a lease, each with the revision of the put that attached it. They are sorted, so
+/// that permissions can be checked by range.
+///
+/// A clone shares the keys. It can be read while a write locks the [`Lessor`], and then shows the
+/// changes that this write has made so far.
+#[derive(Clone, Debug, Default)]
+pub struct AttachedKeys(Arc<RwLock<Keys>>);
+
+type Keys = BTreeMap<Box<[u8]>, Revision>;
+
+impl AttachedKeys {
+    /// Locks the keys for reading.
+    pub(crate) fn read(&self) -> impl std::ops::Deref<Target = Keys> {
+        self.0.read()
+    }
 }
 
 impl Lease {
-    /// Returns the first attached key that is not below `from`.
-    pub(crate) fn key_from(&self, from: &[u8]) -> Option<&[u8]> {
-        let (key, _) = self
-            .keys
-            .range::<[u8], _>((Bound::Included(from), Bound::Unbounded))
-            .next()?;
-        Some(key)
+    /// Returns the attached keys without copying them.
+    pub fn attached(&self) -> &AttachedKeys {
+        &self.keys
     }
 
     /// Returns the attached keys in order.
     pub fn keys(&self) -> Vec<Bytes> {
         self.keys
+            .read()
             .keys()
             .map(|key| Bytes::copy_from_slice(key))
             .collect()
     }
 
     pub fn key_count(&self) -> usize {
-        self.keys.len()
+        self.keys.read().len()
     }
 
     /// The seconds that a new leader must wait at least before the lease expires.
@@ -79,7 +92,7 @@ impl Lessor {
                 Lease {
                     granted_secs: int(0)?,
                     remaining_secs: int(8)?,
-                    keys: BTreeMap::new(),
+                    keys: AttachedKeys::default(),
                 },
             );
         }
@@ -90,7 +103,7 @@ impl Lessor {
             let id = i64::from_be_bytes(id.try_into().map_err(|_| damaged())?);
             let revision = table::from_revision_key(tail).ok_or_else(damaged)?;
             let lease = leases.get_mut(&id).ok_or_else(damaged)?;
-            lease.keys.insert(value.into(), revision);
+            lease.keys.0.write().insert(value.into(), revision);
         }
         Ok(Self { leases })
     }
@@ -138,29 +151,14 @@ impl Lessor {
     /// there is no such lease.
     pub fn remove(&mut self, id: i64, out: &Generation) -> Option<Vec<Bytes>> {
         let lease = self.leases.remove(&id)?;
+        let keys = std::mem::take(&mut *lease.keys.0.write());
         out.delete_small(Table::Lease, &table::lease_key(id));
         out.delete_small_rows(
             Table::Attach,
-            lease
-                .keys
-                .values()
+            keys.values()
                 .map(|revision| table::attach_key(id, *revision)),
         );
-        Some(lease.keys.into_keys().map(Bytes::from).collect())
-    }
-
-    /// Removes all leases. Their keys stay.
-    pub fn clear(&mut self, out: &Generation) {
-        for (id, lease) in std::mem::take(&mut self.leases) {
-            out.delete_small(Table::Lease, &table::lease_key(id));
-            out.delete_small_rows(
-                Table::Attach,
-                lease
-                    .keys
-                    .into_values()
-                    .map(|revision| table::attach_key(id, revision)),
-            );
-        }
+        Some(keys.into_keys().map(Bytes::from).collect())
     }
 
     /// Records the remaining seconds that the leader has counted; 0 stands for the full TTL. An
@@ -180,7 +178,7 @@ impl Lessor {
             .expect("a put names only a lease that exists");
         // Copied, because the key shares the buffer of its request. That buffer would stay in
         // memory as long as the lease.
-        if let Some(before) = lease.keys.insert(key.as_ref().into(), revision) {
+        if let Some(before) = lease.keys.0.write().insert(key.as_ref().into(), revision) {
             out.delete_small(Table::Attach, &table::attach_key(id, before));
         }
         out.put_small(Table::Attach, &table::attach_key(id, revision), key);
@@ -189,7 +187,7 @@ impl Lessor {
     /// Detaches `key` from lease `id`.
     pub fn detach(&mut self, id: i64, key: &Bytes, out: &Generation) {
         if let Some(lease) = self.leases.get_mut(&id)
-            && let Some(revision) = lease.keys.remove(key.as_ref())
+            && let Some(revision) = lease.keys.0.write().remove(key.as_ref())
         {
             out.delete_small(Table::Attach, &table::attach_key(id, revision));
         }

@@ -12,9 +12,10 @@ impl NodeLoop {
     pub(super) fn handle_effects(&mut self) -> Result<(), LogFault> {
         loop {
             self.node.hold_committed(self.backlog.is_full());
-            let Some(effects) = self.node.poll() else {
+            let Some(mut effects) = self.node.poll() else {
                 break;
             };
+            (self.on_effects)(&mut effects);
             self.publish_status();
             let Effects {
                 mut send,

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use quorate_state::apply::Proposal;
+use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest};
+use quorate_raft::{Committed, EntryKind};
+use quorate_state::apply::{Effect, LeaseExpiry, Proposal};
 use quorate_storage::backend::Generation;
 use quorate_testing::SimulatedClock;
 
@@ -12,7 +14,6 @@ use crate::{
     runtime::clock::Clock,
     server::{
         consensus::mailbox::Inbox,
-        leases::expiry::run_lease_expiry,
         testing::{isolated_server, isolated_server_with},
     },
 };
@@ -32,15 +33,14 @@ fn leader_with_leases() -> (ServerHandle, impl Fn(u64)) {
             .write()
             .grant(id, ttl_secs, &Generation::default());
     }
-    server.leases.leadership(1, true);
-    server.leases.applied(1, &[], server.clock.now());
+    lead(&server);
     let pass = move |secs| clock.set(clock.now() + Duration::from_secs(secs), 0);
     pass(100);
     (server, pass)
 }
 
 /// Answers the waiting read with an index.
-fn answer_read(server: &ServerHandle) {
+fn answer_read(server: &ServerHandle, index: u64) {
     let mut inbox = Inbox::default();
     server.node.mailbox.take(&mut inbox);
     assert_eq!(inbox.reads.len(), 1, "one round at a time is asked for");
@@ -48,84 +48,101 @@ fn answer_read(server: &ServerHandle) {
         .reads
         .remove(0)
         .reply
-        .send(Ok(0))
+        .send(Ok(index))
         .expect("the call waits");
 }
 
-/// Regression: another member had acknowledged the grant, but the leader told the client that
-/// the lease was gone.
+/// Lets the member lead with the leases that it has now.
+fn lead(server: &ServerHandle) {
+    server.leases.reload(&server.clock);
+    server.leases.leadership(0, true);
+    server.leases.applied(0, &[], server.clock.now());
+    server.leases.finish_collection(0);
+}
+
+/// Commits `command` as the entry 1.
+fn commit(server: &ServerHandle, command: Command) {
+    let data = Proposal::prepare(Default::default(), &command)(1);
+    let entry = Committed {
+        index: 1,
+        term: 0,
+        kind: EntryKind::Proposal,
+        data,
+    };
+    server.leases.committed(&[entry], 0);
+}
+
+/// Applies the entry 1, which grants or revokes a lease.
+fn apply(server: &ServerHandle, effect: Effect) {
+    let mut lessor = server.state.lessor.write();
+    let out = Generation::default();
+    match effect {
+        Effect::LeaseGranted { id, ttl_secs } => assert!(lessor.grant(id, ttl_secs, &out)),
+        Effect::LeaseRevoked { id } => assert!(lessor.remove(id, &out).is_some()),
+        _ => panic!("{effect:?}"),
+    }
+    drop(lessor);
+    server.leases.applied(0, &[effect], server.clock.now());
+    server.progress.advance(1, 0);
+}
+
+/// Another member may have reported the entry to a client already.
 #[test]
-fn renewal_waits_for_a_grant_that_is_not_applied_yet() {
-    let server = isolated_server();
-    server.leases.leadership(1, true);
-    server.leases.applied(1, &[], Clock::System.now());
-    // Timeouts need a runtime.
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_time()
-        .build()
-        .expect("a runtime");
-    let _inside = runtime.enter();
-    let mut renewal = Box::pin(renew_leases_here(&server, &[7]));
-    assert!(
-        renewal.as_mut().now_or_never().is_none(),
-        "leadership is confirmed first"
-    );
-    answer_read(&server);
-    assert!(
-        renewal.as_mut().now_or_never().is_none(),
-        "then it catches up"
-    );
-    server
-        .state
-        .lessor
-        .write()
-        .grant(7, 5, &Generation::default());
-    answer_read(&server);
-    assert_eq!(renewal.as_mut().now_or_never(), Some(Ok(Some(vec![5]))));
-    let mut gone = Box::pin(renew_leases_here(&server, &[8, 7, 9]));
-    (0..2).for_each(|_| {
-        assert!(gone.as_mut().now_or_never().is_none());
-        answer_read(&server);
-    });
-    let answers = Some(Ok(Some(vec![0, 5, 0])));
-    assert_eq!(
-        gone.as_mut().now_or_never(),
-        answers,
-        "those that never were are gone; two rounds serve all"
-    );
+fn answer_waits_for_a_committed_entry_about_its_lease() {
+    let grant = Command::LeaseGrant(LeaseGrantRequest { id: 9, ttl: 5 });
+    let revoke = Command::LeaseRevoke(LeaseRevokeRequest { id: 7 });
+    let expire = Command::LeaseExpire(LeaseExpiry { id: 7, term: 0 });
+    for (command, effect, ttls) in [
+        (
+            Some(grant),
+            Effect::LeaseGranted { id: 9, ttl_secs: 5 },
+            [600, 5],
+        ),
+        (Some(revoke), Effect::LeaseRevoked { id: 7 }, [0, 0]),
+        (Some(expire), Effect::LeaseRevoked { id: 7 }, [0, 0]),
+        // The raft thread has not passed the entry on yet.
+        (None, Effect::LeaseRevoked { id: 7 }, [0, 0]),
+    ] {
+        let (server, _) = leader_with_leases();
+        if let Some(command) = command {
+            commit(&server, command);
+        }
+        let mut renewal = Box::pin(renew_leases_here(&server, &[7, 9]));
+        assert!(renewal.as_mut().now_or_never().is_none());
+        answer_read(&server, 1);
+        assert!(renewal.as_mut().now_or_never().is_none());
+        apply(&server, effect);
+        assert_eq!(renewal.now_or_never(), Some(Ok(Some(ttls.to_vec()))));
+    }
+}
+
+/// Regression: a lease expired while its renewal waited for a long write.
+#[test]
+fn renewal_counts_from_its_arrival_and_waits_for_no_other_entry() {
+    let (server, pass) = leader_with_leases();
+    commit(&server, Command::LeaseRevoke(LeaseRevokeRequest { id: 8 }));
+    let _applying = server.state.lessor.write();
+    pass(559);
+    let mut renewal = Box::pin(renew_leases_here(&server, &[7, 9]));
+    assert!(renewal.as_mut().now_or_never().is_none());
+    pass(2);
+    answer_read(&server, 1);
+    assert_eq!(renewal.now_or_never(), Some(Ok(Some(vec![600, 0]))));
 }
 
 /// Regression: a forwarded call blocked the raft thread during a long transaction, which caused
 /// an election.
 #[tokio::test]
-async fn calls_wait_for_a_write_without_blocking_their_thread() {
-    let (server, pass) = leader_with_leases();
-    let mut calls = Box::pin(async {
-        tokio::try_join!(
-            renew_leases_here(&server, &[7]),
-            lease_time_left_here(&server, 7, true)
-        )
-    });
-    assert!(calls.as_mut().now_or_never().is_none());
-    answer_read(&server);
+async fn question_for_keys_waits_for_a_write_without_blocking_its_thread() {
+    let (server, _) = leader_with_leases();
+    let mut call = Box::pin(lease_time_left_here(&server, 7, true));
+    assert!(call.as_mut().now_or_never().is_none());
+    answer_read(&server, 0);
     {
         let _applying = server.state.lessor.write();
-        assert!(calls.as_mut().now_or_never().is_none() && server.leases.is_leading());
-        assert!(
-            server.leases.waiting.try_write().is_err(),
-            "expiry waits for them"
-        );
-        pass(700);
+        assert!(call.as_mut().now_or_never().is_none());
     }
-    let (ttls, left) = calls.await.unwrap();
-    assert_eq!(
-        (ttls, left.unwrap().granted_ttl_secs),
-        (Some(vec![600]), 600)
-    );
-    assert_eq!(
-        server.leases.time_left(7, server.clock.now()),
-        Some(Duration::from_secs(600))
-    );
+    assert_eq!(call.await.unwrap().unwrap().granted_ttl_secs, 600);
 }
 
 #[tokio::test]
@@ -133,38 +150,18 @@ async fn lease_has_its_full_ttl_after_a_wait_for_an_expired_one() {
     let (server, pass) = leader_with_leases();
     let mut renewal = Box::pin(renew_leases_here(&server, &[7, 8]));
     assert!(renewal.as_mut().now_or_never().is_none());
-    answer_read(&server);
+    answer_read(&server, 0);
     assert!(
         renewal.as_mut().now_or_never().is_none(),
         "it waits for the revocation"
     );
     pass(10);
-    server
-        .state
-        .lessor
-        .write()
-        .remove(8, &Generation::default());
-    assert!(renewal.as_mut().now_or_never().is_none());
-    answer_read(&server);
+    apply(&server, Effect::LeaseRevoked { id: 8 });
     assert_eq!(renewal.await, Ok(Some(vec![600, 0])));
     assert_eq!(
         server.leases.time_left(7, server.clock.now()),
         Some(Duration::from_secs(600))
     );
-}
-
-#[tokio::test]
-async fn expiry_is_proposed_although_the_next_check_waits_for_renewals() {
-    let (server, pass) = leader_with_leases();
-    let mut expiry = Box::pin(run_lease_expiry(&server));
-    assert!(expiry.as_mut().now_or_never().is_none());
-    let _renewal = server.leases.waiting.try_read().unwrap();
-    pass(1);
-    answer_read(&server);
-    assert!(expiry.as_mut().now_or_never().is_none());
-    let mut inbox = Inbox::default();
-    server.node.mailbox.take(&mut inbox);
-    assert_eq!(inbox.proposals.len(), 1);
 }
 
 /// Otherwise the next leader would give the lease the remaining time of the checkpoint.
@@ -174,8 +171,7 @@ fn renewal_clears_the_checkpoint_of_a_lease() {
     let out = Generation::default();
     server.state.lessor.write().grant(7, 600, &out);
     server.state.lessor.write().checkpoint(7, 100, &out);
-    server.leases.leadership(1, true);
-    server.leases.applied(1, &[], Clock::System.now());
+    lead(&server);
     // Timeouts need a runtime.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
@@ -187,7 +183,7 @@ fn renewal_clears_the_checkpoint_of_a_lease() {
         renewal.as_mut().now_or_never().is_none(),
         "leadership is confirmed first"
     );
-    answer_read(&server);
+    answer_read(&server, 0);
     assert!(
         renewal.as_mut().now_or_never().is_none(),
         "the response waits for the proposal"

@@ -1,0 +1,171 @@
+//! Leases during long writes and changes of the leader.
+
+use std::time::Instant;
+
+use quorate_proto::{
+    authpb::permission::Type,
+    etcdserverpb::{
+        Compare, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseTimeToLiveRequest, PutRequest,
+        RangeRequest, RequestOp, StatusRequest, TxnRequest,
+        compare::{CompareTarget, TargetUnion},
+        request_op::Request,
+    },
+};
+use tonic::Status;
+
+use crate::common::{
+    Clients, Cluster,
+    auth::{self, DENIED, log_in, refused, with_token},
+    retry, wait_until,
+};
+
+const TTL_SECS: i64 = 600;
+/// The keys that the long write compares, and how often it does that.
+const KEYS: usize = 2000;
+const COMPARES: usize = 2000;
+
+/// Regression: the renewal waited for the write, and the lease expired meanwhile.
+#[tokio::test]
+async fn only_member_renews_during_a_long_write() {
+    renew_during_a_long_write(&Cluster::start(1, &FLAGS).await).await;
+}
+
+#[tokio::test]
+async fn leader_and_follower_renew_during_a_long_write() {
+    renew_during_a_long_write(&Cluster::stable(2, &FLAGS).await).await;
+}
+
+const FLAGS: [&str; 2] = ["--bcrypt-cost=4", "--max-txn-ops=2000"];
+
+async fn renew_during_a_long_write(cluster: &Cluster) {
+    let mut clients = cluster.clients().await;
+    let fill = TxnRequest {
+        success: (0..KEYS).map(|key| put(&format!("f{key}"))).collect(),
+        ..Default::default()
+    };
+    clients.kv.txn(fill).await.unwrap();
+    grant(&mut clients, 1).await;
+    let attached = PutRequest {
+        lease: 1,
+        ..auth::put("s")
+    };
+    clients.kv.put(attached).await.unwrap();
+    auth::enable(&mut clients, &[(Type::Readwrite, "s", "")]).await;
+    let alice = log_in(&mut clients, "alice").await;
+    let bob = log_in(&mut clients, "bob").await;
+    let root = log_in(&mut clients, "root").await;
+
+    let committed = async || {
+        let request = with_token(&root, StatusRequest {});
+        let status = clients.maintenance.clone().status(request).await;
+        status.unwrap().into_inner().raft_index
+    };
+    let before = committed().await;
+    let mut kv = clients.kv.clone();
+    let request = with_token(&root, long_write());
+    tokio::spawn(async move { kv.txn(request).await });
+    wait_until("the write is committed", async || {
+        committed().await > before
+    })
+    .await;
+
+    for endpoint in cluster.endpoints() {
+        let mut clients = Clients::to(&endpoint).await;
+        assert_eq!(renew(&mut clients, &alice, 1).await.unwrap(), TTL_SECS);
+        assert_eq!(renew(&mut clients, &alice, 3).await.unwrap(), 0);
+        assert_eq!(refused(renew(&mut clients, &bob, 1).await), DENIED);
+        let marker = RangeRequest {
+            serializable: true,
+            ..auth::range("done", "")
+        };
+        let found = clients.kv.range(with_token(&root, marker)).await.unwrap();
+        assert_eq!(
+            found.get_ref().count,
+            0,
+            "a renewal has waited for the write"
+        );
+    }
+}
+
+/// Returns a transaction that takes seconds to apply, and then puts the key "done".
+fn long_write() -> TxnRequest {
+    let compare = Compare {
+        key: "f".into(),
+        range_end: "g".into(),
+        target: CompareTarget::Value.into(),
+        target_union: Some(TargetUnion::Value("v".into())),
+        ..Default::default()
+    };
+    TxnRequest {
+        compare: vec![compare; COMPARES],
+        success: vec![put("done")],
+        failure: vec![put("done")],
+    }
+}
+
+/// The second election needs the member that was restarted after the first.
+#[tokio::test]
+async fn new_leaders_continue_the_time_of_leases() {
+    const ABANDONED: i64 = 1;
+    const RENEWED: i64 = 2;
+    let mut cluster = Cluster::start(3, &[]).await;
+    let mut clients = cluster.clients().await;
+    grant(&mut clients, ABANDONED).await;
+    let granted = Instant::now();
+    grant(&mut clients, RENEWED).await;
+
+    for kills in [true, false] {
+        let leader = cluster.leader().await;
+        let mut clients = Clients::to(&cluster.members[(leader + 1) % 3].endpoint()).await;
+        let aged = seconds_left(&mut clients, ABANDONED).await - 6;
+        wait_until("the leases are older", async || {
+            seconds_left(&mut clients, ABANDONED).await <= aged
+        })
+        .await;
+
+        let renewed = Instant::now();
+        assert_eq!(renew(&mut clients, "", RENEWED).await.unwrap(), TTL_SECS);
+        if kills {
+            cluster.members[leader].kill();
+        } else {
+            cluster.members[leader].pause();
+        }
+        // This call is forwarded to the failed leader first.
+        assert_eq!(renew(&mut clients, "", 3).await.unwrap(), 0);
+
+        let expected = TTL_SECS - granted.elapsed().as_secs().cast_signed();
+        let left = seconds_left(&mut clients, ABANDONED).await;
+        assert!(left < expected + 5, "{left} s instead of {expected} s");
+        let left = seconds_left(&mut clients, RENEWED).await;
+        let promised = TTL_SECS - renewed.elapsed().as_secs().cast_signed() - 1;
+        assert!(left >= promised, "{left} s instead of {promised} s");
+        if kills {
+            cluster.members[leader].restart().await;
+        }
+    }
+}
+
+fn put(key: &str) -> RequestOp {
+    RequestOp {
+        request: Some(Request::RequestPut(auth::put(key))),
+    }
+}
+
+async fn grant(clients: &mut Clients, id: i64) {
+    let request = LeaseGrantRequest { id, ttl: TTL_SECS };
+    clients.lease.lease_grant(request).await.unwrap();
+}
+
+async fn renew(clients: &mut Clients, token: &str, id: i64) -> Result<i64, Status> {
+    let request = with_token(token, tokio_stream::once(LeaseKeepAliveRequest { id }));
+    let mut responses = clients.lease.lease_keep_alive(request).await?.into_inner();
+    Ok(responses.message().await?.expect("a response").ttl)
+}
+
+async fn seconds_left(clients: &mut Clients, id: i64) -> i64 {
+    let request = LeaseTimeToLiveRequest { id, keys: false };
+    let answer = retry("the leader reports the remaining time", async || {
+        clients.lease.lease_time_to_live(request).await.ok()
+    });
+    answer.await.into_inner().ttl
+}
