@@ -96,7 +96,8 @@ pub fn weight(message: &wire::Message) -> usize {
         .entries
         .iter()
         .map(|entry| ENTRY + entry.data.len() + entry.context.len());
-    MESSAGE + message.context.len() + entries.sum::<usize>()
+    let leases = size_of_val(&message.renewed_leases[..]);
+    MESSAGE + message.context.len() + leases + entries.sum::<usize>()
 }
 
 #[cfg(test)]
