@@ -156,6 +156,7 @@ impl Lmdb {
         let environment = Environment {
             readers: Arc::new(Readers::new(&env)),
             file: Arc::new(file),
+            writing: Mutex::default(),
             writeback: None,
             env,
         };
@@ -361,11 +362,7 @@ impl Durable for Lmdb {
     }
 
     fn sizes(&self) -> Result<Sizes> {
-        let in_use = self
-            .environment
-            .env
-            .non_free_pages_size()
-            .map_err(fault(&self.environment.file.place, "size"))?;
+        let in_use = self.environment.bytes_in_use()?;
         let file = &self.environment.file;
         // The lock comes first, so that no count goes back to an older commit.
         let mut etcd_pages = self.etcd_pages.lock();
@@ -395,14 +392,10 @@ impl Durable for Lmdb {
     }
 
     fn check_pages(&self) -> Result<()> {
-        // The read transaction keeps pages from being reused during the check. The write
-        // transaction prevents commits while the meta pages are read.
+        // The read transaction keeps pages from being reused during the check. The lock
+        // prevents commits while the meta pages are read.
         let _reader = self.read()?;
-        let no_commits = self
-            .environment
-            .env
-            .write_txn()
-            .map_err(fault(&self.environment.file.place, "check"))?;
+        let no_commits = self.environment.writing.lock();
         pages::check_in_use(&self.environment.file.handle.0, no_commits)
             .map_err(|error| page_error(error, &self.environment.file.place))
     }
@@ -439,6 +432,28 @@ mod tests {
             );
         }
         assert!(std::fs::read(&path).unwrap() == before);
+    }
+
+    /// Regression test: an idle member wrote LMDB's lock file again and again.
+    #[test]
+    fn periodic_work_changes_no_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let lmdb = Lmdb::open(&directory.path().join("db")).unwrap();
+        let work = || {
+            lmdb.sizes().unwrap();
+            lmdb.pack(1).unwrap();
+            lmdb.check_pages().unwrap();
+        };
+        work();
+        // After a sync, the first write to a mapped page sets the time of its file.
+        let lock = File::open(directory.path().join("db-lock")).unwrap();
+        lock.sync_all().unwrap();
+        lock.set_modified(std::time::UNIX_EPOCH).unwrap();
+        work();
+        assert_eq!(
+            lock.metadata().unwrap().modified().unwrap(),
+            std::time::UNIX_EPOCH
+        );
     }
 
     /// Regression test: LMDB's lock file was sparse. When a member opened a received snapshot on a

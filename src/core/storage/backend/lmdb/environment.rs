@@ -22,10 +22,15 @@ use crate::writeback::Writeback;
 const DISK_FULL_BYTES: u64 = 16 * 1024 * 1024;
 
 /// LMDB's handle for a file, with the open read transactions.
+///
+/// Each new transaction changes LMDB's lock file, which the system then writes to the disk. So
+/// periodic work must use the idle read transactions, or an idle member would wear its disk.
 pub(super) struct Environment {
     pub env: Env<WithoutTls>,
     pub file: Arc<OpenFile>,
     pub readers: Arc<Readers>,
+    /// Locked during each write transaction.
+    pub writing: Mutex<()>,
     /// Present if commits are not synced.
     pub writeback: Option<Mutex<Writeback>>,
 }
@@ -33,6 +38,7 @@ pub(super) struct Environment {
 impl Environment {
     /// Runs a write transaction and commits it.
     pub(super) fn write<T>(&self, fill: impl FnOnce(&mut RwTxn<'_>) -> Result<T>) -> Result<T> {
+        let _writing = self.writing.lock();
         let mut txn = self
             .env
             .write_txn()
@@ -49,6 +55,19 @@ impl Environment {
         }
         self.readers.committed(allocated(&self.env));
         Ok(result)
+    }
+
+    /// Returns the size of the pages in use, which is measured once for each commit.
+    pub(super) fn bytes_in_use(&self) -> Result<u64> {
+        let commit = self.readers.newest.load();
+        if let Some(bytes) = commit.in_use.get() {
+            return Ok(*bytes);
+        }
+        let bytes = self
+            .env
+            .non_free_pages_size()
+            .map_err(fault(&self.file.place, "size"))?;
+        Ok(*commit.in_use.get_or_init(|| bytes))
     }
 
     /// Replaces the error of a failed write if the disk is full. LMDB reports a short write as
@@ -111,6 +130,8 @@ impl OpenFile {
 pub(super) struct Commit {
     /// The file size after it.
     allocated: u64,
+    /// The size of the pages in use after it.
+    in_use: OnceLock<u64>,
     /// The cache, with LMDB's number of the commit that it is for.
     nodes: OnceLock<(usize, NodeCache)>,
 }
