@@ -243,6 +243,8 @@ impl ApplyLoop {
             began = finished;
         }
         applier.end_batch();
+        self.flush
+            .count_applied(&entries[..batch.entries], self.clock.now() - started);
 
         batch.unflushed_bytes = self.backend.state().active.bytes();
         let unflushed_changes = self.backend.state().active.len();

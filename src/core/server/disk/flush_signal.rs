@@ -12,10 +12,12 @@ use std::{
 };
 
 use crossbeam_channel::{Receiver, Sender};
-use quorate_raft::AppliedState;
+use parking_lot::Mutex;
+use quorate_raft::{AppliedState, Committed};
 use quorate_storage::backend::Sizes;
 use tokio::sync::oneshot;
 
+use super::flush_policy::Replay;
 use crate::server::apply::apply_progress::ApplyProgress;
 
 /// Limits for the number of changes after which a generation is closed. See [`changes_per_flush`].
@@ -58,6 +60,7 @@ struct Shared {
     changes_per_flush: AtomicUsize,
     /// Whether a flush was requested for the size of the active generation.
     is_full: AtomicBool,
+    replay: Mutex<Replay>,
     flushed: ApplyProgress,
     stopped: AtomicBool,
     slow_apply: Duration,
@@ -137,8 +140,23 @@ impl FlushSignal {
         }
     }
 
-    /// Lets [`Self::request_if_full`] request a flush again, for the next generation.
-    pub(super) fn clear_full(&self) {
+    /// Counts entries that were applied to the active generation in this `time`.
+    pub(crate) fn count_applied(&self, entries: &[Committed], time: Duration) {
+        let bytes: usize = entries.iter().map(|entry| entry.data.len()).sum();
+        let mut replay = self.shared.replay.lock();
+        replay.entries += entries.len() as u64;
+        replay.bytes += bytes as u64;
+        replay.time += time;
+    }
+
+    /// Returns the sums of [`Self::count_applied`] for the active generation.
+    pub(super) fn replay(&self) -> Replay {
+        *self.shared.replay.lock()
+    }
+
+    /// Begins to count for the next generation, which may request its own flush.
+    pub(super) fn begin_generation(&self) {
+        *self.shared.replay.lock() = Replay::default();
         self.shared.is_full.store(false, Ordering::Relaxed);
     }
 

@@ -1,7 +1,7 @@
 //! The flush thread: writes closed generations to the disk and deletes compacted history.
 //!
-//! A generation collects applied changes in memory. It is closed when it is large or about a second
-//! old. One flush is one synced commit with:
+//! A generation collects applied changes in memory. It is closed when it is large, or when the
+//! [policy](super::flush_policy) says so. One flush is one synced commit with:
 //! - the records of the generation, and its index entries in key order;
 //! - its small rows, with the applied index;
 //! - one slice of the sweep, which deletes compacted records.
@@ -35,6 +35,7 @@ use quorate_storage::backend::{Backend, BackendError, Batch, Compressor, Durable
 
 use super::{
     defragmentation::Defragmentation,
+    flush_policy::Unflushed,
     flush_signal::{DefragmentReply, FlushSignal, WAKES_MAX, Wake},
     state_files::BackendFiles,
     sweep_progress::{Slice, SweepProgress},
@@ -47,11 +48,8 @@ use crate::{
     },
 };
 
-/// Longest time before a change is written to the tables on disk. The raft log already has it.
-const FLUSH_INTERVAL: Duration = Duration::from_millis(1000);
-/// The interval while a long read transaction makes the file grow. Keys that change often are then
-/// written less often.
-const FLUSH_INTERVAL_GROWING: Duration = Duration::from_secs(10);
+/// How often the thread checks whether a flush is due, and measures the disk.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The sweep pauses when the file has grown by this part (1/8) during a read transaction.
 const GROWTH_PART: u64 = 8;
 /// Records in one sweep plan. More records save writes but take up to 64 bytes of memory each.
@@ -162,7 +160,7 @@ impl Flusher {
             let first = if has_work {
                 None
             } else {
-                self.wait_for_next_flush()
+                self.wait_for_next_flush(began, &on_disk)?
             };
             // One flush serves all queued requests for a flush.
             let queued = self.woken.try_iter().take(WAKES_MAX);
@@ -174,15 +172,33 @@ impl Flusher {
         }
     }
 
-    /// Waits for a request, or until the next flush is due.
-    fn wait_for_next_flush(&self) -> Option<Wake> {
-        let latest = self.clock.now() + FLUSH_INTERVAL_GROWING;
+    /// Waits for a request, or until the next flush is due. The last one began at `last`.
+    fn wait_for_next_flush(&self, last: Instant, on_disk: &OnDisk) -> Result<Option<Wake>> {
         loop {
+            let entries_before = self.signal.replay().entries;
             // A timeout is the normal case: the interval has passed.
-            let request = self.woken.recv_timeout(FLUSH_INTERVAL).ok();
-            if request.is_some() || !self.is_growing() || self.clock.now() >= latest {
-                return request;
+            let request = self.woken.recv_timeout(CHECK_INTERVAL).ok();
+            let may_sweep = self.slice(on_disk).is_some();
+            if request.is_some() || may_sweep || self.unflushed(last, entries_before).is_due() {
+                return Ok(request);
             }
+            self.measure_disk()?;
+            return_free_memory();
+        }
+    }
+
+    /// Describes the changes since the flush at `last`. The previous check saw `entries_before`.
+    fn unflushed(&self, last: Instant, entries_before: u64) -> Unflushed {
+        let replay = self.signal.replay();
+        let state = self.backend.state();
+        Unflushed {
+            age: self.clock.now() - last,
+            replay,
+            is_quiet: replay.entries == entries_before,
+            read_steps: state.active.read_steps(),
+            has_range_delete: state.active.layers().count() > 1,
+            is_growing: self.is_growing(),
+            usable_bytes: self.signal.usable_bytes(),
         }
     }
 
@@ -380,7 +396,7 @@ impl Flusher {
     /// with it.
     fn close(&self, on_disk: &OnDisk) -> Option<(ClosedGeneration, Option<Slice>)> {
         let mut applier = self.applier.lock();
-        self.signal.clear_full();
+        self.signal.begin_generation();
         if applier.is_half_applied() {
             // The member is stopping. The log has all entries that are not flushed.
             return None;

@@ -2,7 +2,7 @@
 //!
 //! - [`flusher`] is the thread that writes applied changes to the file. It also deletes compacted
 //!   history ([`sweep_progress`]) and runs a [`defragmentation`].
-//! - [`flush_signal`] is how other threads reach that thread.
+//! - [`flush_signal`] is how other threads reach that thread, and [`flush_policy`] when it flushes.
 //! - [`auto_compaction`] proposes compactions on a schedule.
 //! - [`space`] warns when the space quota or the disk is nearly full, and ends the NOSPACE alarm.
 //! - [`snapshot_source`] reads the state for another member, and [`received_snapshots`] stores it.
@@ -10,6 +10,7 @@
 
 pub(crate) mod auto_compaction;
 pub(crate) mod defragmentation;
+pub(crate) mod flush_policy;
 pub(crate) mod flush_signal;
 pub(crate) mod flusher;
 pub(crate) mod received_snapshots;

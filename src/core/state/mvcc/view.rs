@@ -102,6 +102,7 @@ impl View {
         steps_left: &mut usize,
         mut each: impl FnMut(UnflushedChange),
     ) {
+        let steps_before = *steps_left;
         let first = IndexKey::new(range.start().clone(), self.upper);
         let end = range.end();
         for layer in self
@@ -133,6 +134,7 @@ impl View {
                 }
             }
         }
+        self.state.active.add_read_steps(steps_before - *steps_left);
     }
 
     /// Returns the record of a version that [`Self::get`] or a scan found.

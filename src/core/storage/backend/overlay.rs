@@ -180,6 +180,7 @@ pub struct Generation {
     keys: KeyFilter,
     small: Mutex<SmallRows>,
     bytes: AtomicUsize,
+    read_steps: AtomicUsize,
 }
 
 impl Drop for Generation {
@@ -356,6 +357,18 @@ impl Generation {
     /// The approximate memory usage, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes.load(Atomic::Relaxed)
+    }
+
+    /// Counts the changes that a read has stepped over, and would not have after a flush.
+    pub fn add_read_steps(&self, steps: usize) {
+        if steps > 0 {
+            self.read_steps.fetch_add(steps, Atomic::Relaxed);
+        }
+    }
+
+    /// The sum of [`Self::add_read_steps`].
+    pub fn read_steps(&self) -> usize {
+        self.read_steps.load(Atomic::Relaxed)
     }
 
     /// The number of versions.

@@ -7,7 +7,7 @@ use std::{
 
 use quorate_storage::backend::{Compressor, Result};
 
-use super::{Defragmenting, FLUSH_INTERVAL, Flusher};
+use super::{CHECK_INTERVAL, Defragmenting, Flusher};
 use crate::server::disk::{
     defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation},
     flush_signal::DefragmentReply,
@@ -87,10 +87,10 @@ impl Flusher {
         Ok(false)
     }
 
-    /// Packs records until the next flush is due. Returns whether there may be more to pack.
+    /// Packs records for at most a second. Returns whether there may be more to pack.
     pub(super) fn pack(&self) -> Result<bool> {
         let durable = Arc::clone(&self.backend.state().durable);
-        let until = self.clock.now() + FLUSH_INTERVAL;
+        let until = self.clock.now() + CHECK_INTERVAL;
         // A step needs new pages before it frees the old ones.
         let free = || {
             self.files

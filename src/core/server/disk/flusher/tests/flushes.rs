@@ -8,7 +8,8 @@ use std::{
 use quorate_proto::etcdserverpb::LeaseGrantRequest;
 use quorate_state::{
     apply::{Command, read_applied},
-    mvcc::{StoredRevisions, hash_state},
+    key_range::KeyRange,
+    mvcc::{StoredRevisions, View, hash_state},
 };
 use quorate_storage::backend::{Durable, Table};
 
@@ -38,6 +39,30 @@ fn full_generation_requests_one_flush() {
         assert_eq!(flusher.woken.try_iter().count(), 1);
         flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
     }
+}
+
+#[test]
+fn counts_over_unflushed_changes_make_a_flush_due() {
+    let world = World::new();
+    let (flusher, signal) = world.flusher();
+    let entries: Vec<_> = (1..=100).map(|index| put(index, "a")).collect();
+    signal.count_applied(&entries, Duration::ZERO);
+    world.apply(entries);
+    let is_due = |entries_before| {
+        flusher
+            .unflushed(Clock::System.now(), entries_before)
+            .is_due()
+    };
+    assert!(!is_due(99) && is_due(100));
+
+    let view = View::new(world.backend.state(), 101);
+    let range = KeyRange::new(&"a".into(), &"b".into());
+    for _ in 0..1000 {
+        assert_eq!(view.count(&range, &mut 1000).unwrap(), 1);
+    }
+    assert!(is_due(99));
+    flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
+    assert_eq!(signal.replay().entries, 0);
 }
 
 /// Regression: any read during a commit let the next generation of a small store grow to 50 MB.

@@ -1,0 +1,106 @@
+//! Decides each second whether the changes in memory are flushed.
+//!
+//! The raft log has made them durable already. A flush rewrites each leaf of the index that they
+//! touch, so one large flush writes far less than many small ones. Changes therefore wait until
+//! waiting has a cost. Their memory is limited by [`flush_signal`](super::flush_signal).
+
+use std::time::Duration;
+
+/// Longest time between the beginnings of two flushes. Scripts copy the state file, and rely on it.
+const AGE_MAX: Duration = Duration::from_secs(30);
+/// Shortest time between two flushes while a long read transaction makes the file grow.
+const AGE_MIN_GROWING: Duration = Duration::from_secs(10);
+/// Limits for what a restart must apply again. They also cover entries that change no key.
+const REPLAY_TIME_MAX: Duration = Duration::from_millis(500);
+const REPLAY_ENTRIES_MAX: u64 = 50_000;
+const REPLAY_BYTES_MAX: u64 = 64 << 20;
+/// The log is cut only behind a flush, and may take this part (1/16) of the usable space until then.
+const USABLE_PART: u64 = 16;
+/// Steps that counts may take through the changes in memory, which is a few milliseconds of work.
+const READ_STEPS_MAX: usize = 100_000;
+
+/// The entries that were applied since the last flush began.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Replay {
+    pub entries: u64,
+    pub bytes: u64,
+    /// How long it took to apply them.
+    pub time: Duration,
+}
+
+/// The facts about the changes in memory.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Unflushed {
+    /// The time since the last flush began.
+    pub age: Duration,
+    pub replay: Replay,
+    /// Whether no entry was applied since the last check.
+    pub is_quiet: bool,
+    /// The changes that reads have stepped over.
+    pub read_steps: usize,
+    /// Whether there is a delete of many keys, which each read must check.
+    pub has_range_delete: bool,
+    /// Whether a long read transaction makes the file grow with each flush.
+    pub is_growing: bool,
+    /// Disk space for new data.
+    pub usable_bytes: u64,
+}
+
+impl Unflushed {
+    /// Whether a flush must begin now.
+    pub(super) fn is_due(&self) -> bool {
+        if self.is_growing && self.age < AGE_MIN_GROWING {
+            return false;
+        }
+        let Replay {
+            entries,
+            bytes,
+            time,
+        } = self.replay;
+        let slows_restart =
+            time >= REPLAY_TIME_MAX || entries >= REPLAY_ENTRIES_MAX || bytes >= REPLAY_BYTES_MAX;
+        let fills_disk = bytes >= self.usable_bytes / USABLE_PART;
+        let slows_reads = self.read_steps >= READ_STEPS_MAX || self.has_range_delete;
+        self.is_quiet || self.age >= AGE_MAX || slows_restart || fills_disk || slows_reads
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn steady_writes_wait_until_waiting_has_a_cost() {
+        let steady = Unflushed {
+            age: Duration::from_secs(9),
+            replay: Replay {
+                entries: 5000,
+                bytes: 4 << 20,
+                time: Duration::from_millis(50),
+            },
+            is_quiet: false,
+            read_steps: 5000,
+            has_range_delete: false,
+            is_growing: false,
+            usable_bytes: u64::MAX,
+        };
+        assert!(!steady.is_due());
+        let causes: [fn(&mut Unflushed); 8] = [
+            |facts| facts.age = Duration::from_secs(30),
+            |facts| facts.is_quiet = true,
+            |facts| facts.replay.time *= 10,
+            |facts| facts.replay.entries *= 10,
+            |facts| facts.replay.bytes *= 16,
+            |facts| facts.usable_bytes = 60 << 20,
+            |facts| facts.read_steps *= 20,
+            |facts| facts.has_range_delete = true,
+        ];
+        for cause in causes {
+            let mut facts = steady;
+            cause(&mut facts);
+            assert!(facts.is_due(), "{facts:?}");
+            facts.is_growing = true;
+            assert_eq!(facts.is_due(), facts.age != steady.age, "{facts:?}");
+        }
+    }
+}
