@@ -11,7 +11,7 @@ const GROUP_LIMITS: [&str; 2] = [
 ];
 
 /// Returns the memory of the machine, or the control group's limit if that is lower.
-fn memory_bytes() -> u64 {
+pub(super) fn memory_bytes() -> u64 {
     let machine = rustix::system::sysinfo();
     let machine_bytes = machine.totalram.saturating_mul(machine.mem_unit.into());
     // A missing file and the text "max" mean no limit.

@@ -24,6 +24,7 @@ mod memory;
 mod new_member;
 mod opening;
 mod ports;
+mod preload;
 mod preparation;
 mod repair;
 mod run;

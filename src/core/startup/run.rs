@@ -11,6 +11,7 @@ use super::{
     error::ServeError,
     joining,
     ports::{Monitoring, ServingPorts},
+    preload::preload_state,
     preparation::{Prepared, prepare},
     repair,
     running_member::RunningMember,
@@ -99,6 +100,7 @@ fn serve(
     member_tls.report_to(&metrics);
     let member = RunningMember::start(config, new_member, stop, &metrics, peers, &member_tls)?;
     let server = member.server().clone();
+    preload_state(&server);
     jobs.spawn(run_lease_ages(server.clone(), Arc::clone(member.outbox()) as _).boxed());
     jobs.spawn(run_background_jobs(server.clone()).boxed());
     if is_restart {

@@ -1,6 +1,6 @@
 //! The interface of the tables on disk. LMDB implements it, and so does the memory store of tests.
 
-use super::{BackendError, Dictionaries, NodeCache, Result, Table};
+use super::{BackendError, Dictionaries, NodeCache, Preload, Result, Table};
 
 /// Disk usage in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,6 +42,10 @@ pub trait Durable: Send + Sync + 'static {
     /// Checks the structure of the file, if there is one.
     fn check_pages(&self) -> Result<()> {
         Ok(())
+    }
+    /// Prepares to read the file into the system's cache, if there is a file.
+    fn preload(&self) -> std::io::Result<Option<Preload>> {
+        Ok(None)
     }
     /// Returns the number of open read transactions, if they are counted.
     fn open_readers(&self) -> usize {

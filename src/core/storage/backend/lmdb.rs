@@ -14,6 +14,7 @@ mod estimate;
 mod etcd_pages;
 mod etcd_size;
 mod packing;
+mod preload;
 mod raw;
 mod read;
 mod read_ahead;
@@ -39,7 +40,7 @@ use self::{
     removal::GradualRemoval,
     write::LmdbBatch,
 };
-pub use self::{estimate::SizeEstimate, etcd_size::etcd_record_bytes};
+pub use self::{estimate::SizeEstimate, etcd_size::etcd_record_bytes, preload::Preload};
 use super::{
     BackendError, Batch, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages,
     table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE, meta},
@@ -151,6 +152,7 @@ impl Lmdb {
             dictionaries: Dictionaries::default(),
             place: place.to_owned(),
             handle,
+            is_preloading: Arc::default(),
             directory_lock: Default::default(),
         };
         let environment = Environment {
@@ -398,6 +400,12 @@ impl Durable for Lmdb {
         let no_commits = self.environment.writing.lock();
         pages::check_in_use(&self.environment.file.handle.0, no_commits)
             .map_err(|error| page_error(error, &self.environment.file.place))
+    }
+
+    fn preload(&self) -> std::io::Result<Option<Preload>> {
+        let file = &self.environment.file;
+        let handle = file.handle.0.try_clone()?;
+        Ok(Some(Preload::new(handle, Arc::clone(&file.is_preloading))))
     }
 
     fn open_readers(&self) -> usize {

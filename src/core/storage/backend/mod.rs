@@ -39,7 +39,7 @@ pub use dictionaries::Dictionaries;
 pub use durable::{Batch, Durable, DurableRead, Row, Rows, Sizes};
 pub use error::{BackendError, DAMAGE_REMEDY, OLD_DATA_REMEDY, Result};
 pub use index::Version;
-pub use lmdb::{Lmdb, SizeEstimate, etcd_record_bytes};
+pub use lmdb::{Lmdb, Preload, SizeEstimate, etcd_record_bytes};
 pub use node_cache::NodeCache;
 pub use overlay::{Found, Generation, IndexKey, OverlayVersion, RangeDelete};
 pub use pages::{

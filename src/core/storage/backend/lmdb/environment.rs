@@ -2,7 +2,7 @@
 
 use std::sync::{
     Arc, OnceLock, Weak,
-    atomic::{AtomicUsize, Ordering},
+    atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 
 use arc_swap::ArcSwap;
@@ -98,6 +98,8 @@ pub(super) struct OpenFile {
     /// The path of the file, for error messages.
     pub place: String,
     pub handle: GradualRemoval,
+    /// Whether a [`Preload`](super::Preload) of this file exists.
+    pub is_preloading: Arc<AtomicBool>,
     /// Keeps the data directory locked while any transaction is open.
     pub directory_lock: OnceLock<Arc<std::fs::File>>,
 }

@@ -3,13 +3,13 @@
 //! A row's checksum shows that the row is right, but not that it is the right row. So a scan also
 //! checks the layout of each leaf, and the row before its start.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
 use super::{
     super::{BackendError, Dictionaries, DurableRead, NodeCache, Result, Row, Rows, Table, pages},
     environment::{Commit, Environment, OpenFile, Readers, fault, page_error},
     raw::{MappedRow, MappedRows, RawValue, ReadTxn, Tree},
-    read_ahead::ReadAhead,
+    read_ahead::{ReadAhead, read_around},
     rows::{checked_joined_row, checked_row},
 };
 
@@ -110,6 +110,9 @@ impl DurableRead for LmdbRead {
             let found =
                 RawValue::get(self.txn(), tree, key).map_err(fault(&self.file.place, "read"))?;
             if let Some(value) = found {
+                if table == Table::Record && self.file.is_preloading.load(Ordering::Relaxed) {
+                    read_around(value.bytes());
+                }
                 return self.file.checked_value(table, key, value).map(Some);
             }
         }

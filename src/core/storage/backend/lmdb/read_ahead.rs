@@ -9,8 +9,10 @@ use rustix::mm::{Advice, madvise};
 
 /// Bytes that are requested at a time. Linux may ignore the rest of a larger request. Pages within
 /// this distance count as sequential.
-const STEP_BYTES: usize = 128 << 10;
+pub(super) const STEP_BYTES: usize = 128 << 10;
 const AHEAD_BYTES_MAX: usize = 2 << 20;
+/// The size of the blocks of [`read_around`].
+const AROUND_BYTES: usize = 512 << 10;
 
 /// The recent addresses of one scan.
 #[derive(Default)]
@@ -28,15 +30,7 @@ impl ReadAhead {
             .next_request(bytes.as_ptr().addr(), bytes.len())
             .step_by(STEP_BYTES)
         {
-            // SAFETY: this advice changes no memory. If it fails, the scan is only slower.
-            #[expect(unsafe_code, reason = "other kinds of advice are unsafe")]
-            let _ = unsafe {
-                madvise(
-                    ptr::without_provenance_mut(start),
-                    STEP_BYTES,
-                    Advice::WillNeed,
-                )
-            };
+            request(start, STEP_BYTES);
         }
     }
 
@@ -59,6 +53,25 @@ impl ReadAhead {
         self.requested.end = start.max((at + ahead).next_multiple_of(STEP_BYTES));
         start..self.requested.end
     }
+}
+
+/// Requests the block of the memory map in which `bytes` begin.
+pub(super) fn read_around(bytes: &[u8]) {
+    let at = bytes.as_ptr().addr();
+    request(at - at % AROUND_BYTES, AROUND_BYTES);
+}
+
+/// Asks the system to read mapped pages, without waiting for them.
+fn request(address: usize, bytes: usize) {
+    // SAFETY: this advice changes no memory. If it fails, reads are only slower.
+    #[expect(unsafe_code, reason = "other kinds of advice are unsafe")]
+    let _ = unsafe {
+        madvise(
+            ptr::without_provenance_mut(address),
+            bytes,
+            Advice::WillNeed,
+        )
+    };
 }
 
 #[cfg(test)]
