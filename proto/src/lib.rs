@@ -14,10 +14,14 @@
 )]
 
 pub mod json;
+pub mod nested_txn;
 pub mod tree_path;
 mod unary;
 
 pub use unary::Encoded;
+
+/// The error in a `Status` response, and in the health checks, of a member whose writes stall.
+pub const CANNOT_COMMIT: &str = "quorate: the cluster has a leader, but commits nothing";
 
 /// Keys, values and events.
 pub mod mvccpb {

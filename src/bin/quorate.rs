@@ -14,8 +14,9 @@ mod cmd;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The number of `mi_option_purge_delay` in mimalloc 3, and its value in milliseconds. With the
-/// default of a second, a busy server would keep half as much memory again as it uses.
-const PURGE_DELAY: (i32, std::ffi::c_long) = (15, 50);
+/// default of a second, a busy server would keep half as much memory again as it uses. With a much
+/// shorter one, the buffers of large values would cause new page faults after each flush.
+const PURGE_DELAY: (i32, std::ffi::c_long) = (15, 200);
 
 fn main() -> ExitCode {
     // SAFETY: options may be set at any time, and no other thread runs yet.

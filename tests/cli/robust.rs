@@ -6,6 +6,7 @@
 //! | `slow_reader` | watchers that stop reading |
 //! | `malformed` | invalid HTTP/2 and protobuf |
 //! | `too_large` | requests over the size limits |
+//! | `within_flags` | extreme requests that the flags allow |
 //! | `leaderless` | members that lose their leader or the quorum |
 //! | `paused` | a leader process that is paused and continued |
 //! | `start_stop` | a second server on the same directory or port, and shutdown |
@@ -20,3 +21,4 @@ mod slow_reader;
 pub mod stalled_clients;
 mod start_stop;
 mod too_large;
+mod within_flags;

@@ -12,6 +12,7 @@
 //! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second. Some tests need root, `unshare`, kube-apiserver and PostgreSQL, or micromamba to install those two |
 //! | `faults` | Go, and root or user namespaces |
 //! | `image` | root, `unshare` of util-linux, and curl |
+//! | `loads` | Go for etcd, and strace |
 //! | `networks` | root, iproute2 and `/dev/net/tun` |
 //! | `prometheus` | Prometheus, or apt to download it |
 //! | `terminal` | `script` of util-linux |
@@ -52,6 +53,7 @@ mod costs;
 mod etcd;
 mod faults;
 mod image;
+mod loads;
 mod networks;
 mod programs;
 mod prometheus;

@@ -93,7 +93,7 @@ impl<'a> Runner<'a> {
     async fn compare(&mut self, planned: &SuiteLoad) -> anyhow::Result<()> {
         let sides = match self.kept.take() {
             Some(sides) => sides,
-            None => self.start_servers().await?,
+            None => self.start_servers(planned.server_flags).await?,
         };
         if let Some(job) = &planned.fill {
             self.fill(job, &sides.ours).await?;
@@ -131,10 +131,11 @@ impl<'a> Runner<'a> {
         Ok(())
     }
 
-    async fn start_servers(&self) -> anyhow::Result<Sides> {
+    async fn start_servers(&self, flags: &[&str]) -> anyhow::Result<Sides> {
         let plan = self.plan;
         let credentials = self.credentials.as_ref();
-        let start = |command| Servers::start(command, plan.members, &plan.directory, credentials);
+        let start =
+            |command| Servers::start(command, flags, plan.members, &plan.directory, credentials);
         let (ours, theirs) =
             tokio::try_join!(start(None), start(Some(plan.other_command.as_str())))?;
         Ok(Sides { ours, theirs })

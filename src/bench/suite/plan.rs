@@ -26,6 +26,8 @@ pub struct SuiteLoad {
     pub name: &'static str,
     /// The command line that the report shows.
     pub arguments: &'static str,
+    /// Further flags for the members of both sides.
+    pub server_flags: &'static [&'static str],
     /// Writes the keys that the load reads. It runs once on each side, and is not measured.
     pub fill: Option<Job>,
     /// What each round runs.

@@ -56,6 +56,7 @@ impl Servers {
     /// serve.
     pub(crate) async fn start(
         command: Option<&str>,
+        flags: &[&str],
         members: u32,
         parent: &Path,
         credentials: Option<&Credentials>,
@@ -64,7 +65,7 @@ impl Servers {
         let context = || format!("cannot start {}", command.unwrap_or("quorate"));
         let mut starts = 1;
         loop {
-            let mut servers = Servers::spawn(command, members as usize, parent, credentials)
+            let mut servers = Servers::spawn(command, flags, members as usize, parent, credentials)
                 .with_context(context)?;
             match Box::pin(servers.wait_until_ready(tls)).await {
                 Ok(()) => {
@@ -86,6 +87,7 @@ impl Servers {
     /// Starts the processes of a new cluster on free ports. Does not wait until they are ready.
     fn spawn(
         command: Option<&str>,
+        flags: &[&str],
         members: usize,
         parent: &Path,
         credentials: Option<&Credentials>,
@@ -130,6 +132,7 @@ impl Servers {
                     peer,
                 ])
                 .args(credentials.into_iter().flat_map(Credentials::server_flags))
+                .args(flags)
                 .arg("--data-dir")
                 .arg(data)
                 .stdin(Stdio::null())

@@ -2,6 +2,7 @@
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_proto::{
+    CANNOT_COMMIT,
     etcdserverpb::{Member, RangeRequest, StatusRequest},
     metadata::{ETCD_MODE, QUORATE},
 };
@@ -102,6 +103,9 @@ pub(super) async fn probe_endpoint(
     let header = status.header.unwrap_or_default();
 
     let read_error = match role {
+        Role::Voter if status.errors.iter().any(|error| error == CANNOT_COMMIT) => {
+            Some(CANNOT_COMMIT.to_owned())
+        }
         Role::Voter => check_read(&client, deadline).await,
         Role::Learner => None,
     };

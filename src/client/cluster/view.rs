@@ -62,7 +62,7 @@ pub struct MemberStatus {
     pub is_quorate: bool,
     /// In etcd mode, the cluster version that it keeps.
     pub etcd_mode: Option<String>,
-    /// Why it cannot serve linearizable reads.
+    /// Why it cannot serve linearizable reads, or writes.
     pub read_error: Option<String>,
 }
 

@@ -16,7 +16,7 @@ pub(crate) const REPORT_DEFAULT: &str = "bench-report.html";
 const ROUND_DEFAULT: Duration = Duration::from_secs(3);
 
 /// The names of the loads, with their arguments.
-const LOADS: [(&str, &str); 30] = [
+const LOADS: [(&str, &str); 33] = [
     ("put-1", "put --val-size 256"),
     ("put-100", "put --val-size 256 --clients 100 --conns 12"),
     ("put-1000", "put --val-size 256 --clients 1000 --conns 90"),
@@ -33,6 +33,15 @@ const LOADS: [(&str, &str); 30] = [
         "put --val-size 256 --key-space-size 100000 --rate 2000 --arrivals poisson --clients \
          1000 --conns 12",
     ),
+    (
+        "put-100kb",
+        "put --val-size 100000 --key-space-size 100 --total 2000 --clients 12 --conns 12",
+    ),
+    (
+        "put-1mb",
+        "put --val-size 1000000 --key-space-size 100 --total 200 --clients 6 --conns 6",
+    ),
+    ("put-20mb", "put --val-size 20000000 --total 10"),
     (
         "get",
         "range --key-space-size 1000 --clients 1000 --conns 90",
@@ -179,6 +188,11 @@ impl SuiteArgs {
         Ok(SuiteLoad {
             name,
             arguments,
+            server_flags: if name == "put-20mb" {
+                &["--max-request-bytes=33554432"]
+            } else {
+                &[]
+            },
             fill,
             measured,
         })

@@ -16,8 +16,8 @@ use crate::cmd::support::{
     output::from_lossless,
 };
 
-/// Longest accepted line of the input.
-const LINE_BYTES_MAX: u64 = 64 << 20;
+/// A line may have this many times `--max-request-bytes`. JSON needs up to 6 bytes for one.
+const LINE_BYTES_PER_BYTE: u64 = 8;
 
 /// A key or a directory.
 pub(super) struct Line {
@@ -35,10 +35,11 @@ pub(super) struct Input<'p> {
     path: &'p Path,
     reader: BufReader<Box<dyn AsyncRead + Unpin>>,
     line_number: u64,
+    line_bytes_max: u64,
 }
 
 impl<'p> Input<'p> {
-    pub(super) async fn open(path: &'p Path) -> Result<Self, CliError> {
+    pub(super) async fn open(path: &'p Path, request_bytes_max: usize) -> Result<Self, CliError> {
         let source: Box<dyn AsyncRead + Unpin> = match path.to_str() {
             Some("-") => Box::new(tokio::io::stdin()),
             _ => Box::new(
@@ -51,6 +52,7 @@ impl<'p> Input<'p> {
             path,
             reader: BufReader::with_capacity(BATCH_BYTES_MAX, source),
             line_number: 0,
+            line_bytes_max: (request_bytes_max as u64).saturating_mul(LINE_BYTES_PER_BYTE),
         })
     }
 
@@ -62,16 +64,19 @@ impl<'p> Input<'p> {
             line.clear();
             self.line_number += 1;
             let read = (&mut self.reader)
-                .take(LINE_BYTES_MAX)
+                .take(self.line_bytes_max)
                 .read_until(b'\n', &mut line)
                 .await;
             if read.map_err(CliError::of_file(self.path))? == 0 {
                 return Ok(None);
             }
         }
-        let was_cut = line.len() as u64 == LINE_BYTES_MAX;
+        let was_cut = line.len() as u64 == self.line_bytes_max;
         let parsed = if was_cut {
-            Err(format!("longer than {LINE_BYTES_MAX} bytes"))
+            Err(format!(
+                "longer than {} bytes; see --max-request-bytes",
+                self.line_bytes_max
+            ))
         } else {
             parse(&line)
         };

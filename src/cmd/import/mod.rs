@@ -183,7 +183,8 @@ struct Import<'a> {
 impl Import<'_> {
     async fn run(&mut self) -> Result<(), CliError> {
         let bar = progress::bar("Importing", self.check_file().await?);
-        let mut input = Input::open(&self.args.file).await?;
+        let mut input =
+            Input::open(&self.args.file, self.client.options().request_bytes_max).await?;
         let mut limit = RateLimit::new(self.args.rate);
         let mut batch = Vec::<Line>::new();
         let mut bytes = 0;
@@ -224,7 +225,7 @@ impl Import<'_> {
         if file == Path::new("-") || !file.is_file() {
             return Ok(None);
         }
-        let mut input = Input::open(file).await?;
+        let mut input = Input::open(file, self.client.options().request_bytes_max).await?;
         let bar = progress::bar("Checking", None);
         let mut with_ttl = None;
         while let Some(line) = input.next().await? {

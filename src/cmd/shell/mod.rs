@@ -36,8 +36,8 @@ use super::support::{
     terminal,
 };
 
-/// Longest accepted statement in a script.
-const STATEMENT_BYTES_MAX: usize = 16 << 20;
+/// A statement may have this many times `--max-request-bytes`, because of escapes.
+const TEXT_BYTES_PER_BYTE: u64 = 8;
 
 /// Runs the script in `file`, or else reads standard input.
 pub(crate) async fn run(file: Option<&Path>, context: &Context) -> Result<(), CliError> {
@@ -63,9 +63,11 @@ pub(crate) async fn run(file: Option<&Path>, context: &Context) -> Result<(), Cl
         None if io::stdin().is_terminal() => return prompt::run(context).await,
         None => Box::new(tokio::io::stdin()),
     };
+    let bytes_max = (context.global.request_bytes_max() as u64).saturating_mul(TEXT_BYTES_PER_BYTE);
     run_script(
         Interpreter::new(context, Box::new(print))?,
         BufReader::new(script),
+        bytes_max,
     )
     .await
 }
@@ -74,6 +76,7 @@ pub(crate) async fn run(file: Option<&Path>, context: &Context) -> Result<(), Cl
 async fn run_script(
     mut shell: Interpreter,
     mut script: BufReader<Box<dyn AsyncRead + Unpin>>,
+    bytes_max: u64,
 ) -> Result<(), CliError> {
     // This listener also receives signals between commands, and those that a command handles
     // itself.
@@ -90,7 +93,7 @@ async fn run_script(
         let statement = tokio::select! {
             biased;
             () = signals.wait() => return Err(at_line(CliError::new(Kind::Signal, "interrupted"))),
-            read = read_statement(&mut script) => read.map_err(at_line)?,
+            read = read_statement(&mut script, bytes_max) => read.map_err(at_line)?,
         };
         shell.jobs.check_failures().map_err(at_line)?;
         if statement.is_empty() {
@@ -105,14 +108,17 @@ async fn run_script(
 /// Reads a line and its continuations. The result is empty at the end of the script.
 async fn read_statement(
     script: &mut BufReader<Box<dyn AsyncRead + Unpin>>,
+    bytes_max: u64,
 ) -> Result<String, CliError> {
     let mut text = String::new();
-    let mut script = script.take(STATEMENT_BYTES_MAX as u64);
+    let mut script = script.take(bytes_max);
     while text.is_empty() || lexer::is_continued(&text) {
         let read = script.read_line(&mut text).await;
         let is_end = read.map_err(|error| invalid(error.to_string()))? == 0;
-        if text.len() == STATEMENT_BYTES_MAX {
-            return Err(invalid(format!("longer than {STATEMENT_BYTES_MAX} bytes")));
+        if text.len() as u64 == bytes_max {
+            return Err(invalid(format!(
+                "longer than {bytes_max} bytes; see --max-request-bytes"
+            )));
         }
         if is_end && text.is_empty() {
             break;

@@ -8,13 +8,19 @@ pub(crate) use quorate_state::lease::LEASE_TTL_SECS_MAX;
 
 /// Largest replicated request: bytes of the encoded proposal. Source: etcd's `--max-request-bytes`.
 pub const REQUEST_BYTES_MAX: usize = 1536 * 1024;
+/// The highest value of `--max-request-bytes`. A protobuf message is limited to 2 GiB, and this
+/// leaves space for the message around a request.
+pub const REQUEST_BYTES_CAP: usize = 1 << 30;
+/// The most that one entry or message counts in a queue on its way to the logs. So every queue
+/// takes several of the largest ones, whatever the flags of their sender are.
+pub(crate) const COUNTED_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// How far a gRPC message may exceed [`REQUEST_BYTES_MAX`] before it is rejected without being
 /// decoded. Source: etcd 3.7, `server/config/config.go`.
 pub(crate) const GRPC_OVERHEAD_BYTES: usize = 512 * 1024;
 /// Operations in one branch of a transaction. Source: etcd's `--max-txn-ops`.
 pub const TXN_OPS_MAX: usize = 128;
-/// Committed entries that are not applied yet. Above this, requests fail with "too many requests".
-/// Writes of clients wait for capacity long before, so only a member that is far behind reaches it.
+/// Committed entries that are not applied yet. Above this, commands with priority fail with "too
+/// many requests". All other writes wait for their turn long before.
 pub(crate) const APPLY_BACKLOG_MAX: u64 = 50_000;
 /// Length of a Raft tick. Source: etcd's `--heartbeat-interval`.
 pub const TICK: Duration = Duration::from_millis(100);
@@ -64,9 +70,6 @@ pub(crate) const UNREAD_BYTES_DEFAULT: usize = 512 * 1024 * 1024;
 pub(crate) const TXN_RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Response bytes that a write may always use, even when the limit for unread responses is reached.
 pub(crate) const WRITE_RESPONSE_BYTES_GUARANTEED: usize = 64 * 1024;
-/// Bytes of values that a transaction may write again with `ignore_value`. Every member rebuilds
-/// them in memory.
-pub(crate) const IGNORE_VALUE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Keys that the ranges of a write transaction may visit together. They block all writes for about
 /// 0.1 s.
 pub(crate) const WRITE_TXN_KEYS_MAX: usize = 1_000_000;

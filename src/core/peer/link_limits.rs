@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use quorate_net::tls::accept::HANDSHAKE_TIMEOUT;
 
+use crate::config::limits::REQUEST_BYTES_CAP;
+
 /// Limits of the connections that the peer port accepts. There are few members, and only members
 /// connect to this port.
 #[derive(Clone, Copy, Debug)]
@@ -34,8 +36,8 @@ impl AcceptLimits {
 /// Messages that may wait for one peer on its replicate stream. This is well above what Raft keeps
 /// in flight and what a follower forwards to its leader.
 pub(crate) const REPLICATE_QUEUE_MESSAGES_MAX: usize = 16 * 1024;
-/// Bytes that may wait for one peer on its replicate stream. An empty queue accepts one message of
-/// any legal size.
+/// Bytes that may wait for one peer on its replicate stream. A large message counts only as
+/// [`COUNTED_BYTES_MAX`](crate::config::limits::COUNTED_BYTES_MAX).
 pub(crate) const REPLICATE_QUEUE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Messages that may wait for one peer on its control stream: several seconds of heartbeats and
 /// read-index requests.
@@ -49,8 +51,9 @@ pub(crate) const RETURN_BACKLOG_BYTES_MAX: usize = 64 * 1024;
 pub(crate) const BATCH_MESSAGES_MAX: usize = 1024;
 /// Size at which a batch takes no further message.
 pub(crate) const BATCH_BYTES_MAX: usize = 1024 * 1024;
-/// Largest gRPC message that a member accepts from another member.
-pub(crate) const RECEIVE_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Largest message with entries or rows that a member accepts. It does not depend on this member's
+/// flags, because those of the sender may differ, or may have been higher earlier.
+pub(crate) const RECEIVE_BYTES_MAX: usize = REQUEST_BYTES_CAP + 2 * REPLICATE_QUEUE_BYTES_MAX;
 /// Largest Raft message that is sent. The rest of [`RECEIVE_BYTES_MAX`] is left for other messages
 /// of the batch and for framing.
 pub(crate) const MESSAGE_BYTES_MAX: usize = RECEIVE_BYTES_MAX - 2 * BATCH_BYTES_MAX;

@@ -46,6 +46,7 @@ mod read_context;
 mod recover;
 mod removed_member;
 mod request_numbers;
+mod terms;
 #[cfg(test)]
 mod tests;
 

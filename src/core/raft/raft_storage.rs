@@ -9,7 +9,11 @@
 //! The window holds every entry that is not yet durable. It also holds durable entries before them,
 //! up to a limit in bytes.
 
-use std::{cell::Cell, collections::VecDeque, sync::Arc};
+use std::{
+    cell::{Cell, RefCell},
+    collections::VecDeque,
+    sync::Arc,
+};
 
 use raft::{
     GetEntriesContext, RaftState, Storage, StorageError,
@@ -20,6 +24,7 @@ use raft::{
 use crate::{
     AppliedState, convert,
     log_store::{LogFault, LogPoint, LogState, LogStore},
+    terms::Terms,
 };
 
 /// One turn reads at most this many bytes from the log store for followers. A turn ends when
@@ -35,6 +40,7 @@ pub(super) struct RaftStorage {
     log: Arc<dyn LogStore>,
     start: LogPoint,
     last: LogPoint,
+    terms: RefCell<Terms>,
     window: VecDeque<Entry>,
     window_bytes: usize,
     window_bytes_max: usize,
@@ -74,6 +80,7 @@ impl RaftStorage {
             log,
             start: state.start,
             last: state.last,
+            terms: RefCell::new(Terms::new(state.last)),
             window: VecDeque::new(),
             window_bytes: 0,
             window_bytes_max,
@@ -126,6 +133,7 @@ impl RaftStorage {
                 index: entry.index,
                 term: entry.term,
             };
+            self.terms.get_mut().append(self.last);
             self.window.push_back(entry);
         }
         self.unwritten.push_back(UnsyncedWrite {
@@ -141,6 +149,7 @@ impl RaftStorage {
         self.window_bytes = 0;
         self.start = point;
         self.last = point;
+        *self.terms.get_mut() = Terms::new(point);
         self.unwritten.push_back(UnsyncedWrite {
             number,
             first_index: point.index + 1,
@@ -195,6 +204,7 @@ impl RaftStorage {
         {
             self.pop_front();
         }
+        self.terms.get_mut().cut(point.index);
         self.start = point;
     }
 
@@ -308,18 +318,19 @@ impl Storage for RaftStorage {
         if index > self.last.index {
             return Err(StorageError::Unavailable.into());
         }
-        let window_first = self.window_first();
-        if index >= window_first {
-            return Ok(self.window[(index - window_first) as usize].term);
+        if let Some(term) = self.terms.borrow().get(index) {
+            return Ok(term);
         }
         let stored = self
             .log
             .entries(index, index + 1, u64::MAX)
             .map_err(fault)?;
-        Ok(stored
+        let term = stored
             .first()
             .expect("a log answers at least one entry or a fault")
-            .term)
+            .term;
+        self.terms.borrow_mut().learn(LogPoint { index, term });
+        Ok(term)
     }
 
     fn first_index(&self) -> raft::Result<u64> {

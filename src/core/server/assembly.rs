@@ -21,7 +21,7 @@ use quorate_storage::backend::{Backend, BackendError};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::{
-    admission::{response_budget::ResponseBudget, write_admission::WriteAdmission},
+    admission::{response_budget::ResponseBudget, write_queue::WriteQueue},
     apply::{apply_loop::ApplyLoop, apply_progress::ApplyProgress},
     consensus::{
         group_writer::StartWriter,
@@ -192,7 +192,8 @@ impl Assembly {
             transport: Arc::clone(&transport),
             auth,
             response_budget: Arc::clone(&response_budget),
-            write_admission: WriteAdmission::default(),
+            write_queue: WriteQueue::new(limits.waiting_bytes_max()),
+            overdue_index: 0.into(),
             shared_reads: SharedReads::default(),
             shared_renewals: SharedReads::default(),
             on_fault,

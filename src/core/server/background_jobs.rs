@@ -7,6 +7,9 @@
 //! On every member, four times per lifetime of a token:
 //! - note which log index is applied, to measure the age of tokens.
 //!
+//! On every member, once per election timeout:
+//! - check that the cluster [commits](super::commit_check).
+//!
 //! On the leader:
 //! - expire leases ([`leases::expiry`](super::leases::expiry)), every 250 ms;
 //! - replicate the remaining time of long leases, every 5 minutes;
@@ -21,6 +24,7 @@ use quorate_state::{
 };
 
 use super::{
+    commit_check::run_commit_check,
     handle::ServerHandle,
     leases::{
         checkpoints::{clear_outdated_checkpoints, run_lease_checkpoints},
@@ -38,6 +42,7 @@ pub async fn run_background_jobs(server: ServerHandle) {
     // The jobs run concurrently, so one that waits for its proposal does not block the others.
     tokio::join!(
         run_request_timeouts(&server),
+        run_commit_check(&server),
         run_cluster_version(&server),
         run_lease_expiry(&server),
         run_lease_checkpoints(&server),

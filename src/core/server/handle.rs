@@ -3,7 +3,10 @@
 
 use std::{
     ops::Deref,
-    sync::{Arc, atomic::AtomicBool},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64},
+    },
     time::Duration,
 };
 
@@ -22,8 +25,8 @@ use scopeguard::ScopeGuard;
 use super::{
     admission::{
         response_budget::ResponseBudget,
-        write_admission::{WriteAdmission, WritePermit, WriteQueue},
-        write_cost::{WriteCost, cost_of},
+        write_deposit::Deposit,
+        write_queue::{WritePermit, WriteQueue, Writer},
     },
     apply::apply_progress::ApplyProgress,
     consensus::{
@@ -80,6 +83,11 @@ impl RequestLimits {
         self.request_bytes_max + limits::GRPC_OVERHEAD_BYTES
     }
 
+    /// Returns the memory for writes that wait for their turn, in bytes.
+    pub(crate) fn waiting_bytes_max(&self) -> usize {
+        self.unread_bytes_max
+    }
+
     /// Returns the space quota in bytes, or `u64::MAX` if there is none.
     pub(crate) fn space_quota(&self) -> u64 {
         self.quota_bytes.try_into().unwrap_or(u64::MAX)
@@ -110,7 +118,9 @@ pub struct ServerParts {
     /// Tokens, passwords and the audit log.
     pub auth: Arc<Authenticator>,
     pub response_budget: Arc<ResponseBudget>,
-    pub write_admission: WriteAdmission,
+    pub write_queue: WriteQueue,
+    /// The last index that was not committed in time; 0 if there was none.
+    pub overdue_index: AtomicU64,
     pub shared_reads: SharedReads,
     /// The groups of renewals, which wait for a read index but not for its entries.
     pub shared_renewals: SharedReads<Result<u64, Unavailable>>,
@@ -146,11 +156,11 @@ impl ServerHandle {
     /// # Errors
     /// [`Unavailable`] if there is no verdict within the request timeout.
     pub async fn propose(&self, command: Command) -> Result<Result<Reply, Refusal>, Unavailable> {
-        self.propose_for(&Author::default(), None, command).await
+        self.propose_for(&Author::default(), Writer::default(), command)
+            .await
     }
 
-    /// Proposes a command for a user, and waits until it is applied here or refused. `queue` is
-    /// that of the client's connection.
+    /// Proposes a command for a user, and waits until it is applied here or refused.
     ///
     /// # Errors
     /// [`Unavailable`] if there is no verdict within the request timeout. The command may still be
@@ -158,7 +168,7 @@ impl ServerHandle {
     pub(crate) async fn propose_for(
         &self,
         author: &Author,
-        queue: Option<&WriteQueue>,
+        writer: Writer<'_>,
         mut command: Command,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         let timer = self
@@ -167,7 +177,7 @@ impl ServerHandle {
         if let Some(refusal) = self.refuse_unauthenticated(author, &command).await? {
             return Ok(Err(refusal));
         }
-        let cost = cost_of(&command, &self.state.store);
+        let deposit = Deposit::of(&command, &self.state.store);
 
         let mut author = author.clone();
         let mut nested = None;
@@ -192,10 +202,7 @@ impl ServerHandle {
         // memory.
         let encode = Proposal::prepare(author, &command);
         drop(command);
-        let permit = self
-            .admit_write(cost, queue)
-            .await
-            .inspect_err(|_| self.metrics.writes_refused.inc())?;
+        let permit = self.admit_write(deposit, writer).await?;
         let enqueue = |id| {
             let data = encode(id);
             self.check_size(&data)?;
@@ -233,23 +240,27 @@ impl ServerHandle {
         self.outcome_of(None, enqueue).await
     }
 
-    /// Waits until there is capacity for a command. Commands with priority have no cost, and need
-    /// no permit.
+    /// Waits for the turn of a command. Commands with priority have no deposit, and need no permit.
     async fn admit_write(
         &self,
-        cost: Option<WriteCost>,
-        queue: Option<&WriteQueue>,
+        deposit: Option<Deposit>,
+        writer: Writer<'_>,
     ) -> Result<Option<WritePermit>, Unavailable> {
-        let committed = self.node.status().committed;
-        let unapplied = committed.saturating_sub(self.progress.index());
-        if unapplied > limits::APPLY_BACKLOG_MAX {
-            return Err(Unavailable::TooManyRequests);
-        }
-        let Some(cost) = cost else { return Ok(None) };
-        self.write_admission
-            .admit(cost, queue, &self.clock, self.limits.request_timeout)
-            .await
-            .map(Some)
+        let admitted = if let Some(deposit) = deposit {
+            if deposit.bytes > self.limits.request_bytes_max {
+                return Err(Unavailable::TooLarge);
+            }
+            let timeout = self.limits.request_timeout;
+            self.write_queue
+                .admit(deposit, writer, &self.clock, timeout)
+                .await
+                .map(Some)
+        } else if self.node.status().committed > self.progress.index() + limits::APPLY_BACKLOG_MAX {
+            Err(Unavailable::TooManyRequests)
+        } else {
+            Ok(None)
+        };
+        admitted.inspect_err(|_| self.metrics.writes_refused.inc())
     }
 
     /// Registers a request, queues its proposal with `enqueue`, and waits for the outcome.

@@ -26,7 +26,7 @@
 //! parts, for the server and for the simulator.
 //!
 //! Every queue has a limit:
-//! - Before `raft`, writes of clients wait for capacity ([`admission::write_admission`]).
+//! - Before `raft`, writes of clients wait for capacity ([`admission::write_queue`]).
 //! - If the mailbox of `raft` is full, proposals and reads are refused. Messages of other members
 //!   are dropped, and Raft sends them again.
 //! - If `apply` is behind, committed entries stay in the log.
@@ -36,6 +36,7 @@ pub(crate) mod admission;
 pub(crate) mod apply;
 mod assembly;
 mod background_jobs;
+pub(crate) mod commit_check;
 pub(crate) mod consensus;
 pub(crate) mod corruption;
 pub(crate) mod disk;
@@ -56,7 +57,7 @@ pub(crate) use self::{
     admission::{
         pinned_records::PinnedRecords,
         response_budget::{ReadShare, ReadTurn, Reservation, ResponseBudget},
-        write_admission::WriteQueue,
+        write_queue::{WriteAccount, Writer},
     },
     assembly::AssemblyError,
     consensus::measured_log::MeasuredLog,

@@ -66,11 +66,6 @@ pub enum ServeError {
          'quorate member add'"
     )]
     Removed { member: u64, path: String },
-    #[error(
-        "--quota-backend-bytes={quota} is below the {charged} bytes that the stored data counts \
-         for; keep the earlier quota, then delete keys and compact"
-    )]
-    QuotaBelowData { quota: i64, charged: u64 },
     /// The directory is now marked as damaged. Another start waits for the repair.
     #[error("{0}")]
     Damaged(String),

@@ -74,7 +74,6 @@ pub(crate) async fn repair_if_damaged(
         own_peer_urls,
         peers,
         is_etcd_mode,
-        ..
     } = LastRun::read(&config.data_dir);
     if is_etcd_mode {
         return Err(ServeError::DamagedInEtcdMode {

@@ -24,7 +24,6 @@ use super::{
     new_member::NewMember,
     opening::{OpenedMember, open_or_create},
     tls_files::MemberTls,
-    upkeep::check_quota,
 };
 use crate::{
     config::{ServerConfig, limits},
@@ -189,7 +188,6 @@ impl RunningMember {
         let transport = Arc::new(LateOutbox::default());
         let request_timeout = REQUEST_TIMEOUT_BASE + config.election_timeout * 2;
         let limits = request_limits(config, request_timeout);
-        check_quota(config, limits.quota_bytes, &backend)?;
         let assembly = Assembly::new(Parts {
             identity,
             options: loop_options(config, identity, request_timeout),

@@ -3,15 +3,11 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use quorate_storage::{
-    backend::Backend,
-    data_dir::{
-        etcd_files::{kept_etcd_files, remove_kept_etcd_files},
-        notes::LastRun,
-    },
+use quorate_storage::data_dir::{
+    etcd_files::{kept_etcd_files, remove_kept_etcd_files},
+    notes::LastRun,
 };
 
-use super::error::ServeError;
 use crate::{
     config::ServerConfig,
     peer::Outbox,
@@ -26,23 +22,6 @@ use crate::{
 /// How often the member checks whether a CORRUPT alarm names it, and whether its peers have
 /// changed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-
-/// Refuses a space quota that was lowered below the size of the stored data. A member that has only
-/// filled its unchanged quota may start.
-pub(crate) fn check_quota(
-    config: &ServerConfig,
-    quota: i64,
-    backend: &Backend,
-) -> Result<(), ServeError> {
-    let charged = backend.state().durable.sizes()?.charged;
-    // A negative quota means no limit. As an unsigned number it is above all other quotas.
-    let before = LastRun::read(&config.data_dir).quota_bytes.cast_unsigned();
-    if quota.cast_unsigned() < before.min(charged) {
-        Err(ServeError::QuotaBelowData { quota, charged })
-    } else {
-        Ok(())
-    }
-}
 
 /// Checks a member that has caught up, and starts its jobs.
 ///
@@ -138,7 +117,6 @@ fn last_run(server: &ServerHandle) -> LastRun {
             .into_iter()
             .map(|member| (member.id, member.peer_urls))
             .collect(),
-        quota_bytes: server.limits.quota_bytes,
         is_etcd_mode: server.state.is_etcd_mode(),
     }
 }

@@ -9,7 +9,7 @@
 //! snap/db       the state; replaced atomically by renaming
 //! snap/*.mdb    new state files that are being written; removed on start
 //! wal/          the Raft log; empty if `--wal-dir` is set
-//! last-run      peers and space quota of the last run, as JSON
+//! last-run      peers and etcd mode of the last run, as JSON
 //! damaged       exists from the detection of damage until the repair; contains the reason
 //! unfinished    exists while a recovery or restore fills the directory;
 //!               a server refuses it until there is an identity

@@ -20,7 +20,6 @@ use super::{retry, tls, wait::wait_for};
 
 /// Larger than any response in the tests.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
-/// Far fewer waiting writes than make a member count as overloaded.
 const PUTS_IN_FLIGHT: usize = 32;
 
 static TLS: Mutex<BTreeMap<String, Arc<ClientTls>>> = Mutex::new(BTreeMap::new());

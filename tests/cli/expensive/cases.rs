@@ -562,7 +562,7 @@ async fn many_large(client: &mut LoadClient) {
     let is_too_much = count * LARGE_BYTES > 64 << 20;
     assert_eq!(
         rewritten.err().map(|status| status.message().to_owned()),
-        is_too_much.then(|| TOO_LARGE.to_owned())
+        (count * LARGE_BYTES > 192 << 20).then(|| TOO_LARGE.to_owned())
     );
 
     let delete = DeleteRangeRequest {
@@ -716,7 +716,6 @@ async fn lease_of_many(client: &mut LoadClient) {
         .await
         .unwrap();
     client.fill("leased/", LEASE).await;
-    // With more than 256 waiting writes, a slow server would count as overloaded and refuse them.
     let puts = tokio_stream::iter(0..1_000).for_each_concurrent(200, async |at| {
         let request = PutRequest {
             lease: LEASE,

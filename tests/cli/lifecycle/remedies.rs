@@ -580,12 +580,6 @@ async fn larger_quota_ends_the_alarm_and_a_smaller_one_works_after_deletes() {
         Cluster::start(1, &["--quota-backend-bytes=1000000", "--compression=false"]).await;
     let batches = fill(&mut cluster.clients().await).await;
     cluster.members[0].terminate().await;
-    cluster.members[0].add_flags(&["--quota-backend-bytes=500000"]);
-    assert!(
-        refusal(&mut cluster.members[0])
-            .await
-            .contains("keep the earlier quota, then delete keys and compact")
-    );
     cluster.members[0].add_flags(&["--quota-backend-bytes=2000000"]);
     cluster.members[0].restart().await;
     let mut clients = cluster.clients().await;

@@ -1,5 +1,7 @@
-//! An overloaded member refuses writes without applying them, and still serves commands with
+//! An overloaded member lets writes wait until their deadline, and still serves commands with
 //! priority.
+
+use std::time::Duration;
 
 use quorate_proto::etcdserverpb::{
     AlarmRequest, CompactionRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest,
@@ -11,7 +13,7 @@ use super::{scrape, total, wait_until_positive};
 use crate::common::{Clients, Cluster, wait_until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn full_member_refuses_writes_but_accepts_commands_with_priority() {
+async fn full_member_queues_writes_but_accepts_commands_with_priority() {
     // The leader stays, and requests do not time out, while the follower is paused.
     let mut cluster = Cluster::stable(2, &[]).await;
     let at = cluster.leader().await;
@@ -27,7 +29,7 @@ async fn full_member_refuses_writes_but_accepts_commands_with_priority() {
         .unwrap();
     follower.pause();
     let mut writes = JoinSet::new();
-    for number in 0..1000 {
+    for number in 0..600 {
         let mut kv = clients.kv.clone();
         let key = format!("k{number}").into();
         writes.spawn(async move {
@@ -39,6 +41,14 @@ async fn full_member_refuses_writes_but_accepts_commands_with_priority() {
             .await
         });
     }
+    wait_until_positive(leader, "quorate_writes_waiting").await;
+    let mut late = tonic::Request::new(PutRequest {
+        key: "k".into(),
+        ..Default::default()
+    });
+    late.set_timeout(Duration::from_secs(10));
+    let refused = clients.kv.put(late).await.unwrap_err();
+    assert_eq!(refused.message(), "etcdserver: too many requests");
     wait_until_positive(leader, "quorate_writes_refused_total").await;
 
     let pending = async || total(&scrape(leader).await, "etcd_server_proposals_pending");
@@ -64,15 +74,9 @@ async fn full_member_refuses_writes_but_accepts_commands_with_priority() {
     )
     .unwrap();
 
-    let refused: Vec<_> = writes
-        .join_all()
-        .await
-        .into_iter()
-        .filter_map(Result::err)
-        .collect();
-    refused
-        .iter()
-        .for_each(|status| assert_eq!(status.message(), "etcdserver: too many requests"));
+    for write in writes.join_all().await {
+        write.unwrap();
+    }
     let count = RangeRequest {
         key: "k".into(),
         range_end: "l".into(),
@@ -81,6 +85,6 @@ async fn full_member_refuses_writes_but_accepts_commands_with_priority() {
     };
     assert_eq!(
         clients.kv.range(count).await.unwrap().into_inner().count as usize,
-        1000 - refused.len()
+        600
     );
 }

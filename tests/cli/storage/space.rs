@@ -8,7 +8,7 @@ use crate::common::{
 
 #[tokio::test]
 async fn alarm_ends_after_every_second_key_is_deleted() {
-    let mut cluster = Cluster::start(
+    let cluster = Cluster::start(
         1,
         &[
             "--quota-backend-bytes=2000000",
@@ -39,18 +39,6 @@ async fn alarm_ends_after_every_second_key_is_deleted() {
     })
     .await;
     assert!(put_batch(&mut clients, batches).await);
-
-    let member = &mut cluster.members[0];
-    member.terminate().await;
-    member.add_flags(&["--quota-backend-bytes=53248"]);
-    member.start();
-    assert!(
-        member
-            .ready()
-            .await
-            .unwrap_err()
-            .contains("--quota-backend-bytes=53248 is below the")
-    );
 }
 
 /// Regression: the alarm ended only after a compaction, but there was nothing to compact.

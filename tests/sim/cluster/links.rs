@@ -336,6 +336,7 @@ impl Cluster {
         match transfer.part.take() {
             None => self.begin_attempt(number),
             Some(Part::Header(_)) => unreachable!("the header is what an attempt begins with"),
+            Some(Part::NextRowsBytes(_)) => unreachable!("only real links announce chunks"),
             Some(Part::Rows(chunk)) => {
                 let Some((_, receiving)) = &mut transfer.receiving else {
                     return self.transfer_interrupted(number);

@@ -28,8 +28,7 @@ use crate::cmd::support::urls;
 
 /// A larger `--max-request-bytes` causes a warning: very large requests delay all others.
 const REQUEST_BYTES_WARN: u64 = 10 * 1024 * 1024;
-/// A protobuf message is limited to 2 GiB. This leaves space for the message around the request.
-const REQUEST_BYTES_CAP: u64 = 1 << 30;
+const REQUEST_BYTES_CAP: u64 = quorate_core::config::limits::REQUEST_BYTES_CAP as u64;
 /// A larger space quota causes a warning: a large database takes long to send and to copy.
 const QUOTA_BYTES_WARN: i64 = 8 * 1024 * 1024 * 1024;
 /// Longest election timeout, in milliseconds. With a longer one, a dead leader would not be

@@ -114,7 +114,7 @@ pub(crate) async fn propose_for_verdict(
 ) -> Result<Result<Reply, Refusal>, Unavailable> {
     if server.auth.audit().is_none() {
         return server
-            .propose_for(&caller.author, credentials.writes(), command)
+            .propose_for(&caller.author, credentials.writer(), command)
             .await;
     }
     // This fails outside of `audited`, where no handler needs to know it.
@@ -167,7 +167,7 @@ async fn propose_and_record(
 ) -> Result<Result<Reply, Refusal>, Unavailable> {
     // The clone is cheap, because it shares keys and values.
     let outcome = server
-        .propose_for(&caller.author, credentials.writes(), command.clone())
+        .propose_for(&caller.author, credentials.writer(), command.clone())
         .await;
     let (change, verdict) = match &outcome {
         Ok(Ok(reply)) => (Change::done(&command, reply), verdict_of(reply)),

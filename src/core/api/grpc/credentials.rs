@@ -7,7 +7,7 @@
 //! What the listener knows about the client is [`ConnectionInfo`] and the verified certificate. KV
 //! and Lease calls get them from their body, and all others from the extensions of the request.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Extensions, HeaderMap, HeaderValue};
@@ -27,7 +27,7 @@ use crate::{
     runtime::background::spawn_task,
     security::users::{Caller, Source},
     server::{
-        ReadShare, ServerHandle, Stage, WriteQueue,
+        ReadShare, ServerHandle, Stage, Writer,
         login::{Credentials, identify},
     },
 };
@@ -44,6 +44,7 @@ pub struct RequestCredentials {
     /// Common name of the client's certificate, if one was required and verified. May be empty.
     certificate_name: Option<Arc<str>>,
     from_gateway: bool,
+    timeout: Option<Duration>,
     /// The user, if the HTTP keys API has identified it.
     verified: Option<Arc<Author>>,
 }
@@ -192,9 +193,17 @@ impl RequestCredentials {
         self.usage().map_or(0, |usage| usage.unread_bytes())
     }
 
-    /// The connection's writes that wait for capacity.
-    pub fn writes(&self) -> Option<&WriteQueue> {
-        self.usage().map(|usage| usage.writes())
+    /// Adds how long the client waits for the response.
+    pub(super) fn with_timeout(self, timeout: Option<Duration>) -> Self {
+        Self { timeout, ..self }
+    }
+
+    /// Returns the client as the queue of writes sees it.
+    pub(crate) fn writer(&self) -> Writer<'_> {
+        Writer {
+            account: self.usage().map(|usage| usage.writes()),
+            timeout: self.timeout,
+        }
     }
 
     /// Returns the client's address in the form under which failed logins are counted.

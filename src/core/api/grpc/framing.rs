@@ -5,7 +5,7 @@ use bytes::{Buf, Bytes};
 use http::{HeaderMap, HeaderName, HeaderValue, Response, header::CONTENT_TYPE};
 use http_body::Body;
 use http_body_util::BodyExt;
-use prost::Message;
+use prost::{DecodeError, Message};
 use tonic::{Status, codegen::StdError};
 
 pub(crate) use crate::listener::body::PREFIX_BYTES;
@@ -54,7 +54,15 @@ pub(super) fn announced_length(data: &[u8], bytes_max: usize) -> Result<Option<u
 }
 
 /// Decodes a complete message with its prefix.
-pub(super) fn decode_message<Q: Message + Default>(mut data: impl Buf) -> Result<Q, Status> {
+pub(super) fn decode_message<Q: Message + Default>(data: impl Buf) -> Result<Q, Status> {
+    decode_with(data, Q::decode)
+}
+
+/// Like [`decode_message`], with another decoder.
+pub(super) fn decode_with<B: Buf, Q>(
+    mut data: B,
+    decode: impl FnOnce(B) -> Result<Q, DecodeError>,
+) -> Result<Q, Status> {
     let is_compressed = data.get_u8() != 0;
     if is_compressed {
         return Err(Status::internal(
@@ -62,7 +70,7 @@ pub(super) fn decode_message<Q: Message + Default>(mut data: impl Buf) -> Result
         ));
     }
     data.advance(PREFIX_BYTES - 1);
-    Q::decode(data)
+    decode(data)
         .map_err(|error| Status::internal(format!("grpc: error unmarshalling request: {error}")))
 }
 

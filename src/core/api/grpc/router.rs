@@ -13,6 +13,7 @@ use quorate_proto::{
         RangeRequest, auth_server::AuthServer, cluster_server::ClusterServer,
         maintenance_server::MaintenanceServer,
     },
+    nested_txn::decode_txn,
     storage::storage_server::StorageServer,
     v3electionpb::election_server::ElectionServer,
     v3lockpb::lock_server::LockServer,
@@ -143,7 +144,7 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
             },
         ),
         "/etcdserverpb.KV/Put" => {
-            serve_unary(request, server, Decode::Put, audited(put, Change::put))
+            serve_unary(request, server, Decode::Flat, audited(put, Change::put))
         }
         "/etcdserverpb.KV/DeleteRange" => serve_unary(
             request,
@@ -151,7 +152,7 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
             Decode::Flat,
             audited(delete_range, Change::delete),
         ),
-        "/etcdserverpb.KV/Txn" => serve_unary(request, server, Decode::Txn, txn),
+        "/etcdserverpb.KV/Txn" => serve_unary(request, server, Decode::Nested(decode_txn), txn),
         "/etcdserverpb.KV/Compact" => serve_unary(
             request,
             server,

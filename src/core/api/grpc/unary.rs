@@ -9,13 +9,15 @@ use std::{convert::Infallible, future::Future, pin::Pin, sync::Arc};
 use bytes::{BufMut, Bytes, BytesMut};
 use http::{HeaderMap, Request, Response};
 use http_body::Body;
-use prost::Message;
+use prost::{DecodeError, Message};
 use tonic::{Status, codegen::StdError};
 
 use super::{
     blocking::run_blocking,
     credentials::{RequestCredentials, check_metadata},
-    framing::{PREFIX_BYTES, announced_length, check_encoding, decode_message, next_data},
+    framing::{
+        PREFIX_BYTES, announced_length, check_encoding, decode_message, decode_with, next_data,
+    },
     response_body::{GrpcBody, UnaryResponse, respond},
 };
 use crate::{
@@ -27,22 +29,23 @@ use crate::{
 /// blocking thread. That takes much more time and memory than its size suggests.
 pub(crate) const NESTED_BYTES_MAX: usize = 256 * 1024;
 
+/// The buffer of a message grows by this factor, up to the announced length. So a large message is
+/// moved seldom, and an announcement alone takes no memory.
+const BUFFER_GROWTH: usize = 8;
+
 /// The kinds of messages that differ in when and where they are decoded.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Decode {
+pub(crate) enum Decode<Q> {
     /// At once. Even a large one is decoded quickly.
     Flat,
-    /// At once, unless its connection floods the member with writes.
-    Put,
-    /// Like a put, but on a blocking thread above [`NESTED_BYTES_MAX`].
-    Txn,
+    /// With this function, and on a blocking thread above [`NESTED_BYTES_MAX`].
+    Nested(fn(Bytes) -> Result<Q, DecodeError>),
 }
 
 /// Serves a unary call: checks its metadata, reads its message, runs `handler` and responds.
 pub(crate) fn serve_unary<Q, A, F>(
     request: Request<RequestBody>,
     server: ServerHandle,
-    kind: Decode,
+    kind: Decode<Q>,
     handler: impl FnOnce(ServerHandle, RequestCredentials, Q) -> F + Send + 'static,
 ) -> HttpFuture
 where
@@ -55,17 +58,6 @@ where
         let answer = async {
             check_metadata(&server, &headers)?;
             let bytes = read_bytes(&headers, &mut body, server.limits.message_bytes_max()).await?;
-            // With an audit log, a request must be decoded to be logged.
-            let may_refuse_undecoded = kind != Decode::Flat && server.auth.audit().is_none();
-            if may_refuse_undecoded && body.connection.usage.writes().is_full() {
-                let connection = Arc::clone(&body.connection);
-                // The request must not stay in memory during the delay.
-                drop((headers, body, bytes));
-                Stage::Admission.begin();
-                Box::pin(connection.usage.writes().delay_refusal(&server.clock)).await;
-                server.metrics.writes_refused.inc();
-                return Err(Unavailable::TooManyRequests.into());
-            }
             let request = decode(bytes, kind, &body.connection.limits.conversions).await?;
             Stage::Check.begin();
             let credentials = RequestCredentials::of_connection(
@@ -73,7 +65,8 @@ where
                 &headers,
                 Some(Arc::clone(&body.connection)),
                 body.certificate(),
-            );
+            )
+            .with_timeout(body.timeout);
             // The headers refer to the connection's read buffer.
             drop((headers, body));
             handler(server, credentials, request).await
@@ -85,14 +78,15 @@ where
 /// Decodes a request with its prefix.
 async fn decode<Q: Message + Default + 'static>(
     bytes: Bytes,
-    kind: Decode,
+    kind: Decode<Q>,
     slots: &ConversionSlots,
 ) -> Result<Q, Status> {
-    let is_large = kind == Decode::Txn && bytes.len() > NESTED_BYTES_MAX;
-    if is_large {
-        Box::pin(decode_blocking(slots, move || decode_message(bytes))).await
-    } else {
-        decode_message(bytes)
+    match kind {
+        Decode::Flat => decode_message(bytes),
+        Decode::Nested(decode) if bytes.len() <= NESTED_BYTES_MAX => decode_with(bytes, decode),
+        Decode::Nested(decode) => {
+            Box::pin(decode_blocking(slots, move || decode_with(bytes, decode))).await
+        }
     }
 }
 
@@ -128,6 +122,13 @@ where
     let mut buffer = BytesMut::new();
     let mut length = announced_length(&first, bytes_max)?;
     while let Some(data) = next_data(&mut body).await? {
+        let received = first.len() + buffer.len() + data.len();
+        if received > buffer.capacity()
+            && let Some(length) = length
+        {
+            let capacity = (PREFIX_BYTES + length).min(received * BUFFER_GROWTH);
+            buffer.reserve(capacity.saturating_sub(buffer.len()));
+        }
         buffer.put(std::mem::take(&mut first));
         buffer.put(data);
         length = announced_length(&buffer, bytes_max)?;
@@ -175,7 +176,7 @@ mod tests {
         runtime.block_on(async {
             decode(
                 read_bytes(&HeaderMap::new(), Full::new(Bytes::from(body)), max).await?,
-                Decode::Put,
+                Decode::Flat,
                 &ConversionSlots::default(),
             )
             .await
@@ -215,7 +216,7 @@ mod tests {
             value: vec![7; NESTED_BYTES_MAX].into(),
             ..PutRequest::default()
         };
-        for kind in [Decode::Flat, Decode::Txn] {
+        for kind in [Decode::Flat, Decode::Nested(Message::decode)] {
             assert_eq!(
                 decode::<PutRequest>(framed(&request).into(), kind, &ConversionSlots::default())
                     .await

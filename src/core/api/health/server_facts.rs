@@ -14,7 +14,10 @@ use quorate_state::{
 use super::facts::{AlarmKind, FactFuture, HealthFacts};
 use crate::{
     api::grpc::error::read_fault,
-    server::{ServerHandle, disk::space::quota_used, metrics::Metrics, watch::handle::WatchHandle},
+    server::{
+        ServerHandle, commit_check::cannot_commit, disk::space::quota_used, metrics::Metrics,
+        watch::handle::WatchHandle,
+    },
 };
 
 /// How long a scrape waits for the keys to be counted. A later scrape has the result otherwise.
@@ -69,6 +72,9 @@ impl HealthFacts for ServerHealth {
             // of the others never opens the client port.
             if !*self.serves_clients.borrow() {
                 return Err("the member does not serve clients yet".to_owned());
+            }
+            if cannot_commit(&self.server) {
+                return Err(quorate_proto::CANNOT_COMMIT.to_owned());
             }
             self.server
                 .linearizable()
@@ -185,7 +191,7 @@ impl ServerHealth {
             .set(server.pending_requests.len() as i64);
         metrics
             .writes_waiting
-            .set(server.write_admission.waiting() as i64);
+            .set(server.write_queue.waiting() as i64);
     }
 
     fn set_watch_gauges(&self, metrics: &Metrics) {

@@ -20,9 +20,9 @@ use crate::listener::{
     limits::unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
 };
 
-/// Limit for the values in one request. Decoded, a small value takes up to 90 times the memory of
-/// its JSON. The largest transaction has fewer values.
-const VALUES_MAX: usize = 500_000;
+/// A request may have one value for this many bytes of its limit: 524,288 by default. Decoded, a
+/// small value takes up to 90 times the memory of its JSON. A transaction needs more for each.
+const BYTES_PER_VALUE: usize = 8;
 
 /// Encodes a JSON object as a gRPC message.
 ///
@@ -31,8 +31,7 @@ const VALUES_MAX: usize = 500_000;
 pub(crate) fn encode(request: &MessageType, json: &[u8]) -> Result<Bytes, serde_json::Error> {
     let mut message = vec![0; PREFIX_BYTES];
     request.read(json, &mut message)?;
-    let length = u32::try_from(message.len() - PREFIX_BYTES)
-        .expect("requests are limited to a few megabytes");
+    let length = u32::try_from(message.len() - PREFIX_BYTES).expect("requests are far below 4 GiB");
     message[1..PREFIX_BYTES].copy_from_slice(&length.to_be_bytes());
     Ok(message.into())
 }
@@ -102,9 +101,10 @@ impl<B> JsonMessages<B> {
             }
         }
         let end = self.scanner.find_end(&self.buffer);
-        if self.scanner.values > VALUES_MAX {
+        let values_max = self.bytes_max / BYTES_PER_VALUE;
+        if self.scanner.values > values_max {
             return Err(Status::resource_exhausted(format!(
-                "quorate: the request has more than {VALUES_MAX} JSON values"
+                "quorate: the request has more than {values_max} JSON values"
             )));
         }
         if end.unwrap_or(self.buffer.len()) > self.bytes_max {

@@ -178,19 +178,21 @@ async fn run_within_limits(
     Ok((reply.ok_or_else(too_large)?, reservation))
 }
 
-/// Refuses a transaction whose puts with `ignore_value` write too many bytes again. They have a
-/// limit of their own, [`limits::IGNORE_VALUE_BYTES_MAX`].
+/// Refuses a transaction whose puts with `ignore_value` write too many bytes again. Every member
+/// builds them in memory. The limit is the most that a transaction without nested ones can write.
 async fn check_kept_values(server: &ServerHandle, request: &TxnRequest) -> Result<(), Status> {
     let mut keys = Vec::new();
     collect_kept_keys(request, &mut keys);
-    if keys.len() < 2 {
+    let ops_max = server.limits.txn_ops_max;
+    if keys.len() <= ops_max {
         return Ok(());
     }
+    let bytes_max = ops_max.saturating_mul(server.limits.request_bytes_max);
     let on_thread = server.clone();
     let fits = move || -> Result<bool, Status> {
         let read = read_at(&on_thread, 0, |view| {
             let mut budget = RangeBudget {
-                bytes_max: limits::IGNORE_VALUE_BYTES_MAX,
+                bytes_max,
                 ..RangeBudget::UNLIMITED
             };
             for key in &keys {

@@ -3,10 +3,13 @@
 //! Source: etcd 3.7, `server/etcdserver/api/v3rpc/key.go`. The order of the checks decides which
 //! error a request with several mistakes gets.
 
-use quorate_proto::etcdserverpb::{
-    DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
-    range_request::{SortOrder, SortTarget},
-    request_op::Request,
+use quorate_proto::{
+    etcdserverpb::{
+        DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
+        range_request::{SortOrder, SortTarget},
+        request_op::Request,
+    },
+    nested_txn::TXN_LEVELS_MAX,
 };
 
 use super::duplicate_keys::has_duplicate_key;
@@ -78,7 +81,7 @@ pub(crate) fn delete_range(request: &DeleteRangeRequest) -> Verdict {
 /// Checks a transaction and all operations in it. No list may have more than `ops_max` entries.
 /// Nested transactions share what is left of this limit. No key may be written twice.
 pub(crate) fn txn(request: &TxnRequest, ops_max: usize) -> Verdict {
-    ops(request, ops_max)?;
+    ops(request, ops_max, TXN_LEVELS_MAX)?;
     if has_duplicate_key(request) {
         Err(ApiError::DuplicateKey)
     } else {
@@ -87,7 +90,8 @@ pub(crate) fn txn(request: &TxnRequest, ops_max: usize) -> Verdict {
 }
 
 /// Checks the operations of a transaction, whose lists may have `budget` entries each.
-fn ops(request: &TxnRequest, budget: usize) -> Verdict {
+fn ops(request: &TxnRequest, budget: usize, levels: usize) -> Verdict {
+    let levels_left = levels.checked_sub(1).ok_or(ApiError::TooManyOps)?;
     let longest = request
         .compare
         .len()
@@ -105,7 +109,7 @@ fn ops(request: &TxnRequest, budget: usize) -> Verdict {
             Some(Request::RequestRange(request)) => range(request),
             Some(Request::RequestPut(request)) => put(request),
             Some(Request::RequestDeleteRange(request)) => delete_range(request),
-            Some(Request::RequestTxn(nested)) => ops(nested, left),
+            Some(Request::RequestTxn(nested)) => ops(nested, left, levels_left),
             None => Err(ApiError::KeyNotFound),
         })
 }

@@ -27,7 +27,7 @@ use crate::{
     config::limits,
     runtime::{background::spawn_task, clock::now},
     security::audit::{Caller, Change},
-    server::ServerHandle,
+    server::{ServerHandle, commit_check::cannot_commit},
 };
 
 /// Interval of the checks whether a transfer of leadership is complete.
@@ -296,11 +296,14 @@ impl maintenance_server::Maintenance for MaintenanceService {
     }
 }
 
-/// Lists the problems that `Status` reports: a missing leader, and alarms.
+/// Lists the problems that `Status` reports: a missing leader, stalled commits, and alarms.
 fn status_errors(server: &ServerHandle, leader: u64) -> Vec<String> {
     let mut errors = Vec::new();
     if leader == 0 {
         errors.push(ApiError::NoLeader.code_and_text().1.to_owned());
+    }
+    if cannot_commit(server) {
+        errors.push(quorate_proto::CANNOT_COMMIT.to_owned());
     }
     for (kind, member) in server.state.alarms.read().public() {
         errors.push(format!("memberID:{member} alarm:{}", kind.as_str_name()));

@@ -67,7 +67,11 @@ impl Admin<'_> {
             // A refusal is ignored: the change itself gets its own verdict.
             let _ = self
                 .server
-                .propose_for(&author, None, Command::Tree(Box::new(advance)))
+                .propose_for(
+                    &author,
+                    Default::default(),
+                    Command::Tree(Box::new(advance)),
+                )
                 .await?;
         }
         Ok(())

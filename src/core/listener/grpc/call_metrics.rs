@@ -74,7 +74,7 @@ pub(crate) struct Call {
     report: CallReport,
     has_ended: bool,
     /// How long the client waits.
-    timeout: Option<Duration>,
+    pub(super) timeout: Option<Duration>,
     sent: MessageScanner,
 }
 

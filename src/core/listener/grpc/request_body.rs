@@ -4,6 +4,7 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -31,6 +32,8 @@ use crate::{
 pub(crate) struct RequestBody {
     inner: CallBody,
     pub connection: Arc<ConnectionInfo>,
+    /// How long the client waits for the response, if it has announced that.
+    pub timeout: Option<Duration>,
     /// Whether the request came from the client itself, and not through the JSON gateway.
     is_direct: bool,
     /// `None` if nothing is counted.
@@ -64,6 +67,7 @@ impl RequestBody {
             is_direct: matches!(inner, Either::Left(_)),
             inner,
             connection: Arc::clone(connection),
+            timeout: call.and_then(|call| call.timeout),
             tally: call.map(|call| Tally {
                 method: call.method,
                 messages: MessageScanner::default(),
@@ -92,11 +96,13 @@ impl RequestBody {
     pub(crate) fn decompressed(self, bytes_max: usize) -> Self {
         let connection = Arc::clone(&self.connection);
         let is_direct = self.is_direct;
+        let timeout = self.timeout;
         let budget = connection.limits.decompression.clone();
         let inner = message_stream(Decompressed::new(self, bytes_max, budget));
         Self {
             inner,
             connection,
+            timeout,
             is_direct,
             tally: None,
             is_single: false,

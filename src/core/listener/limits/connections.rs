@@ -24,7 +24,7 @@ use tokio::{sync::oneshot, time::sleep};
 
 use crate::{
     listener::counter::{Counted, Counter},
-    server::{ReadShare, ResponseBudget, WriteQueue},
+    server::{ReadShare, ResponseBudget, WriteAccount},
 };
 
 /// Period of the checks.
@@ -134,7 +134,7 @@ impl Connections {
             unread_bytes: AtomicUsize::new(0),
             read_bytes: AtomicU64::new(0),
             reads: ReadShare::default(),
-            writes: WriteQueue::default(),
+            writes: WriteAccount::default(),
         });
         let (close, close_requested) = oneshot::channel();
         let connection = OpenConnection {
@@ -202,7 +202,7 @@ pub struct ConnectionUsage {
     /// Bytes of responses that the client has read so far.
     read_bytes: AtomicU64,
     reads: ReadShare,
-    writes: WriteQueue,
+    writes: WriteAccount,
 }
 
 impl fmt::Debug for ConnectionUsage {
@@ -255,7 +255,7 @@ impl ConnectionUsage {
     }
 
     /// Returns the connection's writes that wait for capacity.
-    pub fn writes(&self) -> &WriteQueue {
+    pub fn writes(&self) -> &WriteAccount {
         &self.writes
     }
 

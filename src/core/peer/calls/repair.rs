@@ -24,16 +24,17 @@ use crate::{
         introduction::{Ids, Introduction},
         link_limits::{
             ATTEMPT_TIMEOUT_MIN, CHUNK_BYTES, CHUNKS_QUEUED_MAX, FORWARD_TIMEOUT, HASH_TIMEOUT,
-            RECEIVE_BYTES_MAX, SNAPSHOT_STALL_TIMEOUT,
+            RECEIVE_BYTES_MAX,
         },
         links::dial::{Client, causes},
         snapshot::{
+            large_chunks::{announced, next_chunk, rows_bytes, stall_timeout},
             receiver::SnapshotReceiver,
             sender::SnapshotSender,
             traits::{SnapshotSink, SnapshotSource},
         },
     },
-    runtime::background::spawn_task,
+    runtime::{background::spawn_task, clock::Clock},
 };
 
 /// A repair is not resumed, so its transfers need not be told apart.
@@ -104,7 +105,10 @@ impl RepairClient {
             .into_inner();
         let mut receiver = SnapshotReceiver::new(self.member, NO_NONCE, sink);
         loop {
-            let chunk = within(SNAPSHOT_STALL_TIMEOUT, chunks.message()).await?;
+            let chunk = next_chunk(&mut chunks, &Clock::System)
+                .await
+                .map_err(|_| "the snapshot has stalled")?
+                .map_err(|status| causes(&status))?;
             match chunk.and_then(|chunk| chunk.part) {
                 Some(Part::Rows(rows)) => receiver.take(&rows).map_err(|status| causes(&status))?,
                 Some(Part::Trailer(totals)) => {
@@ -146,12 +150,13 @@ pub(in crate::peer) fn send_rows(
     Ok(ReceiverStream::new(stream))
 }
 
-/// Sends a snapshot to `chunks`. Fails if the channel stays full for `SNAPSHOT_STALL_TIMEOUT`.
+/// Sends a snapshot to `chunks`. Fails if the channel stays full for [`stall_timeout`].
 async fn read_rows(
     source: &dyn SnapshotSource,
     chunks: &mpsc::Sender<Chunk>,
 ) -> Result<(), String> {
     let mut sender = SnapshotSender::open(source, wire::Message::default(), NO_NONCE, CHUNK_BYTES)?;
+    let mut chunk_bytes_max = 0;
     loop {
         source.may_stay_open()?;
         // No chunk is requested again, so the sender need not remember any.
@@ -162,11 +167,13 @@ async fn read_rows(
 
         let part = part?;
         let is_last = matches!(part, Part::Trailer(_));
-        let chunk = wire::SnapshotChunk { part: Some(part) };
-        chunks
-            .send_timeout(Ok(chunk), SNAPSHOT_STALL_TIMEOUT)
-            .await
-            .map_err(|error| error.to_string())?;
+        chunk_bytes_max = rows_bytes(&part).max(chunk_bytes_max);
+        for chunk in announced(part) {
+            chunks
+                .send_timeout(Ok(chunk), stall_timeout(chunk_bytes_max))
+                .await
+                .map_err(|error| error.to_string())?;
+        }
         if is_last {
             return Ok(());
         }

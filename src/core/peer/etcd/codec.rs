@@ -320,7 +320,7 @@ impl StreamDecoder {
     /// Adds the next bytes of the stream, and returns the messages that are complete.
     ///
     /// # Errors
-    /// A frame is malformed or above 64 MiB, or a message is for another member. The stream must
+    /// A frame is malformed or too large, or a message is for another member. The stream must
     /// end then.
     pub fn add(&mut self, bytes: &[u8]) -> Result<Vec<wire::Message>, String> {
         self.buffer.extend_from_slice(bytes);

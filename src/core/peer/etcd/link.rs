@@ -33,7 +33,7 @@ use crate::{
     config::etcd_releases::check_etcd_release,
     peer::{
         inbound::{Inbound, LinkEvent},
-        link_limits::RETRY_PAUSE_UNREACHABLE,
+        link_limits::{BATCH_BYTES_MAX, RETRY_PAUSE_UNREACHABLE},
         links::{
             connectivity::Side,
             dial::{DialError, causes},
@@ -42,7 +42,7 @@ use crate::{
         },
         message_type::{APPEND, Route},
     },
-    runtime::background::spawn_task,
+    runtime::{background::spawn_task, clock::Clock},
 };
 
 /// Messages of one route that are posted at the same time. Each takes a round trip.
@@ -273,9 +273,13 @@ async fn send_batch(
         if messages.is_empty() {
             continue;
         }
-        if let Some(stream) = peer.etcd_streams.get(kind) {
+        // A large proposal would delay the responses to heartbeats, which share its stream.
+        let is_large = |message: &RaftMessage| message.encoded_len() > BATCH_BYTES_MAX;
+        let is_posted =
+            kind == StreamKind::Message && link.is_some() && messages.iter().any(is_large);
+        if !is_posted && let Some(stream) = peer.etcd_streams.get(kind) {
             peer.etcd_streams
-                .write(kind, &stream, kind.frames(&messages))
+                .write(kind, &stream, kind.frames(&messages), &Clock::System)
                 .await?;
         } else {
             let link = link.ok_or("the peer has no open stream")?;

@@ -22,11 +22,14 @@ use parking_lot::Mutex;
 use quorate_proto::peer as wire;
 use tokio_stream::Stream;
 
-use crate::peer::{
-    link_limits::{
-        BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, MESSAGE_BYTES_MAX, RETURN_BACKLOG_BYTES_MAX,
+use crate::{
+    config::limits::COUNTED_BYTES_MAX,
+    peer::{
+        link_limits::{
+            BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, MESSAGE_BYTES_MAX, RETURN_BACKLOG_BYTES_MAX,
+        },
+        message_type::{APPEND, weight},
     },
-    message_type::weight,
 };
 
 /// Messages that wait for one stream of one peer, oldest first.
@@ -100,6 +103,11 @@ impl Queue {
         if state.is_closed {
             return Ok(());
         }
+        // Raft repeats an append that takes long. The copies would occupy a slow link.
+        if weight > BATCH_BYTES_MAX && state.has_same_append(&message) {
+            return Ok(());
+        }
+        let weight = weight.min(COUNTED_BYTES_MAX);
         let is_full =
             state.waiting.len() >= self.messages_max || state.bytes + weight > self.bytes_max;
         if is_full && !state.waiting.is_empty() {
@@ -272,6 +280,14 @@ impl Drop for Outgoing {
 }
 
 impl State {
+    /// Whether `message` is an append, and the last waiting one with entries has the same entries.
+    fn has_same_append(&self, message: &wire::Message) -> bool {
+        let span = |of: &wire::Message| (of.r#type, of.term, of.index, of.entries.len());
+        let mut waiting = self.waiting.iter().map(|(_, waiting)| waiting);
+        let last = waiting.rfind(|waiting| !waiting.entries.is_empty());
+        message.r#type == APPEND && last.map(span) == Some(span(message))
+    }
+
     /// Whether the return stream must leave the waiting messages to the link's own stream.
     fn waits_for_link(&self) -> bool {
         self.is_linked

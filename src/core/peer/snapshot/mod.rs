@@ -17,8 +17,9 @@
 //!   and know nothing of the network, so the simulator uses them too.
 //! - `receive_slot` holds the one snapshot that a member is receiving. An interrupted one is kept
 //!   for [`SNAPSHOT_RESUME_TIMEOUT`](super::link_limits::SNAPSHOT_RESUME_TIMEOUT).
-//! - `rows` defines the format and the checksums of chunks.
+//! - `rows` defines the format and the checksums of chunks. `large_chunks` has their timeouts.
 
+pub(crate) mod large_chunks;
 pub(crate) mod receive;
 pub(crate) mod receive_slot;
 pub(crate) mod receiver;

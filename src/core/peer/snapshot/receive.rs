@@ -18,6 +18,7 @@ use tonic::{Status, Streaming};
 use tracing::info;
 
 use super::{
+    large_chunks::next_chunk,
     receive_slot::{Previous, ReceiveSlot, SlotGuard},
     receiver::SnapshotReceiver,
     transfer_metrics::TransferMetrics,
@@ -29,7 +30,7 @@ use crate::{
         link_limits::{CHUNKS_QUEUED_MAX, SNAPSHOT_STALL_TIMEOUT},
         message_type,
     },
-    runtime::background,
+    runtime::{background, clock::Clock},
 };
 
 /// Responses to the sender.
@@ -223,8 +224,7 @@ async fn forward_parts(
 }
 
 async fn next(stream: &mut Streaming<wire::SnapshotChunk>) -> Result<Option<Part>, StreamEnd> {
-    let chunk = tokio::time::timeout(SNAPSHOT_STALL_TIMEOUT, stream.message()).await;
-    match chunk {
+    match next_chunk(stream, &Clock::System).await {
         Ok(Ok(Some(wire::SnapshotChunk { part: Some(part) }))) => Ok(Some(part)),
         Ok(Ok(Some(wire::SnapshotChunk { part: None }))) => Err(StreamEnd::Invalid(
             Status::invalid_argument("a chunk of a snapshot is empty"),
@@ -232,7 +232,7 @@ async fn next(stream: &mut Streaming<wire::SnapshotChunk>) -> Result<Option<Part
         Ok(Ok(None)) => Ok(None),
         Ok(Err(status)) => Err(StreamEnd::Broken(status)),
         Err(_) => Err(StreamEnd::Invalid(Status::deadline_exceeded(format!(
-            "no chunk within {SNAPSHOT_STALL_TIMEOUT:?}"
+            "no chunk within {SNAPSHOT_STALL_TIMEOUT:?} for each MiB"
         )))),
     }
 }
@@ -311,6 +311,11 @@ fn store(
             Part::Header(_) => {
                 return StoreResult::Rejected(Status::invalid_argument(
                     "a snapshot has one header",
+                ));
+            }
+            Part::NextRowsBytes(_) => {
+                return StoreResult::Rejected(Status::invalid_argument(
+                    "a chunk was announced twice",
                 ));
             }
             Part::Rows(chunk) => {

@@ -26,7 +26,12 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tracing::{debug, info};
 
-use super::{sender::SnapshotSender, traits::SnapshotSource, transfer_metrics::TransferMetrics};
+use super::{
+    large_chunks::{announced, rows_bytes, stall_timeout},
+    sender::SnapshotSender,
+    traits::SnapshotSource,
+    transfer_metrics::TransferMetrics,
+};
 use crate::{
     peer::{
         inbound::Inbound,
@@ -262,6 +267,20 @@ struct SharedProgress {
     confirmed: AtomicU64,
     /// Whether the trailer has been sent.
     is_all_read: AtomicBool,
+    /// The size of the largest chunk so far.
+    chunk_bytes_max: AtomicU64,
+}
+
+impl SharedProgress {
+    /// Returns how long the receiver may report no progress.
+    fn timeout(&self) -> Duration {
+        let for_chunk = stall_timeout(self.chunk_bytes_max.load(Ordering::Relaxed));
+        if self.is_all_read.load(Ordering::Relaxed) {
+            for_chunk.max(SNAPSHOT_FINISH_TIMEOUT)
+        } else {
+            for_chunk
+        }
+    }
 }
 
 impl ReaderThread {
@@ -374,17 +393,10 @@ impl ReaderThread {
     ) -> Result<Answer, SendError> {
         let since = clock::now();
         loop {
-            let is_all_read = self.shared.is_all_read.load(Ordering::Relaxed);
-            let limit = if is_all_read {
-                SNAPSHOT_FINISH_TIMEOUT
-            } else {
-                SNAPSHOT_STALL_TIMEOUT
-            };
-            let remaining = limit.saturating_sub(since.elapsed());
+            let remaining = self.shared.timeout().saturating_sub(since.elapsed());
             let Ok(received) = tokio::time::timeout(remaining, answers.message()).await else {
-                // If the trailer was sent meanwhile, the longer limit applies.
-                let is_finishing = self.shared.is_all_read.load(Ordering::Relaxed);
-                if is_finishing && since.elapsed() < SNAPSHOT_FINISH_TIMEOUT {
+                // The limit grows if the trailer or a large chunk was sent meanwhile.
+                if since.elapsed() < self.shared.timeout() {
                     continue;
                 }
                 return Err(SendError::Stalled(since.elapsed()));
@@ -422,8 +434,12 @@ fn read(
             let part = sending.next_part()?;
             let is_last = matches!(part, Part::Trailer(_));
             shared.is_all_read.store(is_last, Ordering::Relaxed);
-            let sent = chunks.blocking_send(wire::SnapshotChunk { part: Some(part) });
-            if sent.is_err() || is_last {
+            shared
+                .chunk_bytes_max
+                .fetch_max(rows_bytes(&part), Ordering::Relaxed);
+            let send = |chunk| chunks.blocking_send(chunk).is_ok();
+            let is_sent = announced(part).into_iter().all(send);
+            if !is_sent || is_last {
                 break;
             }
         }

@@ -101,22 +101,16 @@ async fn burst_of_messages_spawns_no_task_per_message() {
 }
 
 #[tokio::test]
-async fn append_of_40_mib_arrives_complete() {
+async fn append_of_70_mib_arrives_complete() {
     let one = Member::start(1).await;
     let two = Member::start(2).await;
     introduce(&[&one, &two]);
     one.connected_to(2).await;
-    let large = append(1, 2, 7, 40 << 20);
+    let large = append(1, 2, 7, 70 << 20);
     one.outbox.send(vec![large.clone()]);
     until("it arrived", || two.recorded.count(kind::APPEND) == 1).await;
     assert!(two.recorded.0.lock().messages[0] == large);
     assert!(one.recorded.0.lock().unreachable.is_empty());
-    one.outbox.send(vec![append(1, 2, 9, 64 << 20)]);
-    assert_eq!(
-        one.recorded.0.lock().unreachable,
-        [2],
-        "what the peer would refuse is not sent"
-    );
 }
 
 #[tokio::test]

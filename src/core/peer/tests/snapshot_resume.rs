@@ -48,7 +48,7 @@ fn transfer(
         match sending.next_part().unwrap() {
             Part::Rows(chunk) => receiving.take(&chunk).unwrap(),
             Part::Trailer(trailer) => return Ok(receiving.finish(trailer).unwrap()),
-            Part::Header(_) => panic!("a second header"),
+            other => panic!("{other:?}"),
         }
     }
     Err(receiving)

@@ -12,7 +12,7 @@ use tonic::Status;
 use super::{
     cache::{Keys, Lookup, Name},
     proxy::Proxy,
-    wire::{Call, decode, encode},
+    wire::{Call, decode, decode_txn, encode},
 };
 
 /// The field that all responses begin with.
@@ -78,7 +78,7 @@ pub(crate) async fn write(proxy: &Proxy, call: &Call, mut request: Bytes) -> Res
     let mut operation = match call.method() {
         "Put" => Operation::RequestPut(decode::<PutRequest>(&request)?),
         "DeleteRange" => Operation::RequestDeleteRange(decode::<DeleteRangeRequest>(&request)?),
-        _ => Operation::RequestTxn(decode::<TxnRequest>(&request)?),
+        _ => Operation::RequestTxn(decode_txn(&request)?),
     };
     if proxy.config.orders_reads
         && let Operation::RequestTxn(txn) = &mut operation

@@ -104,7 +104,7 @@ impl Namespace {
             "DeleteRange" => edit(&message, |delete: &mut DeleteRangeResponse| {
                 self.remove_from(&mut delete.prev_kvs);
             }),
-            "Txn" => edit(&message, |txn| self.remove_from_txn(txn)),
+            "Txn" | "WriteTree" => edit(&message, |txn| self.remove_from_txn(txn)),
             "ReadTree" => edit(&message, |read: &mut ReadTreeResponse| {
                 self.remove_from_entries(&mut read.entries);
             }),
@@ -228,4 +228,34 @@ fn edit<M: Message + Default>(
     let mut message = decode(message)?;
     change(&mut message);
     Ok(encode(&message))
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::etcdserverpb::ResponseOp;
+
+    use super::*;
+
+    #[test]
+    fn responses_of_both_kinds_of_transactions_lose_the_prefix() {
+        let with_key = |key: &'static str| {
+            let put = PutResponse {
+                header: None,
+                prev_kv: Some(KeyValue {
+                    key: key.into(),
+                    ..Default::default()
+                }),
+            };
+            encode(&TxnResponse {
+                responses: vec![ResponseOp {
+                    response: Some(Response::ResponsePut(put)),
+                }],
+                ..Default::default()
+            })
+        };
+        for method in ["Txn", "WriteTree"] {
+            let response = Namespace("/app".into()).response(method, with_key("/app/key"));
+            assert_eq!(response.unwrap(), with_key("/key"), "{method}");
+        }
+    }
 }

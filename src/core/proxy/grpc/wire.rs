@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use prost::Message;
+use quorate_proto::{etcdserverpb::TxnRequest, nested_txn};
 use tonic::{Status, metadata::MetadataMap};
 
 pub(crate) const RANGE: &str = "/etcdserverpb.KV/Range";
@@ -49,4 +50,9 @@ pub(crate) fn encode(message: &impl Message) -> Bytes {
 
 pub(crate) fn decode<M: Message + Default>(message: &Bytes) -> Result<M, Status> {
     M::decode(message.clone()).map_err(|error| Status::internal(error.to_string()))
+}
+
+/// Like [`decode`], for a transaction of any depth that a member accepts.
+pub(crate) fn decode_txn(message: &Bytes) -> Result<TxnRequest, Status> {
+    nested_txn::decode_txn(message.clone()).map_err(|error| Status::internal(error.to_string()))
 }

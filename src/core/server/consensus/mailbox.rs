@@ -16,7 +16,9 @@ use quorate_proto::peer as wire;
 use quorate_raft::{AppliedState, Configuration, Followers, LogFault, MembershipChange};
 use tokio::sync::oneshot;
 
-use crate::{peer::message_type, server::unavailable::Unavailable};
+use crate::{
+    config::limits::COUNTED_BYTES_MAX, peer::message_type, server::unavailable::Unavailable,
+};
 
 /// Limit of queued proposals. Further ones are refused.
 const PROPOSALS_MAX: usize = 20_000;
@@ -25,7 +27,7 @@ const PROPOSAL_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Limits for the proposals that a follower has forwarded and that are not committed yet, by number
 /// and bytes. Further ones wait at the follower.
 pub(crate) const FORWARDED_MAX: usize = 8192;
-pub(crate) const FORWARDED_BYTES_MAX: usize = 8 * 1024 * 1024;
+pub(crate) const FORWARDED_BYTES_MAX: usize = COUNTED_BYTES_MAX;
 /// Number of followers whose forwarded proposals fit into a leader's queue at the same time.
 pub(crate) const FOLLOWERS_MAX: usize = 8;
 /// Limits of queued appends, by number and bytes. Further ones are dropped; raft sends them again.
@@ -90,6 +92,7 @@ impl Load {
             .iter()
             .map(|entry| entry.data.len() + entry.context.len())
             .sum();
+        let bytes = bytes.min(COUNTED_BYTES_MAX);
         let fits = self.messages < max.messages && self.bytes + bytes <= max.bytes;
         if fits {
             self.messages += 1;
@@ -198,13 +201,14 @@ pub(crate) enum MailboxError {
 
 impl Mailbox {
     pub(crate) fn queue_proposal(&self, id: u64, data: Bytes) -> Result<(), MailboxError> {
+        let bytes = data.len().min(COUNTED_BYTES_MAX);
         self.put(|inbox| {
             if inbox.proposals.len() >= PROPOSALS_MAX
-                || inbox.proposal_bytes + data.len() > PROPOSAL_BYTES_MAX
+                || inbox.proposal_bytes + bytes > PROPOSAL_BYTES_MAX
             {
                 return Err(MailboxError::Full);
             }
-            inbox.proposal_bytes += data.len();
+            inbox.proposal_bytes += bytes;
             inbox.proposal_ids.push(id);
             inbox.proposals.push(data);
             Ok(())
@@ -415,9 +419,10 @@ mod tests {
     #[test]
     fn full_queues_refuse_proposals_and_drop_appends_but_keep_heartbeats() {
         let mailbox = Mailbox::default();
-        let half = Bytes::from(vec![0; PROPOSAL_BYTES_MAX / 2]);
-        mailbox.queue_proposal(1, half.clone()).unwrap();
-        mailbox.queue_proposal(2, half.clone()).unwrap();
+        let large = Bytes::from(vec![0; PROPOSAL_BYTES_MAX + 1]);
+        for id in 0..8 {
+            mailbox.queue_proposal(id, large.clone()).unwrap();
+        }
         assert_eq!(
             mailbox.queue_proposal(3, "x".into()),
             Err(MailboxError::Full)
@@ -433,14 +438,10 @@ mod tests {
                 ..Default::default()
             }
         };
-        let append = with_entry(message_type::APPEND, half);
-        mailbox.deliver(vec![
-            append.clone(),
-            append.clone(),
-            append,
-            wire::Message::default(),
-        ]);
-        let passed_on = with_entry(message_type::PROPOSE, vec![0; FORWARDED_BYTES_MAX].into());
+        let append = with_entry(message_type::APPEND, large.clone());
+        mailbox.deliver(vec![append; 9]);
+        mailbox.deliver(vec![wire::Message::default()]);
+        let passed_on = with_entry(message_type::PROPOSE, large);
         mailbox.deliver(vec![passed_on; FOLLOWERS_MAX]);
         let mut inbox = Inbox::default();
         mailbox.take(&mut inbox);
@@ -449,9 +450,10 @@ mod tests {
             .iter()
             .map(|message| message.r#type)
             .collect();
-        assert_eq!(kinds[..3], [message_type::APPEND, message_type::APPEND, 0]);
+        assert_eq!(kinds[..8], [message_type::APPEND; 8]);
+        assert_eq!(kinds[8], 0);
         assert_eq!(
-            kinds[3..],
+            kinds[9..],
             [message_type::PROPOSE; FOLLOWERS_MAX],
             "what followers pass on is not dropped for appends"
         );

@@ -13,7 +13,7 @@ use quorate_state::{apply::Reply, refusal::Refusal};
 use tokio::sync::oneshot;
 
 use crate::server::{
-    admission::{response_budget::BudgetCharge, write_admission::WritePermit},
+    admission::{response_budget::BudgetCharge, write_queue::WritePermit},
     unavailable::Unavailable,
 };
 
@@ -125,13 +125,16 @@ impl PendingRequests {
         let mut queue = self.queue.lock();
         for (id, outcome) in outcomes {
             if let Some(waiter) = queue.take(id) {
-                ready.push((waiter.reply, outcome));
+                ready.push((waiter, outcome));
             }
         }
         drop(queue);
-        for (reply, outcome) in ready {
+        for (waiter, outcome) in ready {
+            if let Some((permit, times)) = waiter.permit.zip(outcome.times) {
+                permit.applied_in(times.finished - times.began);
+            }
             // The client may be gone. Its write has happened all the same.
-            let _ = reply.send(outcome);
+            let _ = waiter.reply.send(outcome);
         }
     }
 
@@ -255,16 +258,6 @@ mod tests {
         );
         drop(got_c);
         assert!(!pending_requests.has(c), "its client has gone");
-    }
-
-    #[test]
-    fn capacity_is_kept_after_a_disconnect_and_freed_by_a_new_leader() {
-        let capacity = std::sync::Arc::new(tokio::sync::Semaphore::new(1));
-        let pending_requests = PendingRequests::new(0, Duration::from_secs(7));
-        drop(pending_requests.add(Instant::now(), capacity.clone().try_acquire_owned().ok()));
-        assert_eq!(capacity.available_permits(), 0);
-        pending_requests.leader_changed();
-        assert_eq!(capacity.available_permits(), 1);
     }
 
     #[test]

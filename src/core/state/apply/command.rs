@@ -9,13 +9,14 @@ use bytes::Bytes;
 use prost::{DecodeError, Message};
 use quorate_proto::{
     etcdserverpb::{
-        AlarmRequest, CompactionRequest, Compare, DeleteRangeRequest, LeaseCheckpointRequest,
-        LeaseGrantRequest, LeaseRevokeRequest, MemberUpdateRequest, PutRequest, RequestOp,
-        TxnRequest, request_op::Request,
+        AlarmRequest, CompactionRequest, DeleteRangeRequest, LeaseCheckpointRequest,
+        LeaseGrantRequest, LeaseRevokeRequest, MemberUpdateRequest, PutRequest, TxnRequest,
+        request_op::Request,
     },
     membershippb::{
         ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest,
     },
+    nested_txn::decode_txn,
     storage::WriteTreeRequest,
 };
 
@@ -179,10 +180,7 @@ impl Command {
         Ok(Some(match tag {
             4 => Self::Put(PutRequest::decode(body)?),
             5 => Self::DeleteRange(DeleteRangeRequest::decode(body)?),
-            6 => Self::Txn(
-                TxnRequest::decode(body.clone())
-                    .or_else(|_| decode_deep_txn(body, NESTED_TXNS_MAX))?,
-            ),
+            6 => Self::Txn(decode_txn(body)?),
             7 => Self::Compact(CompactionRequest::decode(body)?),
             8 => Self::LeaseGrant(LeaseGrantRequest::decode(body)?),
             9 => Self::LeaseRevoke(LeaseRevokeRequest::decode(body)?),
@@ -205,44 +203,6 @@ impl Command {
             _ => return Ok(auth_from(tag, body)?.map(Self::Auth)),
         }))
     }
-}
-
-/// etcd nests transactions as deep as `--max-txn-ops`, which is 128 by default. prost stops at 50.
-const NESTED_TXNS_MAX: usize = 256;
-
-/// Decodes the outer `levels` of a transaction one at a time.
-fn decode_deep_txn(body: Bytes, levels: usize) -> Result<TxnRequest, DecodeError> {
-    #[derive(Message)]
-    struct Txn {
-        #[prost(message, repeated, tag = "1")]
-        compare: Vec<Compare>,
-        #[prost(bytes = "bytes", repeated, tag = "2")]
-        success: Vec<Bytes>,
-        #[prost(bytes = "bytes", repeated, tag = "3")]
-        failure: Vec<Bytes>,
-    }
-    #[derive(Message)]
-    struct Op {
-        #[prost(bytes = "bytes", optional, tag = "4")]
-        txn: Option<Bytes>,
-    }
-    let decode = |op: Bytes| match Op::decode(op.clone())?.txn {
-        Some(nested) if levels > 0 => Ok(RequestOp {
-            request: Some(Request::RequestTxn(decode_deep_txn(nested, levels - 1)?)),
-        }),
-        _ => RequestOp::decode(op),
-    };
-    let Txn {
-        compare,
-        success,
-        failure,
-    } = Txn::decode(body)?;
-    let decode_branch = |ops: Vec<Bytes>| ops.into_iter().map(decode).collect::<Result<_, _>>();
-    Ok(TxnRequest {
-        compare,
-        success: decode_branch(success)?,
-        failure: decode_branch(failure)?,
-    })
 }
 
 fn auth_tag(command: &AuthCommand) -> u32 {

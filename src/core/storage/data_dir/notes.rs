@@ -19,7 +19,6 @@ pub struct LastRun {
     pub own_peer_urls: Vec<String>,
     /// Ids and peer URLs of the other members.
     pub peers: Vec<(u64, Vec<String>)>,
-    pub quota_bytes: i64,
     pub is_etcd_mode: bool,
 }
 

@@ -31,7 +31,7 @@ use tokio::{
 };
 
 use super::owner::owner;
-use crate::common::free_ports;
+use crate::common::{Cluster, ServerCommand, free_ports};
 
 const CHUNK_BYTES: usize = 16 << 10;
 /// Maximum number of chunks in flight on a connection. Then the sender waits, as with a full
@@ -121,6 +121,36 @@ impl Network {
             client_proxy_ports,
             listeners,
             tasks: Vec::new(),
+        }
+    }
+
+    /// Starts a cluster behind these proxies, and waits until it is ready.
+    pub async fn start_cluster(&mut self, command: &ServerCommand, flags: &[&str]) -> Cluster {
+        let ports = Some(self.peer_proxy_ports());
+        let mut cluster = Cluster::prepare_with_proxies(command, self.size(), flags, ports);
+        let members = cluster.members.iter();
+        let targets: Vec<_> = members
+            .map(|member| (member.peer_port, member.client_port))
+            .collect();
+        self.open(&targets);
+        for (i, member) in cluster.members.iter_mut().enumerate() {
+            member.start();
+            self.set_pid(i, Some(member.pid()));
+        }
+        cluster.all_ready().await.unwrap();
+        cluster
+    }
+
+    /// Limits the speed of each connection between members.
+    pub fn limit_speed(&self, bytes_per_sec: Option<u32>) {
+        let rule = Rule {
+            bytes_per_sec,
+            ..Rule::default()
+        };
+        for from in 0..self.size() {
+            for to in 0..self.size() {
+                self.set(From::Member(from), to, rule);
+            }
         }
     }
 

@@ -3,12 +3,11 @@
 use std::task::Waker;
 
 use super::*;
-use crate::peer::message_type::APPEND;
 
 fn message(index: u64, bytes: usize) -> wire::Message {
     let entry = wire::Entry {
         index,
-        data: vec![7; bytes].into(),
+        data: vec![0; bytes].into(),
         ..Default::default()
     };
     wire::Message {
@@ -156,4 +155,17 @@ fn closed_queue_ends_all_streams_and_drops_messages() {
     assert_eq!(take(&mut stream), Poll::Ready(None));
     assert_eq!(take(&mut queue.attach()), Poll::Ready(None));
     assert!(queue.state.lock().waiting.is_empty());
+}
+
+#[test]
+fn large_append_waits_only_once_and_displaces_no_other() {
+    let queue = Arc::new(Queue::new(100, 2 * COUNTED_BYTES_MAX));
+    let large = message(2, 3 * COUNTED_BYTES_MAX);
+    for message in [message(1, 1), large.clone(), large, message(3, 1)] {
+        queue.push(message).unwrap();
+    }
+    let mut stream = queue.attach();
+    for index in 1..=3 {
+        assert_eq!(take(&mut stream), Poll::Ready(Some(vec![index])));
+    }
 }

@@ -4,7 +4,10 @@ use std::{collections::VecDeque, time::Instant};
 
 use bytes::Bytes;
 
-use crate::server::consensus::mailbox::{FOLLOWERS_MAX, FORWARDED_BYTES_MAX, FORWARDED_MAX};
+use crate::{
+    config::limits::COUNTED_BYTES_MAX,
+    server::consensus::mailbox::{FOLLOWERS_MAX, FORWARDED_BYTES_MAX, FORWARDED_MAX},
+};
 
 /// Bytes of proposals in one batch for the node.
 const OFFER_BYTES_MAX: usize = 1024 * 1024;
@@ -42,10 +45,11 @@ impl QueuedProposals {
         let followers = if id == FORWARDED_ID { FOLLOWERS_MAX } else { 0 };
         let count_max = OWN_MAX + followers * FORWARDED_MAX;
         let bytes_max = OWN_BYTES_MAX + followers * FORWARDED_BYTES_MAX;
-        if self.data.len() >= count_max || self.bytes + data.len() > bytes_max {
+        let bytes = data.len().min(COUNTED_BYTES_MAX);
+        if self.data.len() >= count_max || self.bytes + bytes > bytes_max {
             return false;
         }
-        self.bytes += data.len();
+        self.bytes += bytes;
         self.owners.push_back(Owner {
             id,
             deadline,
@@ -64,7 +68,7 @@ impl QueuedProposals {
 
     /// Queues a lost proposal again, before the newer ones.
     pub(crate) fn push_front(&mut self, owner: Owner, data: Bytes) {
-        self.bytes += data.len();
+        self.bytes += data.len().min(COUNTED_BYTES_MAX);
         self.owners.push_front(owner);
         self.data.push_front(data);
     }
@@ -127,7 +131,7 @@ impl QueuedProposals {
 
     fn remove_data(&mut self, count: usize) {
         for data in self.data.drain(..count) {
-            self.bytes -= data.len();
+            self.bytes -= data.len().min(COUNTED_BYTES_MAX);
         }
     }
 }

@@ -1,0 +1,309 @@
+//! The queue in which writes wait for their turn, so that an overloaded member keeps its speed.
+//!
+//! ```text
+//! connection A: w w w w w ─┐
+//! connection B: w ─────────┼─► in progress, up to CAPACITY ─► raft ─► apply
+//! connection C: w w ───────┘                                  ▲
+//! revocations, compactions, alarms, users and members ────────┘
+//! ```
+//!
+//! 1. A write begins while those in progress hold less than [`CAPACITY`]. So any size fits, and
+//!    the queues behind this one stay short.
+//! 2. It holds a [`Deposit`] until it is applied, because its cost is not known before.
+//! 3. Its connection is then charged what it did cost: the time to apply it, and its bytes.
+//! 4. The next turn goes to the connection that was charged least. This is weighted fair queueing
+//!    (Demers, Keshav and Shenker, 1989).
+//!
+//! A write waits until its deadline. It is refused earlier only if there is no memory for it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::oneshot;
+
+use super::write_deposit::{CAPACITY, Deposit, WORK_PER_BYTE, Work};
+use crate::{runtime::clock::Clock, server::unavailable::Unavailable};
+
+/// When the memory for waiting writes is used up, the connections share this part of it (1/8) in
+/// addition. So a connection that has filled it does not lock out the others.
+const RESERVE_PART: usize = 8;
+
+/// The writes of a member that wait or are in progress.
+pub struct WriteQueue {
+    state: Arc<Mutex<State>>,
+    waiting_bytes_max: usize,
+    /// The account for writes from inside this process, which have no connection.
+    local: WriteAccount,
+}
+
+/// The work that one connection was charged. It changes only while the queue is locked.
+#[derive(Clone, Default)]
+pub struct WriteAccount(Arc<AtomicU64>);
+
+/// The sender of a write. The default is this member itself.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Writer<'a> {
+    pub account: Option<&'a WriteAccount>,
+    /// How long the client waits for the response, if it has announced that.
+    pub timeout: Option<Duration>,
+}
+
+/// A write in progress. Dropping it charges its connection, and lets the next writes begin.
+pub struct WritePermit {
+    state: Arc<Mutex<State>>,
+    account: WriteAccount,
+    deposit: Deposit,
+    /// `None` if the write was not applied.
+    apply_work: Option<Work>,
+}
+
+impl WriteQueue {
+    /// Creates a queue whose waiting writes take about `waiting_bytes_max` of memory.
+    pub(crate) fn new(waiting_bytes_max: usize) -> Self {
+        Self {
+            state: Arc::default(),
+            waiting_bytes_max,
+            local: WriteAccount::default(),
+        }
+    }
+
+    /// Waits until a write may be proposed.
+    ///
+    /// # Errors
+    /// [`Unavailable::TooManyRequests`] if there is no memory to wait, after `request_timeout`, or
+    /// after four fifths of the client's timeout. A write that began later would be applied when
+    /// its client has given up.
+    pub(crate) async fn admit(
+        &self,
+        deposit: Deposit,
+        writer: Writer<'_>,
+        clock: &Clock,
+        request_timeout: Duration,
+    ) -> Result<WritePermit, Unavailable> {
+        let account = writer.account.unwrap_or(&self.local);
+        let (ticket, turn) = {
+            let mut state = self.state.lock();
+
+            if state.in_progress < CAPACITY && state.lanes.is_empty() {
+                state.forget_idle_time(account);
+                return Ok(state.begin(&self.state, account.clone(), deposit));
+            }
+            if !state.has_memory_for(account, deposit.bytes, self.waiting_bytes_max) {
+                return Err(Unavailable::TooManyRequests);
+            }
+            state.push(account, deposit)
+        };
+        let limit = match writer.timeout {
+            Some(timeout) => request_timeout.min(timeout / 5 * 4),
+            None => request_timeout,
+        };
+        let mut turn = scopeguard::guard(turn, |_turn| {
+            self.state.lock().remove(account.id(), ticket);
+        });
+        // The timer is boxed, so that it does not enlarge the future of every write.
+        match Box::pin(clock.timeout(limit, &mut *turn)).await {
+            Ok(permit) => Ok(permit.expect("the queue keeps the sender until it sends a permit")),
+            Err(_elapsed) => Err(Unavailable::TooManyRequests),
+        }
+    }
+
+    /// Returns the number of writes that wait.
+    pub(crate) fn waiting(&self) -> usize {
+        let state = self.state.lock();
+        state.lanes.values().map(|lane| lane.writes.len()).sum()
+    }
+}
+
+impl WritePermit {
+    /// Ends a write that took this long to apply.
+    pub(crate) fn applied_in(mut self, time: Duration) {
+        self.apply_work = Some(time.as_nanos() as Work);
+    }
+}
+
+impl Drop for WritePermit {
+    fn drop(&mut self) {
+        let mut state = self.state.lock();
+        state.end(self);
+        while state.in_progress < CAPACITY
+            && let Some((turn, permit)) = state.begin_next(&self.state)
+        {
+            // If the write has just given up, its permit is dropped here, which needs the lock.
+            MutexGuard::unlocked(&mut state, || drop(turn.send(permit)));
+        }
+    }
+}
+
+/// Identifies an account while it has waiting writes.
+type AccountId = usize;
+/// Numbers the waiting writes in the order of their arrival.
+type Ticket = u64;
+/// The position of a lane: its charge including its first write, and then the age of that write.
+type Rank = (Work, Ticket, AccountId);
+
+impl WriteAccount {
+    fn id(&self) -> AccountId {
+        Arc::as_ptr(&self.0).addr()
+    }
+}
+
+#[derive(Default)]
+struct State {
+    /// The deposits of the writes in progress.
+    in_progress: Work,
+    /// The charge of a connection that has always used its fair share: the virtual time.
+    fair_charge: Work,
+    /// Moving averages of the time to apply a write, without and with a long scan. The second is
+    /// forgotten when the queue is idle.
+    recent_short: Work,
+    recent_long: Option<Work>,
+    lanes: BTreeMap<AccountId, Lane>,
+    order: BTreeSet<Rank>,
+    next_ticket: Ticket,
+    waiting_bytes: usize,
+}
+
+/// The waiting writes of one connection. It has at least one.
+struct Lane {
+    account: WriteAccount,
+    rank: Rank,
+    writes: BTreeMap<Ticket, WaitingWrite>,
+    bytes: usize,
+}
+
+struct WaitingWrite {
+    deposit: Deposit,
+    turn: oneshot::Sender<WritePermit>,
+}
+
+impl State {
+    /// Raises the charge of a connection that has not used its share. It cannot save turns.
+    fn forget_idle_time(&self, account: &WriteAccount) {
+        account.0.fetch_max(self.fair_charge, Relaxed);
+    }
+
+    fn has_memory_for(&self, account: &WriteAccount, bytes: usize, bytes_max: usize) -> bool {
+        let held = self.lanes.get(&account.id()).map_or(0, |lane| lane.bytes);
+        let share_of_reserve = bytes_max / RESERVE_PART / (self.lanes.len() + 1);
+        self.waiting_bytes < bytes_max || held + bytes <= share_of_reserve
+    }
+
+    fn push(
+        &mut self,
+        account: &WriteAccount,
+        deposit: Deposit,
+    ) -> (Ticket, oneshot::Receiver<WritePermit>) {
+        let (turn, receiver) = oneshot::channel();
+        let ticket = self.next_ticket;
+        self.next_ticket += 1;
+        self.waiting_bytes += deposit.bytes;
+        let lane = self.lanes.entry(account.id()).or_insert_with(|| Lane {
+            account: account.clone(),
+            rank: Rank::default(),
+            writes: BTreeMap::new(),
+            bytes: 0,
+        });
+        lane.bytes += deposit.bytes;
+        lane.writes.insert(ticket, WaitingWrite { deposit, turn });
+        if lane.writes.len() == 1 {
+            self.forget_idle_time(account);
+            self.reorder(account.id());
+        }
+        (ticket, receiver)
+    }
+
+    /// Removes a write, if it still waits.
+    fn remove(&mut self, id: AccountId, ticket: Ticket) -> Option<WaitingWrite> {
+        let lane = self.lanes.get_mut(&id)?;
+        let write = lane.writes.remove(&ticket)?;
+        lane.bytes -= write.deposit.bytes;
+        self.waiting_bytes -= write.deposit.bytes;
+        self.reorder(id);
+        Some(write)
+    }
+
+    /// Moves a lane after its charge or its first write has changed. An empty one is removed.
+    fn reorder(&mut self, id: AccountId) {
+        let Some(lane) = self.lanes.get_mut(&id) else {
+            return;
+        };
+        self.order.remove(&lane.rank);
+        if let Some((&ticket, first)) = lane.writes.first_key_value() {
+            let charge = lane.account.0.load(Relaxed) + first.deposit.work;
+            lane.rank = (charge, ticket, id);
+            self.order.insert(lane.rank);
+        } else {
+            self.lanes.remove(&id);
+        }
+    }
+
+    /// Begins the waiting write whose turn it is.
+    fn begin_next(
+        &mut self,
+        shared: &Arc<Mutex<Self>>,
+    ) -> Option<(oneshot::Sender<WritePermit>, WritePermit)> {
+        let &(_, ticket, id) = self.order.first()?;
+        let lane = &self.lanes[&id];
+        let permit = self.begin(shared, lane.account.clone(), lane.writes[&ticket].deposit);
+        let write = self.remove(id, ticket).expect("it was found above");
+        Some((write.turn, permit))
+    }
+
+    /// Takes the deposit of a write. It is at least what recent writes of its kind have cost.
+    fn begin(
+        &mut self,
+        shared: &Arc<Mutex<Self>>,
+        account: WriteAccount,
+        mut deposit: Deposit,
+    ) -> WritePermit {
+        let recent = if deposit.has_long_scan {
+            self.recent_long.unwrap_or(CAPACITY / 2)
+        } else {
+            self.recent_short
+        };
+        deposit.work = deposit.work.max(recent);
+        let charged = account.0.fetch_add(deposit.work, Relaxed);
+        // No other connection is behind this one. Deposits do not count, because they are returned.
+        let settled = charged.saturating_sub(self.in_progress);
+        self.fair_charge = self.fair_charge.max(settled);
+        self.in_progress += deposit.work;
+        WritePermit {
+            state: Arc::clone(shared),
+            account,
+            deposit,
+            apply_work: None,
+        }
+    }
+
+    /// Replaces the deposit of a write by its cost.
+    fn end(&mut self, permit: &WritePermit) {
+        let deposit = permit.deposit;
+        let cost = permit.apply_work.unwrap_or(0) + deposit.bytes as Work * WORK_PER_BYTE;
+        let charged = permit.account.0.load(Relaxed) - deposit.work + cost;
+        permit.account.0.store(charged, Relaxed);
+        self.reorder(permit.account.id());
+        self.fair_charge += cost / (self.lanes.len() as Work + 1);
+        self.in_progress -= deposit.work;
+
+        match permit.apply_work {
+            Some(work) if deposit.has_long_scan => {
+                self.recent_long = Some(self.recent_long.unwrap_or(work).midpoint(work));
+            }
+            Some(work) => self.recent_short = self.recent_short.midpoint(work),
+            None => {}
+        }
+        if self.in_progress == 0 && self.lanes.is_empty() {
+            self.recent_long = None;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,43 @@
+//! Notices that the cluster has a leader but commits nothing.
+//!
+//! Heartbeats and reads succeed even if entries do not reach the disks of a quorum. So when a
+//! write has waited for an election timeout without any commit, this member proposes a command
+//! without effect. If that fails too, the member is unhealthy until the commit index moves. It
+//! repeats the command meanwhile, because a load balancer sends it no more writes.
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use quorate_proto::etcdserverpb::AlarmRequest;
+use quorate_state::apply::Command;
+
+use super::handle::ServerHandle;
+
+/// Returns whether the last check has failed, and nothing was committed since.
+pub(crate) fn cannot_commit(server: &ServerHandle) -> bool {
+    let status = server.node.status();
+    status.leader != 0 && status.committed < server.overdue_index.load(Relaxed)
+}
+
+/// Checks the commits once in each election timeout. Never returns.
+pub(super) async fn run_commit_check(server: &ServerHandle) {
+    loop {
+        let before = server.node.status();
+        let is_commit_expected = before.last_index > before.committed
+            || !server.pending_requests.is_empty()
+            || cannot_commit(server);
+        server.clock.sleep(server.limits.election_timeout).await;
+        let now = server.node.status();
+        // A missing leader is reported as such.
+        if !is_commit_expected || now.committed > before.committed || now.leader == 0 {
+            continue;
+        }
+        let without_effect = Command::Alarm(AlarmRequest::default());
+        if let Err(error) = server.propose(without_effect).await {
+            let index = now.committed + 1;
+            let is_new = server.overdue_index.swap(index, Relaxed) != index;
+            if is_new && cannot_commit(server) {
+                tracing::warn!(index, %error, "the cluster has a leader, but commits nothing");
+            }
+        }
+    }
+}
