@@ -101,6 +101,7 @@ const CRATES: &[&str] = &[
 const PURE: &[&str] = &[
     "src/core/config/limits.rs",
     "src/core/raft/",
+    "src/core/server/join/rules/",
     "src/core/state/",
     "src/core/storage/backend/",
     "src/core/storage/revision.rs",
@@ -156,11 +157,18 @@ const USERS: &[(&str, &[&str])] = &[
     (
         "rcgen",
         &[
+            "src/core/net/tls/authority.rs",
             "src/core/net/tls/self_signed.rs",
             "src/bench/suite/credentials.rs",
         ],
     ),
-    ("time", &["src/core/net/tls/self_signed.rs"]),
+    (
+        "time",
+        &[
+            "src/core/net/tls/authority.rs",
+            "src/core/net/tls/self_signed.rs",
+        ],
+    ),
     (
         "hickory_resolver",
         &[

@@ -38,6 +38,7 @@ mod completion;
 mod cp;
 mod defrag;
 mod del;
+mod dev;
 mod diff;
 mod discovery;
 mod doctor;
@@ -179,6 +180,7 @@ fn run_tool(personality: Personality, name: &str, args: &[OsString]) -> ExitCode
         "bench" => read_tool(personality, args, bench::Cli::run),
         "gateway" => read_tool(personality, args, gateway::Cli::run),
         "grpc-proxy" => read_tool(personality, args, grpc_proxy::Cli::run),
+        "dev" => read_tool(personality, args, dev::Cli::run),
         "cert" => read_tool(personality, args, cert::Cli::run),
         "recover" => read_tool(personality, args, recover::Cli::run),
         _ => read_tool(personality, args, |cli: generate::Cli| {

@@ -4,7 +4,7 @@ mod list;
 mod remove;
 mod restore;
 mod run;
-mod source;
+pub(super) mod source;
 mod undo;
 mod verify;
 

@@ -13,16 +13,16 @@ use crate::cmd::support::{
 pub(crate) struct Source {
     /// The backup: a local folder, or a URL that begins with s3://, gs:// or az://
     #[arg(value_name = "URL")]
-    url: String,
+    pub url: String,
 
     /// Decrypt with the secret keys in this file, as `age-keygen` writes it, and refuse plain
     /// objects; may be repeated
     #[arg(long, value_name = "FILE")]
-    identity: Vec<PathBuf>,
+    pub identity: Vec<PathBuf>,
 
     /// Read only this history of `backup list`, or "newest" for the one with the latest time
     #[arg(long, value_name = "ID", value_parser = parse_history)]
-    history: Option<HistoryChoice>,
+    pub history: Option<HistoryChoice>,
 }
 
 impl Source {
@@ -49,7 +49,7 @@ impl Source {
     }
 }
 
-fn parse_history(text: &str) -> Result<HistoryChoice, String> {
+pub(crate) fn parse_history(text: &str) -> Result<HistoryChoice, String> {
     if text == "newest" {
         Ok(HistoryChoice::Newest)
     } else {

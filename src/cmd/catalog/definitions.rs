@@ -6,7 +6,7 @@ use clap::{Arg, Command, CommandFactory, Subcommand};
 
 use super::verbs::{Cli, KeyVerb};
 use crate::cmd::{
-    bench, cert, gateway, generate, grpc_proxy, help, recover, serve,
+    bench, cert, dev, gateway, generate, grpc_proxy, help, recover, serve,
     support::{
         args::{command_line, extensions, global},
         error::CliError,
@@ -16,8 +16,9 @@ use crate::cmd::{
 };
 
 /// The commands that have their own flags instead of the global ones.
-pub(crate) const TOOLS: [&str; 7] = [
+pub(crate) const TOOLS: [&str; 8] = [
     "serve",
+    "dev",
     "gateway",
     "grpc-proxy",
     "bench",
@@ -76,6 +77,7 @@ pub(crate) fn definitions(personality: Personality) -> Command {
     if personality == Personality::Quorate {
         let root = root.subcommands([
             serve::command(),
+            dev::Cli::command(),
             gateway::Cli::command(),
             grpc_proxy::Cli::command(),
             bench::Cli::command(),

@@ -1,6 +1,7 @@
-//! `quorate cert`: checks files with certificates, keys and revocation lists.
+//! `quorate cert`: makes and checks files with certificates, keys and revocation lists.
 
 mod check;
+mod issue;
 
 use std::process::ExitCode;
 
@@ -8,9 +9,9 @@ use clap::{Parser, Subcommand};
 
 use super::support::error::CliError;
 
-/// Check TLS files
+/// Make and check TLS files
 ///
-/// Checks files before a server uses them, without a connection to a server. A running server
+/// These commands work on files, without a connection to a server. A running server
 /// reports in its metric quorate_tls_expiry_timestamp_seconds when its files expire.
 #[derive(Parser, Debug)]
 #[command(
@@ -26,12 +27,25 @@ pub(crate) struct Cli {
 
 #[derive(Subcommand, Debug)]
 enum Verb {
+    /// Make an authority and the certificates of members and clients, and print their flags
+    ///
+    /// Without --client it makes one for the user root. The authority is valid for ten years. Only
+    /// their owner can read the keys, and no file is overwritten.
+    Init(issue::Args),
+    /// Add or renew certificates with the authority of `cert init`
+    ///
+    /// No file is overwritten: renewed files get a number, as in member-a+2.pem. Copy them over the
+    /// files that a server uses, and it loads them without a restart.
+    Issue(issue::Args),
     Check(check::Args),
 }
 
 impl Cli {
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
-        let Verb::Check(args) = self.verb;
-        args.run()
+        match self.verb {
+            Verb::Init(args) => args.init(),
+            Verb::Issue(args) => args.issue(),
+            Verb::Check(args) => args.run(),
+        }
     }
 }

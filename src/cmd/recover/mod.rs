@@ -5,9 +5,10 @@
 //! - [`salvage`] writes a backup from a damaged data directory.
 //! - [`text`] explains the results, and names the next commands.
 //!
-//! All commands work on data directories that no running server uses.
+//! These work on data directories that no running server uses. [`in_place`] asks a running one.
 
 mod apply;
+mod in_place;
 mod plan;
 mod report;
 mod salvage;
@@ -22,7 +23,8 @@ use super::support::error::CliError;
 /// Recover a cluster that has lost its quorum, from the data directories that are left
 ///
 /// Without a quorum, the remaining members cannot accept writes. If the lost members never return,
-/// make a new cluster from the data of one that is left:
+/// make a new cluster from the data of one that is left. If the members run with --join,
+/// `quorate recover in-place` does that in one step. Otherwise:
 ///
 /// 1. Stop all members that still run.
 ///
@@ -61,6 +63,7 @@ pub(crate) struct Cli {
 enum Verb {
     Plan(plan::Args),
     Apply(apply::Args),
+    InPlace(in_place::Args),
     Salvage(salvage::Args),
 }
 
@@ -69,6 +72,7 @@ impl Cli {
         match self.verb {
             Verb::Plan(args) => args.run(),
             Verb::Apply(args) => args.run(),
+            Verb::InPlace(args) => args.run(),
             Verb::Salvage(args) => args.run(),
         }
     }

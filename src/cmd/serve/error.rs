@@ -32,6 +32,12 @@ pub(crate) enum ConfigError {
     },
     #[error("\"{0}\" is not a flag: flags begin with --, and a server takes nothing else")]
     Leftover(String),
+    #[error("--{flag}={}: {why}", .path.display())]
+    FlagFile {
+        flag: &'static str,
+        path: PathBuf,
+        why: String,
+    },
     #[error("--{flag} is refused: {why}")]
     Refused {
         flag: &'static str,

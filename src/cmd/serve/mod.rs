@@ -19,6 +19,7 @@ mod config;
 mod error;
 mod flags;
 mod help;
+mod initial_restore;
 mod memory;
 mod restart;
 mod settings;
@@ -126,6 +127,7 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
     let hooks = startup::Hooks {
         ready: Box::new(|_client_urls| notify_ready()),
         set_log_level: Some(set_log_level),
+        initial_snapshot: initial_restore::fetcher(&settings)?,
     };
     match startup::run(server, stop, hooks) {
         Err(startup::ServeError::Damaged(reason)) if !signalled.is_cancelled() => {

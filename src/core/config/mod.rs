@@ -4,6 +4,7 @@
 //! build their own.
 
 pub mod etcd_releases;
+mod join;
 pub mod limits;
 
 use std::{
@@ -13,6 +14,7 @@ use std::{
     time::Duration,
 };
 
+pub use join::{InitialUser, JoinConfig, JoinList, Secret};
 use quorate_net::tls::{ClientTlsSettings, TlsSettings};
 pub use quorate_state::membership::{ParsedUrl, UrlAddress, UrlError, parse_url};
 use quorate_storage::data_dir;
@@ -156,6 +158,10 @@ pub struct ServerConfig {
     /// While the other members are still to be discovered, this lists only this member.
     pub initial_cluster: Vec<InitialMember>,
     pub cluster_source: ClusterSource,
+    /// If set, the members manage the membership. `initial_cluster` then lists only this member.
+    pub join: Option<JoinConfig>,
+    /// If there are any, the member serves clients only with authentication enabled.
+    pub initial_users: Vec<InitialUser>,
     pub initial_cluster_token: String,
     /// `--initial-cluster-state` is `existing`, not `new`.
     pub join_existing: bool,
@@ -369,6 +375,8 @@ impl Default for ServerConfig {
                 peer_urls: vec!["http://localhost:2380".into()],
             }],
             cluster_source: ClusterSource::Listed,
+            join: None,
+            initial_users: Vec::new(),
             initial_cluster_token: "etcd-cluster".into(),
             join_existing: false,
             force_new_cluster: false,

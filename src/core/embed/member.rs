@@ -3,9 +3,8 @@
 use std::{
     net::{Ipv4Addr, SocketAddr},
     panic,
-    path::{Path, PathBuf},
+    path::PathBuf,
     thread::{self, JoinHandle},
-    time::Duration,
 };
 
 use quorate_client::{Client, Options};
@@ -16,14 +15,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     config::{InitialMember, ListenAddress, ListenUrl, ServerConfig},
-    runtime::clock,
     startup::{self, Hooks, ServeError},
 };
-
-/// How long a stop waits for threads that still read the data, such as one that computes a hash.
-/// If they take longer, the directory cannot be opened again until they end.
-const READERS_WAIT_MAX: Duration = Duration::from_secs(30);
-const READERS_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A member that runs in this process.
 ///
@@ -114,6 +107,7 @@ impl Member {
                 let _ = report_ready.send(client_urls);
             }),
             set_log_level: None,
+            initial_snapshot: None,
         };
         let stop = CancellationToken::new();
         let stopped = CancellationToken::new();
@@ -128,7 +122,7 @@ impl Member {
                     matches!(ended, Err(ServeError::DataDir(DataDirError::Locked { .. })));
                 let belongs_to_another = was_open || was_locked;
                 if !belongs_to_another {
-                    wait_until_closed(&data_dir);
+                    startup::wait_until_closed(&data_dir);
                 }
                 drop(temporary);
                 drop(report_stopped);
@@ -195,17 +189,5 @@ pub fn local_config(data_dir: impl Into<PathBuf>) -> ServerConfig {
             peer_urls: vec![url],
         }],
         ..defaults
-    }
-}
-
-/// Waits until the background threads of a stopped member have closed its files.
-fn wait_until_closed(data_dir: &Path) {
-    let deadline = clock::now() + READERS_WAIT_MAX;
-    while DataDir::is_open(data_dir) {
-        if clock::now() >= deadline {
-            tracing::warn!(?data_dir, "the directory of a stopped member is still open");
-            return;
-        }
-        thread::park_timeout(READERS_CHECK_INTERVAL);
     }
 }

@@ -22,7 +22,9 @@ pub use crate::{
     offline::recovery::force_new_cluster,
     peer::{
         EtcdMode, Inbound, LeaderFuture, LeaderLink, SnapshotReceiver, SnapshotSender,
-        StreamDecoder, StreamKind, Transport, message_type,
+        StreamDecoder, StreamKind, Transport,
+        join::{KnownMember, MemberReport, NewcomerReport, Query, Report, Standing, Stopping},
+        message_type,
     },
     security::users::{
         Authenticator, RandomNumbers,
@@ -38,6 +40,12 @@ pub use crate::{
             node_loop::{LoopOptions, Turn},
         },
         first_proposal_id,
+        join::{
+            link::{JoinLink, Participant},
+            manager::Manager,
+            newcomer::Newcomer,
+            rules::{entering::Entry, leaderless::Diagnosis},
+        },
         metrics::Metrics,
         peers_of, publish, run_background_jobs, run_lease_ages,
         watch::{

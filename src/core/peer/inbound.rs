@@ -7,6 +7,7 @@ use quorate_proto::peer as wire;
 use super::{
     calls::traits::{HashScope, LeaderFuture, RepairStep},
     directories::DirectoryMismatch,
+    join::JoinPage,
     snapshot::traits::SnapshotSink,
 };
 
@@ -21,6 +22,10 @@ pub trait Inbound: Send + Sync + 'static {
     fn is_removed(&self, member: u64) -> bool;
     /// Returns whether this member is a voter, as far as it knows.
     fn votes(&self) -> bool;
+    /// Returns the page `/join`, which only a member with `--join` has.
+    fn join_page(&self) -> Option<&JoinPage> {
+        None
+    }
     /// Called when another member reports that this member was removed. `by_voter` is whether the
     /// reporting member is a voter.
     fn removal_reported(&self, by: u64, by_voter: bool);

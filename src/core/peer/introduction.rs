@@ -87,6 +87,11 @@ pub(crate) fn is_call_for(headers: &http::HeaderMap, ids: Ids) -> bool {
         || has("x-raft-to", 16, ids.member_id)
 }
 
+/// Returns whether a request comes from a member of any cluster, of either program.
+pub(super) fn is_call_of_member(headers: &http::HeaderMap) -> bool {
+    headers.contains_key(CLUSTER_ID) || headers.contains_key("x-etcd-cluster-id")
+}
+
 /// Refuses a member that knows only formats up to `known`, if those are too old. It would apply
 /// entries differently.
 pub(crate) fn check_format(member: u64, known: u64) -> Result<(), String> {

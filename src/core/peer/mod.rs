@@ -26,6 +26,7 @@
 //! - Before the first message, both sides compare the ids of their data directories:
 //!   [`Directories`].
 //! - [`ask_cluster`] asks a peer URL about its cluster. A new member needs this before it has ids.
+//! - [`join`] exchanges the reports of members with `--join`.
 //! - [`etcd`] speaks etcd's protocol with the members that run etcd.
 //! - `pages` serves etcd's `/version` and `/members`, also over HTTP/1.1.
 //! - Peer URLs with `https` or `unixs` use TLS. `net/tls` decides which certificates are
@@ -39,6 +40,7 @@ mod directories;
 pub(crate) mod etcd;
 mod inbound;
 mod introduction;
+pub(crate) mod join;
 mod keep_alive;
 mod link_limits;
 mod links;

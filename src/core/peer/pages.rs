@@ -70,6 +70,11 @@ impl<S: Service<Request<Body>, Response = Response<Body>>> Service<Request<Body>
 
 async fn answer(etcd: EtcdService, request: Request<Body>) -> Response<Body> {
     let path = request.uri().path();
+    if path == super::join::PATH
+        && let Some(page) = etcd.inbound.join_page()
+    {
+        return page.answer(request).await;
+    }
     let response = Response::builder();
     let (response, body) = match (path, request.method(), etcd.inbound.etcd_mode()) {
         ("/version" | "/members", &Method::GET, mode) => {

@@ -206,6 +206,7 @@ impl Assembly {
                 mark_removed(removed, on_removed),
             ),
             directory_conflicts: DirectoryConflicts::default(),
+            join_page: Default::default(),
         });
 
         // The apply and flush threads.

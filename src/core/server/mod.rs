@@ -19,6 +19,7 @@
 //! | [`watch`] | `watch` | sends revisions to watchers |
 //! | [`corruption`] | `hash`, `scrub` | compares hashes between members, and verifies checksums |
 //! | [`leases`], [`members`] | | expiry and renewal of leases; changes of membership |
+//! | [`join`] | | with `--join`: founding, joining, replacing and stopping without an operator |
 //! | [`metrics`] | | what `/metrics` reports |
 //!
 //! Requests of clients run on tokio's workers. They start at [`ServerHandle`], and [`login`]
@@ -41,6 +42,7 @@ pub(crate) mod consensus;
 pub(crate) mod corruption;
 pub(crate) mod disk;
 mod handle;
+pub(crate) mod join;
 pub(crate) mod leases;
 pub(crate) mod login;
 pub(crate) mod members;

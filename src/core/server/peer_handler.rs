@@ -1,6 +1,9 @@
 //! Handles requests and messages from other members, and reports of the links.
 
-use std::{io::Read, sync::Arc};
+use std::{
+    io::Read,
+    sync::{Arc, OnceLock},
+};
 
 use prost::Message;
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer as wire};
@@ -26,7 +29,7 @@ use crate::{
     config::limits::SERVER_VERSION,
     peer::{
         DirectoryMismatch, EtcdMode, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows,
-        RepairStep, SnapshotSink, SnapshotTransferEvent,
+        RepairStep, SnapshotSink, SnapshotTransferEvent, join::JoinPage,
     },
 };
 
@@ -36,6 +39,8 @@ pub struct PeerHandler {
     pub received: Arc<ReceivedSnapshots>,
     pub removal: RemovalConfirmations,
     pub directory_conflicts: DirectoryConflicts,
+    /// With `--join`, it is set before the peer port is served.
+    pub join_page: OnceLock<JoinPage>,
 }
 
 impl Inbound for PeerHandler {
@@ -59,6 +64,10 @@ impl Inbound for PeerHandler {
 
     fn votes(&self) -> bool {
         !self.server.is_learner()
+    }
+
+    fn join_page(&self) -> Option<&JoinPage> {
+        self.join_page.get()
     }
 
     fn removal_reported(&self, by: u64, by_voter: bool) {

@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use quorate_storage::data_dir::etcd_files::kept_etcd_files;
 
-use super::{error::ServeError, joining::refuse_etcd_peers, ports::BoundPorts};
+use super::{
+    error::ServeError, joining::refuse_etcd_peers, ports::BoundPorts, threads::run_blocking,
+};
 use crate::{
     config::ServerConfig,
     offline::{
-        DataPaths, OfflineError,
+        DataPaths,
         convert::convert,
         etcd_files::{EtcdMember, Source},
     },
@@ -68,12 +70,4 @@ async fn check_and_convert(config: &ServerConfig) -> Result<(), ServeError> {
         "converted the files of etcd; the hashes agree"
     );
     Ok(())
-}
-
-async fn run_blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, OfflineError> + Send + 'static,
-) -> Result<T, ServeError> {
-    Ok(tokio::task::spawn_blocking(work)
-        .await
-        .map_err(|panic| ServeError::Fault(panic.to_string()))??)
 }

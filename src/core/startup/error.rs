@@ -57,6 +57,11 @@ pub enum ServeError {
     /// A new member did not find its cluster, or must not start. Its data directory is unchanged.
     #[error(transparent)]
     Join(#[from] JoinError),
+    /// `--join-file` cannot be used.
+    #[error("{0}")]
+    JoinList(String),
+    #[error("no cluster was founded, because the backup of --initial-restore cannot be read: {0}")]
+    InitialRestore(String),
     /// The data directory was emptied while this member started.
     #[error("data directory {data_dir} was in use a moment ago, and now is not; start again")]
     IdentityGone { data_dir: String },

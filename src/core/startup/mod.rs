@@ -4,7 +4,7 @@
 //! 2. `preparation` chooses what must happen before the directory is opened. `joining` finds the
 //!    cluster, if the data directory is new; `discovery` looks members up in DNS or a discovery
 //!    service. `repair` replaces the data of a directory that is marked as damaged. `conversion`
-//!    converts a directory of etcd.
+//!    converts a directory of etcd. With `--join`, `managed` takes the place of `joining`.
 //! 3. `ports` binds the addresses.
 //! 4. `opening` opens the data directory, and `running_member` starts the threads for consensus,
 //!    apply, flush and watch.
@@ -19,7 +19,9 @@ pub mod discovery;
 mod conversion;
 mod directories;
 mod error;
+mod initial_users;
 mod joining;
+mod managed;
 mod memory;
 mod new_member;
 mod opening;
@@ -35,7 +37,9 @@ mod tls_files;
 mod upkeep;
 
 pub use error::{JoinError, ServeError};
+pub use managed::entering::FetchSnapshot;
 pub use opening::{OpenedMember, open_member};
 pub use repair::replace_state_and_log;
+pub(crate) use run::wait_until_closed;
 pub use run::{Hooks, run};
 pub use tokio_util::sync::CancellationToken;

@@ -149,22 +149,24 @@ pub(crate) fn open_or_create(
 /// Returns why a member without an identity cannot join. If it has data, or its files cannot be
 /// read, that is the reason: `error` would call it empty, and scripts would delete it.
 pub(super) fn blame_directory(config: &ServerConfig, error: ServeError) -> ServeError {
+    check_unused(config).err().unwrap_or(error)
+}
+
+/// Checks that a directory without an identity has at most the files of an interrupted first start.
+pub(super) fn check_unused(config: &ServerConfig) -> Result<(), ServeError> {
     let log = log_dir(&config.data_dir, config.wal_dir.as_deref());
     let has_no_state = matches!(state_file(&config.data_dir).try_exists(), Ok(false));
     let has_no_log = log_files(&log).is_ok_and(|files| files.is_empty());
     if has_no_state && has_no_log {
-        return error;
+        return Ok(());
     }
-    // Opening fails with its own error if the files are at fault. Otherwise it asks for the new
-    // member, and gets `error`.
-    let mut error = Some(error);
-    let opened = open_or_create(config, FileSizes::default(), || {
-        Err(error.take().expect("it is called once"))
-    });
-    opened
-        .err()
-        .or(error)
-        .expect("the error was either returned or kept")
+    // Opening asks for the new member only if the files are not at fault.
+    let data_dir = config.data_dir.display().to_string();
+    let no_member = || Err(ServeError::IdentityGone { data_dir });
+    match open_or_create(config, FileSizes::default(), no_member) {
+        Ok(_) | Err(ServeError::IdentityGone { .. }) => Ok(()),
+        Err(error) => Err(error),
+    }
 }
 
 /// Fills a new data directory: the first log entries if there are any, then the identity.

@@ -28,6 +28,7 @@ use crate::{
         limits::connection_limits::ConnectionLimits, requests::Serves, traces::Traces,
     },
     peer,
+    peer::join::{JoinPage, serve_newcomer},
     runtime::background::all_ended,
     server::metrics::Metrics,
 };
@@ -146,16 +147,23 @@ impl BoundPorts {
 
     /// Answers `/livez` with success and all else with an error, until the future is dropped.
     pub(crate) async fn answer_probes(&self) -> Infallible {
-        tokio::time::sleep(PROBES_AFTER).await;
-        let is_live = |path: &str| path == "/livez" || path.starts_with("/livez/");
-        let status = move |request: &Request<_>| {
-            if is_live(request.uri().path()) {
-                StatusCode::OK
-            } else {
-                StatusCode::SERVICE_UNAVAILABLE
-            }
-        };
-        early::answer(&self.all(), Versions::Http1, status).await
+        answer_probes(&self.all()).await
+    }
+
+    /// Serves `page` to other members and answers probes, until the future is dropped. `on_call`
+    /// is called when a member tries to connect.
+    pub(crate) async fn serve_newcomer(
+        &self,
+        page: JoinPage,
+        on_call: impl Fn() + Clone + Send + Sync + 'static,
+    ) -> ServeError {
+        let clients = self.clients.iter().map(|(listener, _)| listener);
+        let probed: Vec<_> = clients.chain(&self.metrics).collect();
+        let peers = self.peers.iter().map(|listener| listener.socket.clone());
+        tokio::select! {
+            never = answer_probes(&probed) => match never {},
+            Err(error) = serve_newcomer(peers.collect(), page, on_call) => ServeError::Runtime(error),
+        }
     }
 
     /// Waits until another member calls this member or this cluster at a peer port.
@@ -298,6 +306,19 @@ impl BoundPorts {
         );
         serving
     }
+}
+
+async fn answer_probes(listeners: &[&Listener]) -> Infallible {
+    tokio::time::sleep(PROBES_AFTER).await;
+    let is_live = |path: &str| path == "/livez" || path.starts_with("/livez/");
+    let status = move |request: &Request<_>| {
+        if is_live(request.uri().path()) {
+            StatusCode::OK
+        } else {
+            StatusCode::SERVICE_UNAVAILABLE
+        }
+    };
+    early::answer(listeners, Versions::Http1, status).await
 }
 
 /// Replaces each URL with port 0 by that of the listener with the same scheme and host.

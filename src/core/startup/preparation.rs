@@ -1,8 +1,21 @@
 //! The steps before the data directory is opened: conversion, repair or joining, and binding.
 
+use quorate_storage::data_dir::notes;
+
 use super::{
-    conversion, error::ServeError, joining, new_member::NewMember, opening::blame_directory,
-    ports::BoundPorts, repair, tls_files::MemberTls,
+    conversion,
+    error::ServeError,
+    joining,
+    managed::{
+        entering::{FetchSnapshot, enter},
+        recovery,
+    },
+    new_member::NewMember,
+    opening::{blame_directory, check_unused},
+    ports::BoundPorts,
+    repair,
+    threads::run_blocking,
+    tls_files::MemberTls,
 };
 use crate::{config::ServerConfig, offline::convert::needs_conversion};
 
@@ -17,9 +30,13 @@ pub(super) struct Prepared {
 
 /// Converts or repairs the data directory if that is needed, or finds the cluster if the directory
 /// is new. In `config`, advertised URLs with port 0 get the port that the system has chosen.
+///
+/// With `--join`, `unusable` is the reason why an earlier start could not use the data.
 pub(super) async fn prepare(
     config: &mut ServerConfig,
     tls: &MemberTls,
+    unusable: Option<String>,
+    snapshot: Option<FetchSnapshot>,
 ) -> Result<Prepared, ServeError> {
     if needs_conversion(&conversion::paths_of(config))? {
         // The ports answer probes during the conversion.
@@ -29,6 +46,30 @@ pub(super) async fn prepare(
             ports,
             new_member: None,
         });
+    }
+    if let Some(source) = recovery::unfinished(config) {
+        let ports = bind(config, tls)?;
+        let config = config.clone();
+        tokio::select! {
+            finished = run_blocking(move || recovery::finish(&config, &source)) => finished?,
+            never = ports.answer_probes() => match never {},
+        }
+        return Ok(Prepared {
+            ports,
+            new_member: None,
+        });
+    }
+    if let Some(join) = config.join.clone() {
+        let damage = notes::damage(&config.data_dir)?.filter(|_| !config.auto_repair);
+        let unusable = unusable.or(damage);
+        if unusable.is_some() || !config.has_data() {
+            let ports = bind(config, tls)?;
+            if unusable.is_none() {
+                check_unused(config)?;
+            }
+            let new_member = enter(config, &join, tls, &ports, unusable, snapshot).await?;
+            return Ok(Prepared { ports, new_member });
+        }
     }
     if config.has_data() {
         repair::repair_if_damaged(config, tls).await?;

@@ -1,15 +1,22 @@
 //! The life of a member, from its start to its stop.
 
-use std::{sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, thread, time::Duration};
 
 use futures_util::FutureExt;
-use quorate_storage::data_dir::{check_layout, notes};
+use parking_lot::Mutex;
+use quorate_storage::data_dir::{DataDir, check_layout, notes};
 use tokio::{runtime::Handle, sync::watch, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{
     error::ServeError,
-    joining,
+    initial_users, joining,
+    managed::{
+        entering::FetchSnapshot,
+        network::participant,
+        recovery,
+        running::{Managed, Restart},
+    },
     ports::{Monitoring, ServingPorts},
     preload::preload_state,
     preparation::{Prepared, prepare},
@@ -26,8 +33,8 @@ use crate::{
     peer::{Outbox, Transport},
     runtime::{background::return_free_memory, clock::now},
     server::{
-        ServerHandle, agree_on_origin, metrics::Metrics, peers_of, publish, run_auto_compaction,
-        run_background_jobs, run_lease_ages,
+        ServerHandle, agree_on_origin, join::manager::Manager, metrics::Metrics, peers_of, publish,
+        run_auto_compaction, run_background_jobs, run_lease_ages,
     },
 };
 
@@ -37,6 +44,30 @@ pub struct Hooks {
     pub ready: Box<dyn FnOnce(Vec<String>) + Send>,
     /// Changes the program's log level. Without it, `/config/local/log` is not served.
     pub set_log_level: Option<SetLogLevel>,
+    /// Supplies the first data, if a member with `--join` founds a cluster.
+    pub initial_snapshot: Option<FetchSnapshot>,
+}
+
+/// The [`Hooks`] in a form that several starts can use.
+struct SharedHooks {
+    ready: Arc<dyn Fn(Vec<String>) + Send + Sync>,
+    set_log_level: Option<SetLogLevel>,
+    initial_snapshot: Option<FetchSnapshot>,
+}
+
+impl From<Hooks> for SharedHooks {
+    fn from(hooks: Hooks) -> Self {
+        let first_ready = Mutex::new(Some(hooks.ready));
+        Self {
+            ready: Arc::new(move |urls| {
+                if let Some(ready) = first_ready.lock().take() {
+                    ready(urls);
+                }
+            }),
+            set_log_level: hooks.set_log_level,
+            initial_snapshot: hooks.initial_snapshot,
+        }
+    }
 }
 
 /// Interval of the attempts to find the other members; see [`update_peers`].
@@ -46,6 +77,10 @@ const PEERS_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const REQUESTS_GRACE: Duration = Duration::from_millis(400);
 /// How long writing the rest of the audit log may take at the end.
 const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
+/// How long a stop waits for threads that still read the data, such as one that computes a hash.
+/// If they take longer, the directory cannot be opened again until they end.
+const READERS_WAIT_MAX: Duration = Duration::from_secs(30);
+const READERS_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Runs a server until `stop` is triggered. Returns `Ok` if it stopped as told, or was removed from
 /// its cluster while it ran. It blocks the calling thread, and changes no setting of the process.
@@ -63,20 +98,50 @@ pub fn run(
     // members then, because it needs them for the repair.
     config.force_new_cluster =
         config.force_new_cluster && notes::damage(&config.data_dir)?.is_none();
-    let mut threads = RuntimeThreads::default();
-    let runtimes = threads.start_all().map_err(ServeError::Runtime)?;
-    let ended = serve(&mut config, &stop, hooks, &runtimes);
-    drop(threads);
-    ended.map_err(|error| repair::mark_if_damaged(&config, error))
+    let hooks = SharedHooks::from(hooks);
+    let mut unusable = None;
+    // Only a member with `--join` starts again. It sets data aside each time, which has a limit.
+    loop {
+        let mut threads = RuntimeThreads::default();
+        let runtimes = threads.start_all().map_err(ServeError::Runtime)?;
+        let may_rejoin = config.join.is_some() && unusable.is_none();
+        let ended = serve(&mut config, &stop, &hooks, &runtimes, unusable.take());
+        drop(threads);
+        let restart = match ended {
+            Ok(Some(restart)) if !stop.is_cancelled() => restart,
+            Ok(_) => return Ok(()),
+            Err(error) => Restart::after(&error)
+                .filter(|_| may_rejoin)
+                .ok_or_else(|| repair::mark_if_damaged(&config, error))?,
+        };
+        wait_until_closed(&config.data_dir);
+        match restart {
+            Restart::AsNewcomer(reason) => unusable = Some(reason),
+            Restart::Recovered => recovery::begin(&config)?,
+        }
+    }
 }
 
-/// Starts the member, blocks until `stop` is cancelled, and then shuts the member down.
+/// Waits until the background threads of a stopped member have closed its files.
+pub(crate) fn wait_until_closed(data_dir: &Path) {
+    let deadline = now() + READERS_WAIT_MAX;
+    while DataDir::is_open(data_dir) {
+        if now() >= deadline {
+            tracing::warn!(?data_dir, "the directory of a stopped member is still open");
+            return;
+        }
+        thread::park_timeout(READERS_CHECK_INTERVAL);
+    }
+}
+
+/// Starts the member, blocks until it must stop, and then shuts it down.
 fn serve(
     config: &mut ServerConfig,
-    stop: &CancellationToken,
-    hooks: Hooks,
+    told_to_stop: &CancellationToken,
+    hooks: &SharedHooks,
     runtimes: &Runtimes,
-) -> Result<(), ServeError> {
+    unusable: Option<String>,
+) -> Result<Option<Restart>, ServeError> {
     let Runtimes { jobs, peers, .. } = runtimes;
     let _inside = jobs.enter();
     let traces = match &config.tracing {
@@ -84,9 +149,14 @@ fn serve(
         None => None,
     };
     let member_tls = MemberTls::new(config)?;
-    let Some(prepared) = jobs.block_on(stop.run_until_cancelled(prepare(config, &member_tls)))
-    else {
-        return Ok(());
+    let preparing = prepare(
+        config,
+        &member_tls,
+        unusable,
+        hooks.initial_snapshot.clone(),
+    );
+    let Some(prepared) = jobs.block_on(told_to_stop.run_until_cancelled(preparing)) else {
+        return Ok(None);
     };
     let Prepared { ports, new_member } = prepared?;
     let is_restart = new_member.is_none();
@@ -98,7 +168,14 @@ fn serve(
     metrics.set_features(config);
     metrics.set_settings(config);
     member_tls.report_to(&metrics);
+    let join = match &config.join {
+        Some(join) => Some((join, participant(config, join, &member_tls)?)),
+        None => None,
+    };
+    // A fault or a removal cancels this too.
+    let stop = &CancellationToken::new();
     let member = RunningMember::start(config, new_member, stop, &metrics, peers, &member_tls)?;
+    let managed = join.map(|(join, participant)| Managed::new(join, participant, &member));
     let server = member.server().clone();
     preload_state(&server);
     jobs.spawn(run_lease_ages(server.clone(), Arc::clone(member.outbox()) as _).boxed());
@@ -115,21 +192,49 @@ fn serve(
     let monitoring = Monitoring {
         metrics,
         traces,
-        set_log_level: hooks.set_log_level,
+        set_log_level: hooks.set_log_level.clone(),
     };
     let grpc_urls = ports.grpc_urls();
     let serving = ports.serve(config, &member, &monitoring, &is_open, stop, runtimes);
     let outbox = Arc::clone(member.outbox());
-    let ready = move || (hooks.ready)(grpc_urls);
-    jobs.spawn(open_for_clients(config.clone(), server, outbox, is_restart, opened, ready).boxed());
+    let on_ready = Arc::clone(&hooks.ready);
+    let ready = move || on_ready(grpc_urls);
+    let manager = managed.as_ref().map(|it| Arc::clone(&it.manager));
+    jobs.spawn(
+        open_for_clients(
+            config.clone(),
+            server,
+            outbox,
+            manager,
+            is_restart,
+            opened,
+            ready,
+        )
+        .boxed(),
+    );
 
     return_free_memory();
-    jobs.block_on(stop.cancelled());
+    let running = async {
+        match &managed {
+            Some(managed) => managed.run(config, told_to_stop).await,
+            None => told_to_stop.cancelled().map(|()| None).await,
+        }
+    };
+    let restart = jobs.block_on(stop.run_until_cancelled(running)).flatten();
+    stop.cancel();
+    // A member that is removed while it serves ends. Otherwise `member remove` would be undone.
+    let has_outdated_data = managed.is_some() && member.has_left() && !*is_open.borrow();
     let ended = shut_down(member, serving, jobs);
     if let Some(traces) = monitoring.traces {
         traces.shut_down();
     }
-    ended
+    match ended {
+        Ok(()) | Err(ServeError::Removed { .. }) if has_outdated_data => {
+            let reason = "the cluster has removed this member";
+            Ok(Some(Restart::AsNewcomer(reason.into())))
+        }
+        ended => ended.map(|()| restart),
+    }
 }
 
 /// Stops serving, and then the member. Returns the fault that stopped it, if there was one.
@@ -188,6 +293,7 @@ async fn open_for_clients(
     config: ServerConfig,
     server: ServerHandle,
     outbox: Arc<Outbox>,
+    manager: Option<Arc<Manager>>,
     is_restart: bool,
     opened: watch::Sender<bool>,
     ready: impl FnOnce(),
@@ -202,6 +308,12 @@ async fn open_for_clients(
         tracing::info!(
             "the cluster is in etcd mode and can go back to etcd, until `quorate migrate finish`"
         );
+    }
+    if let Some(manager) = manager {
+        manager.wait_until_established().await;
+    }
+    if let Err(error) = initial_users::create(&server, &config.initial_users).await {
+        return (server.on_fault)(format!("--initial-users-file: {error}"));
     }
     let origin = agree_on_origin(&server, outbox.directories().own_id()).await;
     if let Err(error) = outbox.directories().set_origin(origin).await {

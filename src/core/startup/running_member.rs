@@ -119,6 +119,7 @@ pub(crate) struct RunningMember {
     outbox: Arc<Outbox>,
     inbound: Arc<PeerHandler>,
     ids: Ids,
+    log: Arc<dyn LogStore>,
     flush: FlushSignal,
     faults: Faults,
     raft: tokio::task::JoinHandle<()>,
@@ -273,6 +274,7 @@ impl RunningMember {
             outbox,
             inbound,
             ids,
+            log,
             flush,
             faults,
             raft,
@@ -287,6 +289,15 @@ impl RunningMember {
 
     pub(crate) fn server(&self) -> &ServerHandle {
         &self.server
+    }
+
+    pub(crate) fn log(&self) -> Arc<dyn LogStore> {
+        Arc::clone(&self.log)
+    }
+
+    /// Returns whether the member stops because it was removed from its cluster.
+    pub(crate) fn has_left(&self) -> bool {
+        self.has_left.load(Ordering::Relaxed)
     }
 
     pub(crate) fn watch(&self) -> &WatchHandle {
@@ -366,12 +377,15 @@ fn stop_when_removed(
     has_left: Arc<AtomicBool>,
 ) -> OnRemoved {
     let data_dir = config.data_dir.display().to_string();
+    let remedy = match config.join {
+        Some(_) => "with --join, it joins as a new member when it starts",
+        None => "to add it again, move its data directory away and use 'quorate member add'",
+    };
     Box::new(move || {
         if !has_left.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 data_dir,
-                "the member has been permanently removed from the cluster and stops; to add it \
-                 again, move its data directory away and use 'quorate member add'"
+                "the member has been permanently removed from the cluster and stops; {remedy}"
             );
         }
         stop.cancel();

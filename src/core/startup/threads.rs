@@ -16,6 +16,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
+use super::error::ServeError;
 use crate::runtime::background::{RETURN_INTERVAL, return_free_memory};
 
 /// How often a runtime takes a task that another thread has woken. By default it runs 30 local
@@ -89,5 +90,15 @@ impl Drop for RuntimeThreads {
             // The panic of a thread is already in the log.
             let _ = thread.join();
         }
+    }
+}
+
+/// Runs work with files on a blocking thread. A panic becomes a fault.
+pub(super) async fn run_blocking<T: Send + 'static, E: Into<ServeError> + Send + 'static>(
+    work: impl FnOnce() -> Result<T, E> + Send + 'static,
+) -> Result<T, ServeError> {
+    match tokio::task::spawn_blocking(work).await {
+        Ok(result) => result.map_err(Into::into),
+        Err(panic) => Err(ServeError::Fault(panic.to_string())),
     }
 }

@@ -15,6 +15,8 @@
 //!               a server refuses it until there is an identity
 //! etcd-backup/  the files of etcd that were converted, until `quorate migrate finish`
 //! ```
+//!
+//! A member with `--join` may also have the files of [`set_aside`] and [`recovery_offer`].
 
 mod directories;
 mod error;
@@ -26,6 +28,8 @@ mod locked;
 mod moves;
 pub mod notes;
 pub mod paths;
+pub mod recovery_offer;
+pub mod set_aside;
 #[cfg(test)]
 mod tests;
 pub mod unchanged;

@@ -12,7 +12,7 @@
 //! | `wait` | polling, and the deadline of all waits |
 //! | `environment` | variables, temporary directories and the limit of open files |
 //! | `command`, `backup`, `blocking`, `shell`, `proxy`, `doctor` | commands as processes |
-//! | `auth`, `tls`, `certificate_users` | members with users and certificates |
+//! | `auth`, `tls`, `certificate_users`, `issued` | members with users and certificates |
 //! | `http` | requests over HTTP/1.1 |
 //! | `installers` | checks of log lines and of the peer port |
 //! | `storage`, `migration` | data for the tests of these subjects |
@@ -37,6 +37,7 @@ mod environment;
 pub mod faults;
 pub mod http;
 pub mod installers;
+pub mod issued;
 mod member;
 pub mod migration;
 mod ports;

@@ -11,6 +11,7 @@
 mod clients;
 mod common_names;
 mod hostile;
+mod issuing;
 mod members;
 mod rotation;
 mod under_load;

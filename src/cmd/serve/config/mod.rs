@@ -5,6 +5,7 @@
 
 mod discovery;
 mod gates;
+mod join;
 mod logging;
 mod tls;
 mod users;
@@ -53,6 +54,7 @@ pub(crate) fn server_config(
         server.peer_source_address = source_address(&server.initial_advertise_peer_urls);
     }
     (server.client_tls, server.peer_tls) = tls::settings(settings, &server, warnings)?;
+    join::add_join(settings, &mut server)?;
     // A data directory that was used before has the current members. Then these flags are ignored.
     if server.cluster_source == ClusterSource::Listed && !server.has_data() {
         check_bootstrap(&server)?;
@@ -162,6 +164,8 @@ fn config_without_tls(
         peer_source_address: None,
         initial_cluster_token: cluster_token(settings, &cluster_source),
         cluster_source,
+        join: None,
+        initial_users: join::initial_users(settings)?,
         join_existing: settings.get(flags::INITIAL_CLUSTER_STATE) == "existing",
         force_new_cluster: settings.get(flags::FORCE_NEW_CLUSTER),
         heartbeat_interval,

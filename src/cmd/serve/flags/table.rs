@@ -1,4 +1,4 @@
-//! All flags of the server: the 113 of etcd 3.7, seven of our own (such as `audit-log`,
+//! All flags of the server: the 113 of etcd 3.7, 15 of our own (such as `audit-log`,
 //! `enable-v2`, `client-cert-allowed-cn`, `max-unread-bytes`), and the names that etcd accepts and
 //! ignores. [`super::former`] has those of earlier releases.
 //!
@@ -190,6 +190,27 @@ flags! {
             no_effect("the v2 API has no separate data here"),
             deprecated("is deprecated and scheduled for removal in v3.8. The default value is \
                 enforced, ignoring user input.");
+    }
+
+    "A cluster that manages itself" {
+        JOIN: List = "",
+            "Found or join the cluster at these peer URLs, and replace members that lose their data",
+            urls();
+        JOIN_FILE: OptionalPath = "",
+            "Read the URLs of --join from this file each second, and remove stopped members that \
+             it does not list";
+        JOIN_SECRET_FILE: OptionalPath = "",
+            "Admit only members with the secret in this file; needed without peer certificates";
+        STOP_WAIT: Duration = "0s",
+            "Delay a stop for at most this time while it would cost the quorum";
+        INITIAL_RESTORE: String = "",
+            "Found a cluster with the newest data of the continuous backup at this URL";
+        INITIAL_RESTORE_IDENTITY: OptionalPath = "",
+            "Decrypt that backup with the secret keys in this file";
+        INITIAL_RESTORE_HISTORY: String = "",
+            "Restore this history of `backup list`, or \"newest\", if the backup has several";
+        INITIAL_USERS_FILE: OptionalPath = "",
+            "Create the users in this YAML file and enable authentication, unless it is enabled";
     }
 
     "Security" {

@@ -13,7 +13,7 @@
 //! | `server`, `client`, `protocols` | rustls configurations, versions, cipher suites |
 //! | [`accept`], [`connect`] | incoming handshakes with limits; outgoing connections by URL |
 //! | [`reload`], `expiry` | reloading of changed files; warnings before they expire |
-//! | `self_signed` | certificates for `--auto-tls` |
+//! | `self_signed`, [`authority`] | certificates for `--auto-tls`, and for `quorate cert` |
 //! | [`check`], `handshake_error` | diagnosis of a set of files; error texts |
 //!
 //! rustls and webpki verify chains, signatures and validity. These parts are added for
@@ -28,6 +28,7 @@
 //! the revocation check.
 
 pub mod accept;
+pub mod authority;
 mod certificate;
 mod chain;
 pub mod check;

@@ -27,7 +27,7 @@ use crate::clock;
 const CERT: &str = "cert.pem";
 const KEY_NAME: &str = "key.pem";
 /// How far the certificate is valid in the past, for clients whose clock is slow.
-const BACKDATED: Duration = Duration::hours(1);
+pub(super) const BACKDATED: Duration = Duration::hours(1);
 const DAYS_PER_YEAR: i64 = 365;
 
 /// Returns the certificate in the directory. Creates a new one if it is missing, unusable or about

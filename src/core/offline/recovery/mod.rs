@@ -20,6 +20,7 @@
 
 mod contents;
 mod force;
+mod in_place;
 mod plan;
 mod rebuild;
 #[cfg(test)]
@@ -27,5 +28,6 @@ mod tests;
 
 pub use contents::Facts;
 pub use force::force_new_cluster;
+pub use in_place::{InPlace, Progress};
 pub use plan::{Found, Plan, Quorum, plan};
 pub use rebuild::{Rebuild, Rebuilt, rebuild, token};

@@ -57,7 +57,7 @@ impl HttpPeer {
         }
     }
 
-    pub(super) fn request(&self, method: Method, path: &str) -> request::Builder {
+    pub(in crate::peer) fn request(&self, method: Method, path: &str) -> request::Builder {
         let scheme = self.uri.scheme_str().unwrap_or_default();
         let host = self.uri.authority().map_or("", |host| host.as_str());
         Request::builder()
@@ -79,7 +79,7 @@ impl HttpPeer {
     }
 
     /// Sends a short request, and reads its whole response.
-    pub(super) async fn call(
+    pub(in crate::peer) async fn call(
         &self,
         request: request::Builder,
         body: Vec<u8>,

@@ -229,7 +229,11 @@ async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeErr
     change_members(server, change).await
 }
 
-async fn change_members(server: &ServerHandle, change: MemberChange) -> Result<(), ChangeError> {
+/// Proposes a change without checking which members are connected.
+pub(crate) async fn change_members(
+    server: &ServerHandle,
+    change: MemberChange,
+) -> Result<(), ChangeError> {
     server.propose_change(change).await??;
     Ok(())
 }

@@ -99,6 +99,11 @@ pub enum DataDirError {
     MarkedDamaged { path: String, reason: String },
     #[error("{path} is not empty; choose an empty or new directory")]
     NotEmpty { path: String },
+    #[error(
+        "this member must set its data aside, but {path} holds {count} earlier directories, which \
+         is the limit; delete those that you do not need, or move them away"
+    )]
+    TooManySetAside { path: String, count: usize },
     #[error(transparent)]
     Backend(#[from] BackendError),
 }

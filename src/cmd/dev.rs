@@ -1,0 +1,243 @@
+//! `quorate dev`: runs a temporary cluster of three processes on this machine.
+
+use std::{
+    env,
+    fs::{self, File},
+    os::unix::{fs::PermissionsExt, process::CommandExt},
+    path::{Path, PathBuf},
+    process::{Child, Command, ExitCode, Stdio},
+    time::{Duration, Instant},
+};
+
+use clap::Parser;
+use quorate_net::tls::authority::{Authority, Subject};
+use tokio::time::sleep;
+
+use super::support::{
+    error::{CliError, Kind, note},
+    output,
+    runtime::runtime,
+    signals::Signals,
+};
+
+const HOST: &str = "127.0.0.1";
+const CERTIFICATE_DAYS: u16 = 365;
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// The command fails if a member is not ready after this time.
+const START_TIMEOUT: Duration = Duration::from_secs(120);
+/// A member that was killed stays down for this time, so that the effect can be seen.
+const RESTART_PAUSE: Duration = Duration::from_secs(10);
+
+/// Run a temporary cluster of three members on this machine
+///
+/// It prints the endpoints, the process ids and the variables for clients. A member that is killed
+/// starts again after 10 seconds. Ctrl-C stops all members and deletes their data.
+#[derive(Parser, Debug)]
+#[command(name = "dev")]
+pub(crate) struct Cli {
+    /// Use TLS with a new authority, for clients and between the members
+    #[arg(long)]
+    tls: bool,
+    /// Listen for clients on these ports, one for each member
+    #[arg(
+        long,
+        value_name = "PORTS",
+        value_delimiter = ',',
+        default_value = "12379,22379,32379"
+    )]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..))]
+    client_ports: Vec<u16>,
+    /// Listen for the other members on these ports
+    #[arg(
+        long,
+        value_name = "PORTS",
+        value_delimiter = ',',
+        default_value = "12380,22380,32380"
+    )]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..))]
+    peer_ports: Vec<u16>,
+}
+
+impl Cli {
+    pub(crate) fn run(self) -> Result<ExitCode, CliError> {
+        if self.client_ports.len() != self.peer_ports.len() {
+            return Err(CliError::bad_args(
+                "give as many --client-ports as --peer-ports",
+            ));
+        }
+        runtime()?.block_on(async {
+            let mut signals = Signals::listen()?;
+            let private = fs::Permissions::from_mode(0o700);
+            let dir = tempfile::Builder::new()
+                .prefix("quorate-dev-")
+                .permissions(private)
+                .tempdir()?;
+            tokio::select! {
+                biased;
+                () = signals.wait() => {}
+                failed = self.run_members(dir.path()) => failed?,
+            }
+            dir.close()?;
+            Ok(ExitCode::SUCCESS)
+        })
+    }
+
+    /// Runs until a member fails. Dropping the future kills the members.
+    async fn run_members(&self, dir: &Path) -> Result<(), CliError> {
+        let endpoints = self.urls(&self.client_ports);
+        let peers = self.urls(&self.peer_ports);
+        let mut shared = vec![("join", peers.join(","))];
+        let mut client = vec![("endpoints", endpoints.join(","))];
+        if self.tls {
+            let authority = Authority::create(dir)?;
+            shared.extend(authority.issue(&Subject::member(HOST, &[])?, CERTIFICATE_DAYS)?);
+            client.extend(authority.issue(&Subject::client("root")?, CERTIFICATE_DAYS)?);
+        } else {
+            let secret = dir.join("secret");
+            fs::write(&secret, format!("{:032x}", rand::random::<u128>()))?;
+            shared.push(("join-secret-file", secret.display().to_string()));
+        }
+
+        let mut members = Vec::new();
+        for (endpoint, peer) in endpoints.iter().zip(&peers) {
+            let name = format!("m{}", members.len() + 1);
+            let own = [
+                ("name", name.clone()),
+                ("data-dir", dir.join(&name).display().to_string()),
+                ("listen-client-urls", endpoint.clone()),
+                ("advertise-client-urls", endpoint.clone()),
+                ("listen-peer-urls", peer.clone()),
+                ("initial-advertise-peer-urls", peer.clone()),
+            ];
+            members.push(Member::start(name, dir, &[&own[..], &shared].concat())?);
+        }
+        wait_until_ready(&mut members).await?;
+
+        for (member, endpoint) in members.iter().zip(&endpoints) {
+            output::line(&format!(
+                "{}  {endpoint}  pid {}",
+                member.name,
+                member.child.id()
+            ))?;
+        }
+        output::line(&format!("Data and logs: {}", dir.display()))?;
+        for (flag, value) in client {
+            let value = shlex::try_quote(&value).expect("a path has no zero byte");
+            output::line(&format!("export ETCDCTL_{}={value}", flag.to_uppercase()))?;
+        }
+        note("Ctrl-C stops the cluster and deletes its data.");
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            members.iter_mut().try_for_each(Member::supervise)?;
+        }
+    }
+
+    fn urls(&self, ports: &[u16]) -> Vec<String> {
+        let scheme = if self.tls { "https" } else { "http" };
+        ports
+            .iter()
+            .map(|port| format!("{scheme}://{HOST}:{port}"))
+            .collect()
+    }
+}
+
+async fn wait_until_ready(members: &mut [Member]) -> Result<(), CliError> {
+    let deadline = Instant::now() + START_TIMEOUT;
+    for at in 0..members.len() {
+        while !fs::read_to_string(&members[at].log)?.contains("ready to serve client requests") {
+            if Instant::now() >= deadline {
+                return Err(members[at].failure("is not ready in time"));
+            }
+            sleep(CHECK_INTERVAL).await;
+            members.iter_mut().try_for_each(Member::supervise)?;
+        }
+    }
+    Ok(())
+}
+
+/// A server process. Dropping it kills the process.
+struct Member {
+    name: String,
+    log: PathBuf,
+    command: Command,
+    child: Child,
+    /// Set while the process is down.
+    restart_at: Option<Instant>,
+}
+
+impl Member {
+    fn start(name: String, dir: &Path, flags: &[(&str, String)]) -> Result<Self, CliError> {
+        let log = dir.join(format!("{name}.log"));
+        let mut command = Command::new(env::current_exe()?);
+        command.arg0("quorate").arg("serve");
+        command.args(
+            flags
+                .iter()
+                .map(|(flag, value)| format!("--{flag}={value}")),
+        );
+        command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(File::create(&log)?);
+        // These variables could lead a member to the files of a real server.
+        for (variable, _) in env::vars_os() {
+            if variable.as_encoded_bytes().starts_with(b"ETCD_") {
+                command.env_remove(variable);
+            }
+        }
+        Ok(Self {
+            child: command.spawn()?,
+            name,
+            log,
+            command,
+            restart_at: None,
+        })
+    }
+
+    /// Restarts a process that was stopped or killed. Fails if it has exited with an error.
+    fn supervise(&mut self) -> Result<(), CliError> {
+        let Some(status) = self.child.try_wait()? else {
+            return Ok(());
+        };
+        if status.code() == Some(1) {
+            return Err(self.failure("has failed"));
+        }
+        let name = &self.name;
+        match self.restart_at {
+            None => {
+                self.restart_at = Some(Instant::now() + RESTART_PAUSE);
+                output::line(&format!(
+                    "{name} has stopped, and starts again in {RESTART_PAUSE:?}"
+                ))
+            }
+            Some(at) if Instant::now() < at => Ok(()),
+            Some(_) => {
+                self.restart_at = None;
+                self.child = self.command.spawn()?;
+                output::line(&format!("{name} runs again, with pid {}", self.child.id()))
+            }
+        }
+    }
+
+    /// Quotes the end of the log, because the log is deleted.
+    fn failure(&self, what: &str) -> CliError {
+        let log = fs::read_to_string(&self.log).unwrap_or_else(|error| error.to_string());
+        let last = log
+            .lines()
+            .last()
+            .unwrap_or_default()
+            .trim_start_matches("Error: ");
+        CliError::new(Kind::General, format!("{} {what}: {last}", self.name))
+    }
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        if let Err(error) = self.child.kill().and_then(|()| self.child.wait()) {
+            note(format_args!(
+                "Warning: {} was not stopped: {error}",
+                self.name
+            ));
+        }
+    }
+}

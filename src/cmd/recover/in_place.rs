@@ -1,0 +1,71 @@
+//! `recover in-place`: asks a running member with `--join` to continue as a new cluster.
+
+use std::{
+    path::PathBuf,
+    process::ExitCode,
+    thread,
+    time::{Duration, Instant},
+};
+
+use quorate_core::offline::recovery::{InPlace, Progress};
+
+use super::report::failure;
+use crate::cmd::support::{
+    error::{CliError, Kind},
+    output,
+};
+
+/// How long the command waits for the result. The member continues without it.
+const WAIT_MAX: Duration = Duration::from_mins(10);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Make a running member with --join continue as a new cluster, which the others then join
+///
+/// Run it where the member with the newest data runs. The log of each survivor names that member.
+/// All other members refuse, and so does a cluster that has a quorum.
+///
+/// The result is that of `recover apply`. The old data stays in the folder set-aside of the data
+/// directory, so the disk needs space for a second copy.
+#[derive(clap::Args, Debug)]
+pub(crate) struct Args {
+    /// Data directory of the running member
+    #[arg(value_name = "DIR")]
+    data_dir: PathBuf,
+    /// Continue although some members do not answer; they must never run with their data again
+    #[arg(long)]
+    without_silent: bool,
+}
+
+impl Args {
+    pub(crate) fn run(self) -> Result<ExitCode, CliError> {
+        let unmet = |text: &str| CliError::new(Kind::Unmet, text);
+        let Some(recovery) = InPlace::offered(&self.data_dir).map_err(failure)? else {
+            return Err(unmet("no running member offers a recovery in this directory").hint(
+                "Only the best survivor does, from five election timeouts after the loss of the \
+                 quorum. See the members' logs.",
+            ));
+        };
+        if !recovery.silent.is_empty() && !self.without_silent {
+            let text = format!("there is no answer from {}", recovery.silent);
+            return Err(unmet(&text).hint(
+                "They may have newer data, or still serve clients. Start them, or add \
+                 --without-silent if they are lost for good.",
+            ));
+        }
+        recovery.request().map_err(failure)?;
+        let deadline = Instant::now() + WAIT_MAX;
+        while recovery.progress() == Progress::Running && Instant::now() < deadline {
+            thread::sleep(CHECK_INTERVAL);
+        }
+        match recovery.progress() {
+            Progress::Done => output::line("Recovered. The other members join automatically.")?,
+            Progress::Running => return Err(unmet("the member has not finished; see its log")),
+            Progress::Dropped => {
+                return Err(unmet(
+                    "nothing was recovered, because the state of the cluster has changed",
+                ));
+            }
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+}

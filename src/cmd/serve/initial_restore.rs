@@ -1,0 +1,37 @@
+//! `--initial-restore`: reads the newest moment of a backup, for a member that founds a cluster.
+
+use std::sync::Arc;
+
+use anyhow::anyhow;
+use quorate_backup::Moment;
+use quorate_core::startup::FetchSnapshot;
+
+use super::{flags, settings::Settings};
+use crate::cmd::{
+    backup::source::{Source, parse_history},
+    support::runtime::runtime,
+};
+
+/// Returns the function that downloads the backup, if one is given.
+pub(super) fn fetcher(settings: &Settings) -> anyhow::Result<Option<FetchSnapshot>> {
+    let url = settings.get(flags::INITIAL_RESTORE);
+    if url.is_empty() {
+        return Ok(None);
+    }
+    let history = match settings.get(flags::INITIAL_RESTORE_HISTORY).as_str() {
+        "" => None,
+        text => {
+            Some(parse_history(text).map_err(|why| anyhow!("--initial-restore-history: {why}"))?)
+        }
+    };
+    let source = Source {
+        url,
+        identity: Vec::from_iter(settings.get(flags::INITIAL_RESTORE_IDENTITY)),
+        history,
+    };
+    Ok(Some(Arc::new(move || {
+        let reading = source.read(async |backup| Ok(backup.rebuild(Moment::Newest).await?.file));
+        let runtime = runtime().map_err(|error| error.to_string())?;
+        runtime.block_on(reading).map_err(|error| error.to_string())
+    })))
+}

@@ -1,0 +1,70 @@
+//! The settings of a member that manages its membership: `--join` and the flags around it.
+
+use std::{collections::BTreeSet, fmt, fs, path::PathBuf, time::Duration};
+
+use quorate_state::membership::parse_url;
+
+/// How a member finds its cluster, and when it may stop.
+#[derive(Clone, Debug)]
+pub struct JoinConfig {
+    pub list: JoinList,
+    /// Authenticates the members to each other. Empty if peer certificates do that.
+    pub secret: Secret,
+    /// How long a stop is delayed while it would cost the quorum.
+    pub stop_wait: Duration,
+}
+
+/// The peer URLs that a member without data asks.
+#[derive(Clone, Debug)]
+pub enum JoinList {
+    /// In ascending order. The cluster may have further members.
+    Fixed(Vec<String>),
+    /// A file that names all members, and may change while they run.
+    File(PathBuf),
+}
+
+/// A text that `Debug` hides.
+#[derive(Clone, Default)]
+pub struct Secret(pub String);
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("..")
+    }
+}
+
+/// A user that is created before authentication is enabled. It gets a role of the same name.
+#[derive(Clone, Debug)]
+pub struct InitialUser {
+    pub name: String,
+    /// Without a password, only a certificate can name the user.
+    pub password: Option<Secret>,
+    /// The prefixes of the keys that it may read.
+    pub read: Vec<String>,
+    /// The prefixes of the keys that it may read and write.
+    pub write: Vec<String>,
+}
+
+impl JoinList {
+    /// Returns the URLs in ascending order. In a file, commas or white space separate them.
+    ///
+    /// # Errors
+    /// If the file cannot be read, is empty, or has an invalid URL.
+    pub fn read(&self) -> Result<Vec<String>, String> {
+        let path = match self {
+            Self::Fixed(urls) => return Ok(urls.clone()),
+            Self::File(path) => path,
+        };
+        let failure = |why: &dyn fmt::Display| format!("--join-file={}: {why}", path.display());
+        let text = fs::read_to_string(path).map_err(|error| failure(&error))?;
+        let mut urls = BTreeSet::new();
+        for url in text.split(',').flat_map(str::split_whitespace) {
+            parse_url(url).map_err(|error| failure(&error))?;
+            urls.insert(url.to_owned());
+        }
+        if urls.is_empty() {
+            return Err(failure(&"it has no URL"));
+        }
+        Ok(urls.into_iter().collect())
+    }
+}

@@ -1,0 +1,97 @@
+//! Collects the reports of other processes.
+
+use std::{
+    collections::BTreeSet,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use futures_util::future::{BoxFuture, join_all};
+
+use super::rules::survey::Survey;
+use crate::{
+    peer::join::{Query, Report, Standing},
+    runtime::clock::Clock,
+};
+
+/// Pause between two surveys.
+pub(super) const SURVEY_PAUSE: Duration = Duration::from_millis(250);
+/// A process that has not answered after this time counts as silent.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// An unchanged reason to wait is logged again after this time.
+const REPEAT_AFTER: Duration = Duration::from_secs(30);
+
+/// The surroundings of a process with `--join`.
+pub trait JoinLink: Send + Sync {
+    /// Returns the present list of URLs, in ascending order.
+    fn listed(&self) -> Vec<String>;
+    /// Asks the process at a peer URL for its report.
+    fn ask<'a>(&'a self, url: &'a str, query: &'a Query) -> BoxFuture<'a, Result<Report, String>>;
+}
+
+/// What a process is, before and after it becomes a member.
+#[derive(Clone)]
+pub struct Participant {
+    pub name: String,
+    /// In ascending order; never empty.
+    pub peer_urls: Vec<String>,
+    /// Whether the list names all members that the cluster shall have.
+    pub is_list_complete: bool,
+    pub election_timeout: Duration,
+    pub clock: Clock,
+    pub link: Arc<dyn JoinLink>,
+}
+
+impl Participant {
+    pub(super) fn report(&self, id: u64, standing: Standing) -> Report {
+        Report {
+            id,
+            name: self.name.clone(),
+            peer_urls: self.peer_urls.clone(),
+            listed: self.link.listed(),
+            standing,
+        }
+    }
+
+    /// Asks `urls`, and the members that `own` knows. Then it asks the further members that their
+    /// reports name.
+    pub(super) async fn survey(&self, own: Report, urls: Vec<String>) -> Survey {
+        let applies = own.newcomer().is_some_and(|own| own.applies_to.is_some());
+        let query = Query {
+            from: own.id,
+            applicant_url: applies.then(|| self.peer_urls[0].clone()),
+        };
+        let mut survey = Survey::new(own);
+        let mut urls = BTreeSet::from_iter(urls);
+        for _ in 0..2 {
+            let members = survey.members().flat_map(|(_, member)| &member.members);
+            urls.extend(members.flat_map(|member| member.peer_urls.clone()));
+            urls.retain(|url| !survey.answers.contains_key(url));
+            let answers = join_all(urls.iter().map(|url| self.ask(url, &query))).await;
+            survey.answers.extend(urls.iter().cloned().zip(answers));
+        }
+        survey
+    }
+
+    async fn ask(&self, url: &str, query: &Query) -> Result<Report, String> {
+        let limit = ANSWER_TIMEOUT.max(self.election_timeout);
+        let answer = self.clock.timeout(limit, self.link.ask(url, query)).await;
+        answer.unwrap_or_else(|_| Err(format!("no answer within {limit:?}")))
+    }
+}
+
+/// Keeps a loop from logging the same text in each round.
+#[derive(Default)]
+pub(crate) struct Repetition(Option<(String, Instant)>);
+
+impl Repetition {
+    /// Returns whether `text` is new, or was last logged [`REPEAT_AFTER`] ago.
+    pub(crate) fn is_due(&mut self, text: &str, now: Instant) -> bool {
+        let is_recent = |(last, at): &(String, Instant)| last == text && now < *at + REPEAT_AFTER;
+        if self.0.as_ref().is_some_and(is_recent) {
+            return false;
+        }
+        self.0 = Some((text.to_owned(), now));
+        true
+    }
+}

@@ -1,0 +1,284 @@
+//! What a running member with `--join` does for its cluster.
+//!
+//! A complete and healthy cluster sends no queries.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Instant,
+};
+
+use parking_lot::Mutex;
+use quorate_raft::LogStore;
+use quorate_state::membership::{Member, MemberChange, Operation};
+
+use super::{
+    link::{Participant, Repetition, SURVEY_PAUSE},
+    rules::{
+        leaderless::{Diagnosis, diagnose},
+        leading::{Change, Leader},
+        stopping::may_stop,
+        survey::{Survey, overlap},
+    },
+};
+use crate::{
+    peer::join::{KnownMember, MemberReport, Query, Report, Standing, Stopping},
+    server::{
+        handle::ServerHandle,
+        members::changes::{ChangeError, change_members, promote_member_here},
+    },
+};
+
+/// After this many election timeouts, a silent member counts as down, and a missing leader as a
+/// problem.
+const PATIENCE_ELECTIONS: u32 = 5;
+/// Newcomers that the leader considers in one round. Further ones are ignored, and ask again.
+const APPLICANTS_MAX: usize = 16;
+
+/// Manages the membership on one member.
+pub struct Manager {
+    participant: Participant,
+    server: ServerHandle,
+    log: Arc<dyn LogStore>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    has_caught_up: bool,
+    stopping: Stopping,
+    /// The URLs of the newcomers that want to be added.
+    applicants: BTreeSet<String>,
+    /// Why newcomers were not added in the last round, by their ids.
+    obstacles: BTreeMap<u64, String>,
+    /// Since when members have been silent in each survey of this leader.
+    silent_since: BTreeMap<u64, Instant>,
+    /// Since when this member has had no leader.
+    leaderless_since: Option<Instant>,
+}
+
+impl Manager {
+    pub fn new(participant: Participant, server: ServerHandle, log: Arc<dyn LogStore>) -> Self {
+        Self {
+            participant,
+            server,
+            log,
+            state: Mutex::default(),
+        }
+    }
+
+    /// Answers a query, and notes a caller that wants to be added.
+    pub fn answer(&self, query: &Query) -> Report {
+        if self.server.is_leader() {
+            let applicants = &mut self.state.lock().applicants;
+            if applicants.len() < APPLICANTS_MAX {
+                applicants.extend(query.applicant_url.clone());
+            }
+        }
+        self.report_for(query.from)
+    }
+
+    /// Waits until this member, which has caught up, may serve clients.
+    ///
+    /// It must vote. A cluster that has never served must also have a voter for each listed URL.
+    /// Otherwise its first writes would be on the founder's disk alone.
+    pub async fn wait_until_established(&self) {
+        self.state.lock().has_caught_up = true;
+        let mut repetition = Repetition::default();
+        while let Some(reason) = self.reason_not_to_serve() {
+            if repetition.is_due(&reason, self.server.clock.now()) {
+                tracing::info!(reason, "this member does not serve clients yet");
+            }
+            self.server.clock.sleep(SURVEY_PAUSE / 5).await;
+        }
+    }
+
+    /// Pauses, and then does one round of work: the leader takes the next step, and a member that
+    /// has long been without a leader returns the cause.
+    pub async fn next_round(&self) -> Option<Diagnosis> {
+        let clock = &self.server.clock;
+        clock.sleep(SURVEY_PAUSE).await;
+        if self.server.is_leader() && self.has_work() {
+            self.lead().await;
+        } else {
+            let mut state = self.state.lock();
+            state.silent_since.clear();
+            state.obstacles.clear();
+        }
+
+        if self.leader() != 0 {
+            self.state.lock().leaderless_since = None;
+            return None;
+        }
+        let since = *self
+            .state
+            .lock()
+            .leaderless_since
+            .get_or_insert(clock.now());
+        if !self.is_long_ago(since) {
+            return None;
+        }
+        diagnose(&self.survey(self.participant.link.listed()).await)
+    }
+
+    /// Waits until the other members keep their quorum without this one. The caller limits the
+    /// time.
+    pub async fn wait_until_dispensable(&self) {
+        let mut repetition = Repetition::default();
+        loop {
+            // This is announced before the survey. Of two members that stop together, at least one
+            // therefore sees that the other is leaving.
+            self.state.lock().stopping = Stopping::Leaving;
+            let survey = self.survey(Vec::new()).await;
+            if may_stop(&survey) {
+                return;
+            }
+            self.state.lock().stopping = Stopping::Waiting;
+            let text = "this member delays its stop, because the others would have no quorum";
+            if repetition.is_due(text, self.server.clock.now()) {
+                tracing::warn!("{text}");
+            }
+            // Kubernetes no longer updates the list of a pod that stops.
+            if self.server.is_leader() {
+                self.server.node.hand_over();
+            }
+            // Different pauses keep two members from blocking each other again.
+            let is_before = |member: &&Member| member.id <= survey.own.id;
+            let rank = self.server.members().iter().filter(is_before).count();
+            let pause = SURVEY_PAUSE * (1 + rank as u32);
+            self.server.clock.sleep(pause).await;
+        }
+    }
+
+    fn reason_not_to_serve(&self) -> Option<String> {
+        if self.server.is_learner() {
+            return Some("it waits for its promotion".into());
+        }
+        let listed = self.participant.link.listed().len();
+        let members = self.server.state.members.read();
+        let voters = members.voters().count();
+        let is_incomplete = members.origin().is_none() && voters < listed;
+        is_incomplete.then(|| format!("the new cluster has {voters} of {listed} voters"))
+    }
+
+    fn has_work(&self) -> bool {
+        let listed = self.participant.link.listed();
+        let needs_step = |member: &Member| {
+            let is_listed = overlap(&member.peer_urls, &listed);
+            member.is_learner || (self.participant.is_list_complete && !is_listed)
+        };
+        self.server.members().iter().any(needs_step) || !self.state.lock().applicants.is_empty()
+    }
+
+    /// Makes at most one change. The next one needs a new survey.
+    async fn lead(&self) {
+        let applicants = std::mem::take(&mut self.state.lock().applicants);
+        let survey = self.survey(applicants.into_iter().collect()).await;
+        let down = self.update_silent(&survey);
+        let leader = Leader::new(&survey, &down);
+        let (changes, mut obstacles) = leader.next_changes(self.participant.is_list_complete);
+        for change in changes {
+            match self.execute(&change).await {
+                Ok(()) => {
+                    tracing::info!(%change, "changed the membership");
+                    break;
+                }
+                Err(ChangeError::Unavailable(error)) => {
+                    tracing::warn!(%change, %error, "a change of the membership has no result");
+                    break;
+                }
+                Err(error) => {
+                    tracing::debug!(%change, %error, "a change of the membership was refused");
+                    if let Change::Add(member) = change {
+                        obstacles.insert(member.id, error.to_string());
+                    }
+                }
+            }
+        }
+        let mut state = self.state.lock();
+        state.obstacles = obstacles;
+        let remaining = survey.applicants().map(|(url, _)| url.clone());
+        let free = APPLICANTS_MAX - state.applicants.len();
+        state.applicants.extend(remaining.take(free));
+    }
+
+    /// The survey replaces the check of connections that requests of clients get.
+    async fn execute(&self, change: &Change) -> Result<(), ChangeError> {
+        let (operation, member) = match *change {
+            Change::Add(ref member) => (Operation::Add, member.clone()),
+            Change::Remove(id) => {
+                let member = Member {
+                    id,
+                    ..Member::default()
+                };
+                (Operation::Remove, member)
+            }
+            Change::Promote(id) => return promote_member_here(&self.server, id).await,
+        };
+        change_members(&self.server, MemberChange::new(operation, member)).await
+    }
+
+    /// Records which members are silent, and returns those that count as down.
+    fn update_silent(&self, survey: &Survey) -> BTreeSet<u64> {
+        let now = self.server.clock.now();
+        let mut state = self.state.lock();
+        let since = |id| (id, state.silent_since.get(&id).copied().unwrap_or(now));
+        let ids = survey.cluster().members.iter().map(|member| member.id);
+        state.silent_since = ids.filter(|id| !survey.is_alive(*id)).map(since).collect();
+        let silent = state.silent_since.iter();
+        let down = silent.filter(|(_, since)| self.is_long_ago(**since));
+        down.map(|(id, _)| *id).collect()
+    }
+
+    fn is_long_ago(&self, since: Instant) -> bool {
+        self.server.clock.now() >= since + self.participant.election_timeout * PATIENCE_ELECTIONS
+    }
+
+    async fn survey(&self, urls: Vec<String>) -> Survey {
+        let own = self.report_for(self.server.identity.member_id);
+        self.participant.survey(own, urls).await
+    }
+
+    /// Returns the leader, or 0 without a link to it. A learner never forgets a lost leader.
+    fn leader(&self) -> u64 {
+        let leader = self.server.node.status().leader;
+        if self.is_connected(leader) { leader } else { 0 }
+    }
+
+    fn is_connected(&self, id: u64) -> bool {
+        id == self.server.identity.member_id || self.server.transport.active_since(id).is_some()
+    }
+
+    fn report_for(&self, caller: u64) -> Report {
+        let server = &self.server;
+        let status = server.node.status();
+        let membership = server.state.members.read().clone();
+        let known = |member: &Member| KnownMember {
+            id: member.id,
+            name: member.name.clone(),
+            peer_urls: member.peer_urls.clone(),
+            is_learner: member.is_learner,
+            is_connected: self.is_connected(member.id),
+        };
+        // A member whose log has failed is about to stop. It must not rank as a survivor.
+        let last = self.log.state().map(|log| log.last).unwrap_or_default();
+        let state = self.state.lock();
+        let report = MemberReport {
+            cluster_id: server.identity.cluster_id,
+            origin: membership.origin(),
+            revision: server.state.store.current_revision(),
+            leader: self.leader(),
+            term: status.term,
+            committed: status.committed,
+            applied: server.progress.index(),
+            log_end: (last.term, last.index),
+            members: membership.iter().map(known).collect(),
+            has_caught_up: state.has_caught_up,
+            stopping: state.stopping,
+            is_caller_removed: membership.is_removed(caller),
+            obstacle: state.obstacles.get(&caller).cloned(),
+        };
+        let standing = Standing::Member(report);
+        self.participant.report(server.identity.member_id, standing)
+    }
+}

@@ -1,0 +1,23 @@
+//! Members that manage the membership themselves: `--join`.
+//!
+//! ```text
+//!  ┌─► ask the others ──► Survey ──► rules ──► found, add, promote, remove, stop or wait ─┐
+//!  └──────────────────────────────────────────────────────────────────────────────────────┘
+//! ```
+//!
+//! No step is stored. Each follows from the reports of the moment, so any can be interrupted.
+//!
+//! | module | content |
+//! |---|---|
+//! | [`rules`] | all decisions; pure |
+//! | [`link`] | how reports are collected; the simulator replaces the network there |
+//! | [`newcomer`] | the loop of a process without usable data |
+//! | [`manager`] | the loops of a member: as the leader, without a leader, and before a stop |
+//!
+//! `startup/managed` connects them to ports and files. `docs/internals/membership.md` explains why
+//! the rules are safe.
+
+pub(crate) mod link;
+pub(crate) mod manager;
+pub(crate) mod newcomer;
+pub(crate) mod rules;

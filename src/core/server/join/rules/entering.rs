@@ -1,0 +1,130 @@
+//! Decides what a newcomer does.
+//!
+//! Only the process with the first URL of the list founds a cluster, and it does so alone. All
+//! others join it. So founders need not agree on anything, and a restore runs once.
+
+use super::survey::Survey;
+use crate::peer::join::Report;
+
+/// How a newcomer becomes a member.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Entry {
+    /// It begins a cluster of one member.
+    Found,
+    /// A cluster has added it as a learner.
+    Join {
+        cluster_id: u64,
+        term: u64,
+        /// The ids and peer URLs of the other members.
+        peers: Vec<(u64, Vec<String>)>,
+    },
+}
+
+/// What a newcomer does next. The texts explain why it is no member yet.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Decision {
+    Enter(Entry),
+    Apply { cluster_id: u64, reason: String },
+    Wait(String),
+}
+
+/// Decides from a survey that has asked each listed URL.
+pub(crate) fn decide(survey: &Survey) -> Decision {
+    let Some((first, cluster)) = survey.members().next() else {
+        return match check_founders(survey) {
+            Ok(()) => Decision::Enter(Entry::Found),
+            Err(reason) => Decision::Wait(reason),
+        };
+    };
+    let cluster_id = cluster.cluster_id;
+    let mut members = survey.members();
+    if let Some((second, other)) = members.find(|(_, other)| other.cluster_id != cluster_id) {
+        return Decision::Wait(format!(
+            "the URLs lead to two clusters: {} is in {cluster_id:x}, and {} is in {:x}; correct \
+             the list, or stop the members of the wrong cluster",
+            first.peer_urls.join(","),
+            second.peer_urls.join(","),
+            other.cluster_id
+        ));
+    }
+
+    let own = survey.own.id;
+    let mut members = survey.members();
+    if let Some((_, cluster)) = members.find(|(_, it)| it.members.iter().any(|it| it.id == own)) {
+        let others = cluster.members.iter().filter(|member| member.id != own);
+        return Decision::Enter(Entry::Join {
+            cluster_id,
+            term: cluster.term,
+            peers: others.map(|it| (it.id, it.peer_urls.clone())).collect(),
+        });
+    }
+    let reason = match survey.members().find(|(report, it)| it.leader == report.id) {
+        None => format!(
+            "no leader of cluster {cluster_id:x} answers; if the quorum is lost, the log of {} \
+             has the remedy",
+            first.name
+        ),
+        Some((leader, cluster)) => match &cluster.obstacle {
+            Some(obstacle) => format!("the leader does not add it: {obstacle}"),
+            None => format!(
+                "the leader, {}, adds it when it reaches it at {}",
+                leader.name, survey.own.peer_urls[0]
+            ),
+        },
+    };
+    Decision::Apply { cluster_id, reason }
+}
+
+/// Checks that this process may found a cluster.
+fn check_founders(survey: &Survey) -> Result<(), String> {
+    let own = &survey.own;
+    let mut founders: Vec<&Report> = Vec::new();
+    let mut silent = Vec::new();
+    for url in &own.listed {
+        match &survey.answers[url] {
+            Ok(report) => {
+                check_founder(url, report, own, &founders)?;
+                founders.push(report);
+            }
+            Err(reason) => silent.push(format!("{url}: {reason}")),
+        }
+    }
+    if !silent.is_empty() {
+        return Err(format!(
+            "a cluster is founded only when all listed members answer that they have no data; {}",
+            silent.join("; ")
+        ));
+    }
+    if founders[0].id != own.id {
+        return Err(format!("{} is to found the cluster", founders[0].name));
+    }
+    Ok(())
+}
+
+fn check_founder(url: &str, it: &Report, own: &Report, before: &[&Report]) -> Result<(), String> {
+    let name = &it.name;
+    if it.newcomer().is_some_and(|it| it.has_old_data) {
+        return Err(format!(
+            "{name} has data of an earlier cluster, of which no member answers; start one, or move \
+             the whole data directory of {name} away to begin again"
+        ));
+    }
+    if !it.peer_urls.iter().any(|advertised| advertised == url) {
+        let advertised = it.peer_urls.join(",");
+        return Err(format!(
+            "{name} advertises {advertised}; list that instead of {url}"
+        ));
+    }
+    // With different lists, two processes could each be the first.
+    if it.listed != own.listed {
+        let listed = it.listed.join(",");
+        return Err(format!(
+            "all founders need the same list, but {name} has {listed}"
+        ));
+    }
+    if let Some(other) = before.iter().find(|other| other.name == *name) {
+        let other = other.peer_urls.join(",");
+        return Err(format!("the name {name} is used at both {other} and {url}"));
+    }
+    Ok(())
+}

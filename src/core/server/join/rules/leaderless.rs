@@ -1,0 +1,63 @@
+//! Finds out why a member has no leader.
+
+use quorate_state::membership::quorum;
+
+use super::survey::Survey;
+use crate::peer::join::{KnownMember, MemberReport};
+
+/// A recovery raises the revision by this amount, so that clients never see it decrease.
+pub(crate) const RECOVERY_BUMP: i64 = 1_000_000_000;
+
+/// Why a member has no leader.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Diagnosis {
+    /// The cluster continues without this member's data, for the given reason. It must join again.
+    Outdated(String),
+    /// An unrelated cluster answers at these URLs.
+    OtherCluster(Vec<String>),
+    /// Too few voters answer.
+    NoQuorum {
+        /// The id and the name of the answering member with the most complete log.
+        best: (u64, String),
+        /// The names of the members at whose URLs no process answers. They may have newer data.
+        silent: Vec<String>,
+    },
+}
+
+/// Returns `None` if another member has a leader, or enough voters answer for an election.
+pub(crate) fn diagnose(survey: &Survey) -> Option<Diagnosis> {
+    let own = survey.cluster();
+    if let Some((_, peer)) = survey.peers().find(|(_, peer)| peer.leader != 0) {
+        let removed = || Diagnosis::Outdated("the cluster has removed this member".into());
+        return peer.is_caller_removed.then(removed);
+    }
+    if let Some((report, other)) = survey.members().find(|(_, other)| other.leader != 0) {
+        return Some(if replaces(other, own) {
+            let reason = format!("cluster {:x} has replaced its cluster", other.cluster_id);
+            Diagnosis::Outdated(reason)
+        } else {
+            Diagnosis::OtherCluster(report.peer_urls.clone())
+        });
+    }
+
+    let (best, cluster) = survey
+        .peers()
+        .max_by_key(|(report, peer)| (peer.log_end, report.id))?;
+    let answering = cluster.voters().filter(|it| survey.is_alive(it.id));
+    if answering.count() >= quorum(cluster.voters().count()) {
+        return None;
+    }
+    let is_silent = |member: &&KnownMember| !survey.has_answer_at(member);
+    let silent = cluster.members.iter().filter(is_silent);
+    Some(Diagnosis::NoQuorum {
+        best: (best.id, best.name.clone()),
+        silent: silent.map(|member| member.name.clone()).collect(),
+    })
+}
+
+/// Returns whether `other` was recovered from the own cluster, or this member has no data to lose.
+fn replaces(other: &MemberReport, own: &MemberReport) -> bool {
+    let has_same_origin = own.origin.is_some() && own.origin == other.origin;
+    let is_raised = other.revision > own.revision.saturating_add(RECOVERY_BUMP / 2);
+    (has_same_origin && is_raised) || own.log_end == (0, 0)
+}

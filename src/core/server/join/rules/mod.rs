@@ -1,0 +1,16 @@
+//! The decisions of processes with `--join`. Each is a pure function of a [`survey::Survey`].
+//!
+//! | module | who decides | what |
+//! |---|---|---|
+//! | [`entering`] | a newcomer | to found a cluster, to apply to one, or to wait |
+//! | [`leading`] | the leader | which member to add, promote or remove |
+//! | [`leaderless`] | a member without a leader | whether it is outdated, or the quorum is lost |
+//! | [`stopping`] | a member that was told to stop | whether the others can do without it |
+
+pub(crate) mod entering;
+pub(crate) mod leaderless;
+pub(crate) mod leading;
+pub(crate) mod stopping;
+pub(crate) mod survey;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,168 @@
+//! The rules in situations that are hard to bring about with processes.
+
+use std::collections::BTreeSet;
+
+use super::{
+    entering::{Decision, Entry, decide},
+    leaderless::{Diagnosis, RECOVERY_BUMP, diagnose},
+    leading::{Change, Leader},
+    stopping::may_stop,
+    survey::Survey,
+};
+use crate::peer::join::{KnownMember, MemberReport, NewcomerReport, Report, Standing, Stopping};
+
+fn url(host: u64) -> String {
+    format!("http://m{host}:1")
+}
+
+/// An empty process that lists the hosts 1 to 3.
+fn newcomer(host: u64) -> Report {
+    Report {
+        id: 100 + host,
+        name: format!("m{host}"),
+        peer_urls: vec![url(host)],
+        listed: (1..=3).map(url).collect(),
+        standing: Standing::Newcomer(NewcomerReport {
+            applies_to: Some(7),
+            ..NewcomerReport::default()
+        }),
+    }
+}
+
+/// One of three voters, of which the first leads.
+fn member(id: u64, change: impl FnOnce(&mut MemberReport)) -> Report {
+    let known = |id| KnownMember {
+        id,
+        name: format!("m{id}"),
+        peer_urls: vec![url(id)],
+        ..KnownMember::default()
+    };
+    let mut report = MemberReport {
+        cluster_id: 7,
+        origin: Some(8),
+        leader: 1,
+        log_end: (2, 10),
+        members: (1..=3).map(known).collect(),
+        has_caught_up: true,
+        ..MemberReport::default()
+    };
+    change(&mut report);
+    Report {
+        id,
+        standing: Standing::Member(report),
+        ..newcomer(id)
+    }
+}
+
+fn healthy(id: u64) -> Report {
+    member(id, |_| {})
+}
+
+/// The survey of the first process. Listed hosts without a report are silent.
+fn survey(reports: &[Report]) -> Survey {
+    let mut survey = Survey::new(reports[0].clone());
+    survey
+        .answers
+        .extend((1..=3).map(|host| (url(host), Err("silent".into()))));
+    let answer = |report: &Report| (report.peer_urls[0].clone(), Ok(report.clone()));
+    survey.answers.extend(reports.iter().map(answer));
+    survey
+}
+
+fn changes(reports: &[Report], down: &[u64]) -> Vec<Change> {
+    let down: BTreeSet<u64> = down.iter().copied().collect();
+    Leader::new(&survey(reports), &down).next_changes(true).0
+}
+
+#[test]
+fn only_the_first_of_empty_founders_with_equal_lists_founds() {
+    let founds = |reports: &[Report]| decide(&survey(reports)) == Decision::Enter(Entry::Found);
+    assert!(founds(&[1, 2, 3].map(newcomer)));
+    assert!(!founds(&[2, 1, 3].map(newcomer)));
+    assert!(!founds(&[1, 2].map(newcomer)));
+    let flaws: [fn(&mut Report); 4] = [
+        |third| third.listed.truncate(2),
+        |third| third.name = "m2".into(),
+        |third| *third = healthy(3),
+        |third| {
+            third.standing = Standing::Newcomer(NewcomerReport {
+                has_old_data: true,
+                ..NewcomerReport::default()
+            });
+        },
+    ];
+    for flaw in flaws {
+        let mut reports = [1, 2, 3].map(newcomer);
+        flaw(&mut reports[2]);
+        assert!(!founds(&reports), "{reports:?}");
+    }
+}
+
+#[test]
+fn member_that_only_a_follower_reaches_is_not_replaced() {
+    let mut reports = [healthy(1), healthy(2), newcomer(3)];
+    assert_eq!(changes(&reports, &[]), [Change::Remove(3)]);
+    reports[1] = member(2, |it| it.members[2].is_connected = true);
+    assert_eq!(changes(&reports, &[]), []);
+}
+
+#[test]
+fn name_moves_to_another_host_only_when_its_member_is_down() {
+    let mut reports = [healthy(1), healthy(2), newcomer(4)];
+    reports[2].name = "m3".into();
+    assert_eq!(changes(&reports, &[]), []);
+    assert_eq!(changes(&reports, &[3]), [Change::Remove(3)]);
+}
+
+#[test]
+fn member_is_removed_only_if_it_is_unlisted_and_leaving() {
+    let mut reports = [1, 2, 3].map(healthy);
+    assert_eq!(changes(&reports[..2], &[3]), []);
+    reports[0].listed.pop();
+    assert_eq!(changes(&reports, &[]), []);
+    assert_eq!(changes(&reports[..2], &[3]), [Change::Remove(3)]);
+    reports[2] = member(3, |it| it.stopping = Stopping::Waiting);
+    assert_eq!(changes(&reports, &[]), [Change::Remove(3)]);
+}
+
+#[test]
+fn stop_relies_only_on_members_that_have_caught_up_and_stay() {
+    let beside = |third| may_stop(&survey(&[healthy(1), healthy(2), third]));
+    assert!(beside(member(3, |it| it.stopping = Stopping::Waiting)));
+    assert!(!beside(member(3, |it| it.stopping = Stopping::Leaving)));
+    assert!(!beside(member(3, |it| it.has_caught_up = false)));
+    assert!(!beside(newcomer(3)));
+}
+
+#[test]
+fn survivor_yields_only_to_a_cluster_that_was_recovered_from_its_own() {
+    let yields_to = |origin, revision| {
+        let other = member(1, |it| {
+            it.cluster_id = 9;
+            it.origin = Some(origin);
+            it.revision = revision;
+        });
+        let diagnosis = diagnose(&survey(&[member(2, |it| it.leader = 0), other]));
+        matches!(diagnosis, Some(Diagnosis::Outdated(_)))
+    };
+    assert!(yields_to(8, RECOVERY_BUMP));
+    assert!(!yields_to(8, 1000));
+    assert!(!yields_to(5, RECOVERY_BUMP));
+}
+
+#[test]
+fn best_survivor_has_the_highest_term_in_its_log() {
+    let survivor = |id, log_end| {
+        member(id, |it| {
+            it.leader = 0;
+            it.log_end = log_end;
+            it.members[1].is_learner = true;
+        })
+    };
+    let expected = Diagnosis::NoQuorum {
+        best: (1, "m1".into()),
+        silent: vec!["m3".into()],
+    };
+    let reports = [survivor(2, (2, 90)), survivor(1, (3, 10))];
+    assert_eq!(diagnose(&survey(&reports)), Some(expected));
+}

@@ -1,0 +1,106 @@
+//! Creates the users of `--initial-users-file` and enables authentication, before a member serves.
+//!
+//! Several members may do this at once, and each may be interrupted. All propose the same commands
+//! in the same order, and enabling comes last. So the first to finish leaves everything complete.
+
+use std::time::Duration;
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use quorate_client::keys::range::prefix_range;
+use quorate_proto::{
+    authpb::{Permission, UserAddOptions, permission::Type},
+    etcdserverpb::{
+        AuthEnableRequest, AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest,
+        AuthUserGrantRoleRequest,
+    },
+};
+use quorate_state::{
+    apply::Command,
+    auth::AuthCommand,
+    refusal::{AuthRefusal, Refusal},
+};
+
+use crate::{
+    config::InitialUser,
+    server::{ServerHandle, login::hash_password},
+};
+
+/// Pause before a command without a result is proposed again.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// Does nothing if there are no `users`, or authentication is enabled. Existing users keep their
+/// passwords.
+///
+/// # Errors
+/// The reason why the member must stop. It would otherwise serve without authentication.
+pub(super) async fn create(server: &ServerHandle, users: &[InitialUser]) -> Result<(), String> {
+    if users.is_empty() || server.state.auth.is_enabled() {
+        return Ok(());
+    }
+    for user in users {
+        for command in commands_for(server, user).await? {
+            propose(server, command).await?;
+        }
+    }
+    propose(server, AuthCommand::Enable(AuthEnableRequest {})).await?;
+    tracing::info!("created the initial users, and enabled authentication");
+    Ok(())
+}
+
+async fn commands_for(
+    server: &ServerHandle,
+    user: &InitialUser,
+) -> Result<Vec<AuthCommand>, String> {
+    let name = || user.name.clone();
+    let hash = match &user.password {
+        Some(password) => hash_password(server, &password.0).await,
+        None => Ok(Vec::new()),
+    };
+    let hash = hash.map_err(|error| format!("the password of {}: {error}", user.name))?;
+    let mut commands = vec![
+        AuthCommand::UserAdd(AuthUserAddRequest {
+            name: name(),
+            password: String::new(),
+            options: Some(UserAddOptions {
+                no_password: user.password.is_none(),
+            }),
+            hashed_password: BASE64_STANDARD.encode(hash),
+        }),
+        AuthCommand::RoleAdd(AuthRoleAddRequest { name: name() }),
+        AuthCommand::UserGrantRole(AuthUserGrantRoleRequest {
+            user: name(),
+            role: name(),
+        }),
+    ];
+    // A later grant for the same prefix replaces the earlier one.
+    let only_read = user.read.iter().filter(|it| !user.write.contains(it));
+    let reads = only_read.map(|prefix| (Type::Read, prefix));
+    let writes = user.write.iter().map(|prefix| (Type::Readwrite, prefix));
+    for (kind, prefix) in reads.chain(writes) {
+        let (key, range_end) = prefix_range(prefix.clone().into());
+        let perm = Some(Permission {
+            perm_type: kind.into(),
+            key,
+            range_end,
+        });
+        let request = AuthRoleGrantPermissionRequest { name: name(), perm };
+        commands.push(AuthCommand::RoleGrantPermission(request));
+    }
+    Ok(commands)
+}
+
+/// Like the publishing of a member, it waits for as long as the cluster has no quorum.
+async fn propose(server: &ServerHandle, command: AuthCommand) -> Result<(), String> {
+    loop {
+        match server.propose(Command::Auth(command.clone())).await {
+            Ok(Ok(_) | Err(Refusal::Auth(AuthRefusal::UserExists | AuthRefusal::RoleExists))) => {
+                return Ok(());
+            }
+            // Another member has finished first.
+            Ok(Err(_)) if server.state.auth.is_enabled() => return Ok(()),
+            Ok(Err(refusal)) => return Err(refusal.to_string()),
+            Err(error) => tracing::warn!(%error, "the initial users are not created yet"),
+        }
+        server.clock.sleep(RETRY_PAUSE).await;
+    }
+}

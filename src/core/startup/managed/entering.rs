@@ -1,0 +1,142 @@
+//! Runs a newcomer on the bound ports, and prepares its data directory.
+
+use std::{fs::File, num::NonZero, os::fd::AsRawFd, sync::Arc};
+
+use quorate_storage::data_dir::{paths::state_dir, set_aside};
+
+use super::network::participant;
+use crate::{
+    config::{JoinConfig, ServerConfig},
+    offline::{
+        DataPaths,
+        etcd_files::Source,
+        new_cluster::NewCluster,
+        restore::{Restore, restore},
+    },
+    peer::join::JoinPage,
+    server::{
+        Identity,
+        join::{newcomer::Newcomer, rules::entering::Entry},
+    },
+    startup::{
+        error::ServeError, new_member::NewMember, ports::BoundPorts, threads::run_blocking,
+        tls_files::MemberTls,
+    },
+};
+
+/// Returns the snapshot with which a new cluster begins, or why there is none. It may block.
+pub type FetchSnapshot = Arc<dyn Fn() -> Result<File, String> + Send + Sync>;
+
+/// Waits until this process has a place in a cluster. Returns `None` if it has restored a snapshot,
+/// so that its directory is complete.
+///
+/// `unusable` is the reason why the present data cannot be used, if there is any data.
+pub(crate) async fn enter(
+    config: &ServerConfig,
+    join: &JoinConfig,
+    tls: &MemberTls,
+    ports: &BoundPorts,
+    unusable: Option<String>,
+    snapshot: Option<FetchSnapshot>,
+) -> Result<Option<NewMember>, ServeError> {
+    let root = &config.data_dir;
+    if let Some(reason) = &unusable {
+        tracing::warn!(
+            reason,
+            "this member cannot use its data; it sets it aside when a cluster has added it again"
+        );
+        set_aside::next_place(root)?;
+    }
+    let has_old_data = unusable.is_some() || !set_aside::directories(root).is_empty();
+    #[expect(clippy::disallowed_methods, reason = "no id may be used twice")]
+    let id = rand::random::<NonZero<u64>>().get();
+    let newcomer = Arc::new(Newcomer::new(
+        participant(config, join, tls)?,
+        id,
+        has_old_data,
+    ));
+
+    let entering = async {
+        let entry = newcomer.enter().await;
+        let config = config.clone();
+        run_blocking(move || {
+            if unusable.is_some() {
+                set_aside::set_aside(&config.data_dir, config.wal_dir.as_deref())?;
+            }
+            new_member(config, id, entry, snapshot)
+        })
+        .await
+    };
+    let asked = Arc::clone(&newcomer);
+    let called = Arc::clone(&newcomer);
+    let page = JoinPage::new(join.secret.clone(), move |_| asked.report());
+    tokio::select! {
+        entered = entering => entered,
+        error = ports.serve_newcomer(page, move || called.count_call()) => Err(error),
+    }
+}
+
+fn new_member(
+    mut config: ServerConfig,
+    id: u64,
+    entry: Entry,
+    snapshot: Option<FetchSnapshot>,
+) -> Result<Option<NewMember>, ServeError> {
+    if let Entry::Join {
+        cluster_id,
+        term,
+        peers,
+    } = entry
+    {
+        tracing::info!("the cluster has added this member as a learner");
+        let identity = Identity {
+            cluster_id,
+            member_id: id,
+        };
+        return Ok(Some(NewMember {
+            identity,
+            members: Vec::new(),
+            peers,
+            term,
+        }));
+    }
+    tracing::info!("no listed member has data; founding a cluster");
+    // The ids then differ from those of each earlier cluster with these flags.
+    config.initial_cluster_token = format!("{id:x}");
+    match snapshot {
+        Some(fetch) => restore_first(&config, &fetch).map(|()| None),
+        None => Ok(Some(NewMember::from_flags(&config)?)),
+    }
+}
+
+fn restore_first(config: &ServerConfig, fetch: &FetchSnapshot) -> Result<(), ServeError> {
+    let file = fetch().map_err(ServeError::InitialRestore)?;
+    let cluster = NewCluster::derive(
+        &config.name,
+        &config.initial_cluster,
+        &config.initial_cluster_token,
+    )?;
+    // An interrupted first start may have left files.
+    if state_dir(&config.data_dir).exists() {
+        set_aside::set_aside(&config.data_dir, config.wal_dir.as_deref())?;
+    }
+    set_aside::fill_atomically(&config.data_dir, |staging| {
+        let wanted = Restore {
+            from: Source::Backup {
+                path: format!("/proc/self/fd/{}", file.as_raw_fd()).into(),
+                skip_hash_check: true,
+            },
+            to: DataPaths {
+                data_dir: staging.to_owned(),
+                wal_dir: None,
+            },
+            cluster,
+            bump_revision: 0,
+            mark_compacted: false,
+            keeps_revision: false,
+        };
+        let restored = restore(&wanted, &mut |_, _| {})?;
+        tracing::info!(revision = restored.data_revision, "restored the backup");
+        Ok(())
+    })
+}

@@ -1,0 +1,22 @@
+//! Connects the rules of `--join` in `server/join` to the ports and the data directory.
+//!
+//! A process may run several members, one after another:
+//!
+//! ```text
+//!  no data ──► newcomer ── founds, or is added ──► member ◄── data
+//!                 ▲                                 │  ▲
+//!                 └── damaged, removed, outdated ───┤  │
+//!                                                   └──┘ `quorate recover in-place`
+//! ```
+//!
+//! Old data stays in place until a cluster with a quorum has added the newcomer.
+//!
+//! - `network` asks other processes, and follows `--join-file`.
+//! - `entering` runs the newcomer, and prepares its directory.
+//! - `running` runs beside a member, and decides when it must begin again.
+//! - `recovery` makes a new cluster from the best survivor.
+
+pub(super) mod entering;
+pub(super) mod network;
+pub(super) mod recovery;
+pub(super) mod running;

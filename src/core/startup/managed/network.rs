@@ -1,0 +1,84 @@
+//! The real network and list of a process with `--join`.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+
+use crate::{
+    config::{JoinConfig, JoinList, ServerConfig},
+    peer::join::{JoinClient, Query, Report},
+    runtime::{
+        background::spawn_task,
+        clock::{Clock, now},
+    },
+    server::join::link::{JoinLink, Participant, Repetition},
+    startup::{error::ServeError, threads::run_blocking, tls_files::MemberTls},
+};
+
+/// How often `--join-file` is read.
+const READ_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Describes this process. Fails if its list cannot be read.
+pub(crate) fn participant(
+    config: &ServerConfig,
+    join: &JoinConfig,
+    tls: &MemberTls,
+) -> Result<Participant, ServeError> {
+    let network = Arc::new(Network {
+        client: JoinClient {
+            secret: join.secret.clone(),
+            tls: tls.peer_calls.clone(),
+            source_address: config.peer_source_address,
+        },
+        listed: Mutex::new(join.list.read().map_err(ServeError::JoinList)?),
+    });
+    let is_file = matches!(join.list, JoinList::File(_));
+    if is_file {
+        spawn_task(follow_list(join.list.clone(), Arc::downgrade(&network)));
+    }
+    Ok(Participant {
+        name: config.name.clone(),
+        peer_urls: config.initial_advertise_peer_urls.clone(),
+        is_list_complete: is_file,
+        election_timeout: config.election_timeout,
+        clock: Clock::System,
+        link: network,
+    })
+}
+
+struct Network {
+    client: JoinClient,
+    listed: Mutex<Vec<String>>,
+}
+
+impl JoinLink for Network {
+    fn listed(&self) -> Vec<String> {
+        self.listed.lock().clone()
+    }
+
+    fn ask<'a>(&'a self, url: &'a str, query: &'a Query) -> BoxFuture<'a, Result<Report, String>> {
+        Box::pin(self.client.ask(url, query))
+    }
+}
+
+async fn follow_list(list: JoinList, network: Weak<Network>) {
+    let mut repetition = Repetition::default();
+    while let Some(network) = network.upgrade() {
+        tokio::time::sleep(READ_INTERVAL).await;
+        let list = list.clone();
+        match run_blocking(move || list.read().map_err(ServeError::JoinList)).await {
+            Ok(urls) if urls != network.listed() => {
+                tracing::info!(?urls, "the list of members has changed");
+                *network.listed.lock() = urls;
+            }
+            Err(error) if repetition.is_due(&error.to_string(), now()) => {
+                tracing::warn!(%error, "the earlier list of members stays in use");
+            }
+            Ok(_) | Err(_) => {}
+        }
+    }
+}

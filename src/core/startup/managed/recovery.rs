@@ -1,0 +1,60 @@
+//! Makes a new cluster of one member from a survivor's data, in the same data directory.
+//!
+//! The request moves aside together with the data, and is removed last. So each start can tell
+//! whether a recovery is unfinished.
+
+use std::path::{Path, PathBuf};
+
+use quorate_storage::data_dir::{is_used, recovery_offer, set_aside};
+
+use crate::{
+    config::ServerConfig,
+    offline::{
+        DataPaths,
+        recovery::{Rebuild, rebuild},
+    },
+    server::join::rules::leaderless::RECOVERY_BUMP,
+    startup::error::ServeError,
+};
+
+/// Sets the data of the stopped member aside, as the source of a recovery.
+pub(crate) fn begin(config: &ServerConfig) -> Result<(), ServeError> {
+    recovery_offer::accept(&config.data_dir)?;
+    Ok(set_aside::set_aside(
+        &config.data_dir,
+        config.wal_dir.as_deref(),
+    )?)
+}
+
+/// Returns the source of a recovery that has begun.
+pub(crate) fn unfinished(config: &ServerConfig) -> Option<PathBuf> {
+    let mut earlier = set_aside::directories(&config.data_dir).into_iter();
+    earlier.find(|dir| recovery_offer::is_requested(dir))
+}
+
+/// Writes the new member's files, unless an earlier attempt has done that.
+pub(crate) fn finish(config: &ServerConfig, source: &Path) -> Result<(), ServeError> {
+    let paths = |dir: &Path| DataPaths {
+        data_dir: dir.to_owned(),
+        wal_dir: None,
+    };
+    let fill = |staging: &Path| {
+        let wanted = Rebuild {
+            from: paths(source),
+            to: paths(staging),
+            name: config.name.clone(),
+            advertise_peer_urls: config.initial_advertise_peer_urls.clone(),
+            initial_cluster: config.initial_cluster.clone(),
+            token: None,
+            bump_revision: RECOVERY_BUMP,
+            mark_compacted: true,
+        };
+        rebuild(&wanted, false).map(drop)
+    };
+    if !is_used(&config.data_dir) {
+        set_aside::fill_atomically(&config.data_dir, fill)?;
+    }
+    recovery_offer::withdraw(source)?;
+    tracing::warn!("recovered a new cluster from this member's data; the others join it");
+    Ok(())
+}

@@ -1,0 +1,157 @@
+//! Runs beside a member with `--join`, until that member must be stopped and begun again.
+
+use std::{path::Path, sync::Arc, time::Duration};
+
+use quorate_storage::data_dir::{DataDirError, recovery_offer};
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    config::{JoinConfig, ServerConfig},
+    peer::join::JoinPage,
+    runtime::clock::now,
+    server::join::{
+        link::{Participant, Repetition},
+        manager::Manager,
+        rules::leaderless::Diagnosis,
+    },
+    startup::{error::ServeError, running_member::RunningMember},
+};
+
+/// Why a process starts another member after the last one has stopped.
+pub(crate) enum Restart {
+    /// The data cannot be used, for this reason.
+    AsNewcomer(String),
+    /// An operator has requested a recovery.
+    Recovered,
+}
+
+impl Restart {
+    /// Returns the restart that overcomes an error, if there is one.
+    pub(crate) fn after(error: &ServeError) -> Option<Self> {
+        let is_unusable = matches!(
+            error,
+            ServeError::DataDir(
+                DataDirError::Identity { .. }
+                    | DataDirError::StateLost { .. }
+                    | DataDirError::LogLost { .. }
+            )
+        );
+        is_unusable.then(|| Self::AsNewcomer(error.to_string()))
+    }
+}
+
+/// The part of a running member that `--join` adds.
+pub(crate) struct Managed {
+    pub manager: Arc<Manager>,
+    id: u64,
+    stop_wait: Duration,
+}
+
+impl Managed {
+    /// Makes the member answer queries.
+    pub(crate) fn new(join: &JoinConfig, participant: Participant, member: &RunningMember) -> Self {
+        let manager = Arc::new(Manager::new(
+            participant,
+            member.server().clone(),
+            member.log(),
+        ));
+        let asked = Arc::clone(&manager);
+        let (inbound, ids) = member.inbound();
+        let page = || JoinPage::new(join.secret.clone(), move |query| asked.answer(query));
+        inbound.join_page.get_or_init(page);
+        Self {
+            manager,
+            id: ids.member_id,
+            stop_wait: join.stop_wait,
+        }
+    }
+
+    /// Manages the membership. Returns `None` when `stop` is cancelled and the member may stop.
+    pub(crate) async fn run(
+        &self,
+        config: &ServerConfig,
+        stop: &CancellationToken,
+    ) -> Option<Restart> {
+        tokio::select! {
+            restart = self.manage(&config.data_dir) => Some(restart),
+            () = self.stopped(stop) => None,
+        }
+    }
+
+    async fn stopped(&self, stop: &CancellationToken) {
+        stop.cancelled().await;
+        let waiting = tokio::time::timeout(self.stop_wait, self.manager.wait_until_dispensable());
+        if !self.stop_wait.is_zero() && waiting.await.is_err() {
+            tracing::warn!("--stop-wait has passed; stopping although the quorum may be lost");
+        }
+    }
+
+    /// It writes small files, so it runs on the thread that started the member.
+    async fn manage(&self, root: &Path) -> Restart {
+        let mut repetition = Repetition::default();
+        let mut offered = None;
+        set_offer(root, None);
+        loop {
+            let diagnosis = self.manager.next_round().await;
+            let offer = match &diagnosis {
+                Some(Diagnosis::NoQuorum { best, silent }) if best.0 == self.id => {
+                    Some(silent.join(", "))
+                }
+                _ => None,
+            };
+            if offer != offered {
+                set_offer(root, offer.as_deref());
+                offered = offer;
+            } else if offered.is_some() && recovery_offer::is_requested(root) {
+                return Restart::Recovered;
+            }
+
+            let text = match diagnosis {
+                None => continue,
+                Some(Diagnosis::Outdated(reason)) => return Restart::AsNewcomer(reason),
+                Some(Diagnosis::OtherCluster(urls)) => format!(
+                    "this member has no leader, and another cluster answers at {}; correct the \
+                     list, or move {} away to join that cluster",
+                    urls.join(","),
+                    root.display()
+                ),
+                Some(Diagnosis::NoQuorum { best, silent }) => {
+                    no_quorum(&best.1, offered.is_some().then_some(root), &silent)
+                }
+            };
+            if repetition.is_due(&text, now()) {
+                tracing::error!("{text}");
+            }
+        }
+    }
+}
+
+/// Replaces the offer. A request for the earlier one is dropped, because the facts have changed.
+fn set_offer(root: &Path, silent: Option<&str>) {
+    let offer = |()| silent.map_or(Ok(()), |silent| recovery_offer::offer(root, silent));
+    if let Err(error) = recovery_offer::withdraw(root).and_then(offer) {
+        tracing::error!(%error, "the file for `quorate recover in-place` is not up to date");
+    }
+}
+
+/// Explains a lost quorum. `root` is the data directory, if this member is the best survivor.
+fn no_quorum(best: &str, root: Option<&Path>, silent: &[String]) -> String {
+    let dir = root.unwrap_or(Path::new("DATA-DIR")).display();
+    let (cause, flag) = if silent.is_empty() {
+        (
+            "too many members have lost their data. To continue".to_owned(),
+            "",
+        )
+    } else {
+        let names = silent.join(", ");
+        (
+            format!("there is no answer from {names}. Only if they are lost for good"),
+            " --without-silent",
+        )
+    };
+    format!(
+        "the cluster has no quorum: {cause}, run `quorate recover in-place {dir}{flag}` where \
+         {best} runs, which has the newest data. To use a backup instead, move all data \
+         directories away and start with --initial-restore"
+    )
+}

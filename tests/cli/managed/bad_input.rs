@@ -1,0 +1,99 @@
+//! Mistakes of operators. Each gets a log line, and changes neither members nor data.
+
+use std::fs;
+
+use super::group::Group;
+use crate::common::Cluster;
+
+#[tokio::test]
+async fn wrong_secret_and_taken_name_are_refused() {
+    let mut group = Group::running(4, 2, &[]).await;
+    let ids = group.check(2).await;
+    let secret = group.file("other", "the secret of another cluster");
+    group
+        .at(2)
+        .add_flags(&[&format!("--join-secret-file={}", secret.display())]);
+    let name = format!("--name={}", group.at(1).name);
+    group.at(3).add_flags(&[&name]);
+    group.start(2..4);
+    group.logs(2, "it has another secret").await;
+    group
+        .logs(0, "refused a caller that has another secret")
+        .await;
+    group
+        .logs(3, "still answers; stop it, or choose another name")
+        .await;
+    assert_eq!(group.check(2).await, ids);
+}
+
+#[tokio::test]
+async fn cluster_without_the_flag_admits_no_member() {
+    let plain = Cluster::single().await;
+    let mut group = Group::new(1, 1, &[]);
+    group.file("list", &plain.members[0].peer_url());
+    group.start(0..1);
+    group.logs(0, "no peer port of a member with --join").await;
+}
+
+#[tokio::test]
+async fn urls_of_two_clusters_join_neither() {
+    let mut group = Group::new(3, 3, &[]);
+    group.join(0, 0..1);
+    group.join(1, 1..2);
+    group.start(0..2);
+    group.at(1).ready().await.unwrap();
+    group.check(1).await;
+    group.start(2..3);
+    group.logs(2, "the URLs lead to two clusters").await;
+
+    // After a loss of its data, a member that lists only itself would ask no other.
+    group.at(1).kill();
+    group.logs(2, "would list too few of the members").await;
+    group.check(1).await;
+}
+
+#[tokio::test]
+async fn limit_of_old_directories_stops_the_member_and_deletes_nothing() {
+    let mut group = Group::running(1, 1, &[]).await;
+    group.at(0).kill();
+    let root = group.at(0).data_dir.clone();
+    fs::remove_file(root.join("member/identity")).unwrap();
+    group.start(0..1);
+    group.logs(0, "has data of an earlier cluster").await;
+    group.at(0).kill();
+
+    for number in 1..=3 {
+        fs::create_dir_all(root.join(format!("set-aside/{number}/member/snap/db"))).unwrap();
+    }
+    group.start(0..1);
+    let log = group.at(0).ready().await.unwrap_err();
+    assert!(log.contains("holds 3 earlier directories"), "{log}");
+    assert!((1..=3).all(|number| group.has_set_aside(0, number)));
+    assert!(root.join("member/snap/db").exists());
+}
+
+#[tokio::test]
+async fn unsafe_and_contradictory_flags_are_refused() {
+    for (flag, error) in [
+        ("--join-secret-file=", "any process could join"),
+        ("--join-secret-file=/dev/null", "at least 16 characters"),
+        ("--join-file=/dev/null", "it has no URL"),
+        ("--join-file=", "it needs --join"),
+        ("--join=http://127.0.0.1:1", "--join-file lists the members"),
+        ("--force-new-cluster", "form their cluster themselves"),
+        (
+            "--initial-restore-history=newest",
+            "it needs --initial-restore",
+        ),
+        (
+            "--initial-users-file=/dev/null",
+            "it must have the user root",
+        ),
+    ] {
+        let mut group = Group::new(1, 1, &[]);
+        group.at(0).add_flags(&[flag]);
+        group.start(0..1);
+        let log = group.at(0).ready().await.unwrap_err();
+        assert!(log.contains(error), "{flag}: {log}");
+    }
+}

@@ -1,0 +1,5 @@
+//! Members with `--join`. `tests/external/chart` has the same events under a real kubelet.
+
+mod bad_input;
+mod events;
+mod group;
