@@ -24,6 +24,7 @@
 //! | `workload`, `session`, `administrator` | what clients request |
 //! | `recorder`, `configurations` | checks on members during a run |
 //! | `planted` | deliberate bugs, which the simulator must find |
+//! | `managed` | a separate search for members with `--join` |
 //! | `report` | runs a seed, and reduces a run with findings to a smaller one |
 //!
 //! Not simulated: HTTP/2, real files (`tests/disk` covers them), and threads that run in parallel
@@ -39,6 +40,8 @@ mod cluster;
 mod configurations;
 mod disk;
 pub mod faults;
+#[cfg(test)]
+mod managed;
 mod member;
 mod network;
 mod observed_lease;

@@ -13,7 +13,7 @@ use quorate_verify::history::Outcome;
 use super::{faults::Kind, *};
 
 /// `QUORATE_SIM_FACTOR` multiplies the number of random runs.
-fn factor() -> u64 {
+pub(crate) fn factor() -> u64 {
     std::env::var("QUORATE_SIM_FACTOR").map_or(1, |text| text.parse().unwrap())
 }
 
