@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `alerts` | Go, Prometheus, and strace with the right to attach to a process |
 //! | `backup` | Go for etcd; Node with npm for Azurite; SeaweedFS, rclone, age and the servers of Kubernetes, or micromamba to install them |
+//! | `chart` | root, cgroup v1, `unshare`, iproute2 and iptables; apt and micromamba to install containerd, Kubernetes and Helm |
 //! | `clients` | Go, Java with Maven, Node with npm, Python; installs the client libraries |
 //! | `costs` | x86-64, and Valgrind or micromamba to install it |
 //! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second. Some tests need root, `unshare`, kube-apiserver and PostgreSQL, or micromamba to install those two |
@@ -29,6 +30,7 @@
 
 mod alerts;
 mod backup;
+mod chart;
 mod clients;
 #[path = "../cli/common/mod.rs"]
 #[expect(

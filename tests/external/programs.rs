@@ -23,14 +23,14 @@ pub const ETCD_RELEASES: [&str; 3] = ["3.5.37", "3.6.18", "3.7.5"];
 const INSTALL_WITHIN: Duration = Duration::from_secs(900);
 /// The protobuf compiler that the Rust client's build needs.
 const PROTOX: [&str; 3] = ["protox", "--version", "=0.9.1"];
-/// Unpacks Debian's package into the current directory. With its own package lists, apt needs no
+/// Unpacks Debian's packages into the current directory. With its own package lists, apt needs no
 /// root.
-const UNPACK_PROMETHEUS: &str = r#"
+const UNPACK_PACKAGES: &str = r#"
     mkdir -p lists/partial
     apt() { apt-get -qq -o Acquire::Retries=3 -o Dir::State::Lists="$PWD/lists" -o Dir::Cache="$PWD" "$@"; }
     apt update
-    apt download prometheus
-    dpkg-deb --extract prometheus_*.deb .
+    apt download "$@"
+    for name; do dpkg-deb --extract "$name"_*.deb .; done
 "#;
 
 /// The Go program.
@@ -278,23 +278,50 @@ pub async fn rust() -> Command {
 
 /// The Prometheus server: the installed one, or else Debian's package.
 pub async fn prometheus() -> PathBuf {
-    static LOCK: Mutex<()> = Mutex::const_new(());
-    let _guard = LOCK.lock().await;
     if is_installed("prometheus") {
         return "prometheus".into();
     }
-    let home = install_dir("prometheus");
-    let program = home.join("usr/bin/prometheus");
-    if !program.exists() {
+    debian_packages("prometheus", &[])
+        .await
+        .join("usr/bin/prometheus")
+}
+
+/// The root of the files of containerd, runc and the network plugins.
+pub async fn container_runtime() -> PathBuf {
+    debian_packages("containerd", &["runc", "containernetworking-plugins"]).await
+}
+
+/// Unpacks `others`, and then the package of `program`. Returns the root of their files.
+async fn debian_packages(program: &str, others: &[&str]) -> PathBuf {
+    static LOCK: Mutex<()> = Mutex::const_new(());
+    let _guard = LOCK.lock().await;
+    let home = install_dir(program);
+    if !home.join("usr/bin").join(program).exists() {
         assert!(
             is_installed("apt-get"),
-            "`prometheus` is not in PATH, and only apt-get could download it; install Prometheus"
+            "only apt-get could download `{program}`"
         );
         let mut unpack = Command::new("sh");
-        unpack.args(["-ec", UNPACK_PROMETHEUS]).current_dir(&home);
+        unpack
+            .args(["-ec", UNPACK_PACKAGES, "sh"])
+            .args(others)
+            .arg(program)
+            .current_dir(&home);
         install(unpack).await;
     }
-    program
+    home
+}
+
+/// The directory with all programs of Kubernetes, Helm and CoreDNS.
+pub async fn kubernetes_node() -> PathBuf {
+    let packages = [
+        "kubernetes-server=1.34.3",
+        "kubernetes-node=1.34.3",
+        "kubernetes-client=1.34.3",
+        "kubernetes-helm=4.2.0",
+        "coredns",
+    ];
+    conda_packages("kubelet", &packages).await
 }
 
 /// The API server of Kubernetes: the installed one, or else that of conda-forge.
@@ -359,11 +386,16 @@ pub async fn age() -> PathBuf {
 }
 
 async fn conda_program(program: &str, package: &str) -> PathBuf {
-    static LOCK: Mutex<()> = Mutex::const_new(());
-    let _guard = LOCK.lock().await;
     if is_installed(program) {
         return program.into();
     }
+    conda_packages(program, &[package]).await.join(program)
+}
+
+/// Installs packages of conda-forge. Returns the directory that has `program`.
+async fn conda_packages(program: &str, packages: &[&str]) -> PathBuf {
+    static LOCK: Mutex<()> = Mutex::const_new(());
+    let _guard = LOCK.lock().await;
     let home = install_dir(program).join("env");
     if !home.join("bin").join(program).exists() {
         assert!(
@@ -372,19 +404,13 @@ async fn conda_program(program: &str, package: &str) -> PathBuf {
         );
         let mut create = Command::new("micromamba");
         create
-            .args([
-                "create",
-                "--quiet",
-                "--yes",
-                "--channel",
-                "conda-forge",
-                package,
-                "--prefix",
-            ])
+            .args(["create", "--quiet", "--yes", "--channel", "conda-forge"])
+            .args(packages)
+            .arg("--prefix")
             .arg(&home);
         install(create).await;
     }
-    home.join("bin").join(program)
+    home.join("bin")
 }
 
 fn source_dir(language: &str) -> PathBuf {

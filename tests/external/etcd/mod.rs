@@ -2,6 +2,7 @@
 //! newest etcd.
 
 mod answers;
+mod certificates;
 mod commands;
 mod etcdctl;
 mod harmless;

@@ -214,7 +214,7 @@ impl Run {
         for (number, outcome) in process.done.take() {
             match outcome {
                 Outcome::Answered(Answer::Put(_)) => {
-                    self.acknowledged.push(number.to_string().into())
+                    self.acknowledged.push(number.to_string().into());
                 }
                 Outcome::Answered(Answer::Range(range)) => {
                     let found: BTreeSet<_> = range.kvs.iter().map(|it| &it.key).collect();

@@ -1,0 +1,149 @@
+{{- $name := .Release.Name }}
+{{- $scheme := include "quorate.scheme" . }}
+{{- $restore := .Values.restore }}
+{{- /* The Secrets to mount, by their folders in /etc/quorate. */}}
+{{- $secrets := dict "join" (print $name "-join") }}
+{{- if .Values.tls.enabled }}
+{{- $secrets = dict "member" (print $name "-member") "client" (print $name "-client-root") }}
+{{- end }}
+{{- if .Values.auth.enabled }}
+{{- $_ := set $secrets "users" (include "quorate.usersSecret" .) }}
+{{- end }}
+{{- if and $restore.url $restore.identitySecret }}
+{{- $_ := set $secrets "restore" $restore.identitySecret }}
+{{- end }}
+# Running members follow this list, so a change of size restarts none of them.
+apiVersion: v1
+kind: ConfigMap
+{{ include "quorate.metadata" (list . "-members") }}
+data:
+  urls: |
+    {{- range until (int .Values.replicas) }}
+    {{ $scheme }}://{{ $name }}-{{ . }}.{{ $.Release.Namespace }}.svc:2380
+    {{- end }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+{{ include "quorate.metadata" (list . "") }}
+spec:
+  serviceName: {{ $name }}-members
+  replicas: {{ .Values.replicas }}
+  # One member alone is never ready, so all start together.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{ include "quorate.memberLabels" . }}
+  template:
+    metadata:
+      labels: {{ include "quorate.memberLabels" . }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      {{- include "quorate.pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add .Values.stopWaitSeconds 30 }}
+      {{- with .Values.spreadBy }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: {{ . }}
+              labelSelector:
+                matchLabels: {{ include "quorate.memberLabels" $ }}
+      {{- end }}
+      containers:
+        - name: quorate
+          {{- include "quorate.container" . | nindent 10 }}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: ETCDCTL_ENDPOINTS, value: "{{ $scheme }}://localhost:2379"}
+            {{- include "quorate.clientEnv" . | trim | nindent 12 }}
+          {{- if and $restore.url .Values.backupStore.envSecret }}
+          envFrom:
+            - secretRef: {name: {{ .Values.backupStore.envSecret }}}
+          {{- end }}
+          args:
+            - serve
+            - --name=$(POD)
+            - --data-dir=/var/lib/quorate/data
+            - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
+            - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
+            - --listen-metrics-urls=http://0.0.0.0:2381
+            - --advertise-client-urls={{ $scheme }}://$(POD).{{ .Release.Namespace }}.svc:2379
+            - --initial-advertise-peer-urls={{ $scheme }}://$(POD).{{ .Release.Namespace }}.svc:2380
+            - --join-file=/etc/quorate/members/urls
+            - --stop-wait={{ .Values.stopWaitSeconds }}s
+            {{- if .Values.tls.enabled }}
+            - --cert-file=/etc/quorate/member/tls.crt
+            - --key-file=/etc/quorate/member/tls.key
+            - --peer-cert-file=/etc/quorate/member/tls.crt
+            - --peer-key-file=/etc/quorate/member/tls.key
+            - --peer-trusted-ca-file=/etc/quorate/member/ca.crt
+            - --peer-client-cert-auth
+            - --peer-cert-allowed-cn=quorate-member
+            # A member calls from the address of its pod, but its name is that of a Service.
+            - --peer-skip-client-san-verification
+            {{- else }}
+            - --join-secret-file=/etc/quorate/join/secret
+            {{- end }}
+            {{- if include "quorate.hasClientCertificates" . }}
+            - --trusted-ca-file=/etc/quorate/member/ca.crt
+            - --client-cert-auth
+            {{- end }}
+            {{- if $secrets.users }}
+            - --initial-users-file=/etc/quorate/users/users.yaml
+            {{- end }}
+            {{- if $restore.url }}
+            - {{ print "--initial-restore=" $restore.url | quote }}
+            - {{ print "--initial-restore-history=" $restore.history | quote }}
+            {{- end }}
+            {{- if $secrets.restore }}
+            - --initial-restore-identity=/etc/quorate/restore/identity
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          ports:
+            - {name: client, containerPort: 2379}
+            - {name: peer, containerPort: 2380}
+            - {name: metrics, containerPort: 2381}
+          lifecycle:
+            # The Service stops sending new clients before the member closes its port.
+            preStop: {sleep: {seconds: 2}}
+          livenessProbe:
+            httpGet: {path: /livez, port: metrics}
+            timeoutSeconds: 10
+            failureThreshold: 12
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: 5
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/quorate}
+            - {name: tmp, mountPath: /tmp}
+            - {name: members, mountPath: /etc/quorate/members}
+            {{- range $folder, $_ := $secrets }}
+            - {name: {{ $folder }}, mountPath: /etc/quorate/{{ $folder }}}
+            {{- end }}
+            {{- if and $restore.url .Values.backupStore.volume }}
+            - {name: backup, mountPath: /backup, readOnly: true}
+            {{- end }}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        - {name: members, configMap: {name: {{ $name }}-members}}
+        {{- range $folder, $secret := $secrets }}
+        - {name: {{ $folder }}, secret: {secretName: {{ $secret }}}}
+        {{- end }}
+        {{- if and $restore.url .Values.backupStore.volume }}
+        - {{ merge (dict "name" "backup") .Values.backupStore.volume | toJson }}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ quote .Values.storage.size }}}

@@ -1,0 +1,31 @@
+{{- /* The alerts take each job with "quorate" in its name for the members of one cluster. */}}
+{{- $jobs := dict "member" (printf "quorate/%s/%s" .Release.Namespace .Release.Name) }}
+{{- if .Values.backup.url }}
+{{- $_ := set $jobs "backup" "backup" }}
+{{- end }}
+{{- if .Values.monitoring.podMonitor }}
+{{- range $part, $job := $jobs }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+{{ include "quorate.metadata" (list $ (print "-" $part)) }}
+  labels: {{ toJson $.Values.monitoring.labels }}
+spec:
+  selector:
+    matchLabels: {{ include (printf "quorate.%sLabels" $part) $ }}
+  podMetricsEndpoints:
+    - port: metrics
+      relabelings:
+        - {targetLabel: job, replacement: {{ $job }}}
+        - {targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
+{{- end }}
+{{- if .Values.monitoring.alerts }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+{{ include "quorate.metadata" (list . "") }}
+  labels: {{ toJson .Values.monitoring.labels }}
+spec:
+  {{- .Files.Get "alerts.yml" | nindent 2 }}
+{{- end }}

@@ -1,0 +1,35 @@
+{{- if .Values.disruptionBudget }}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+{{ include "quorate.metadata" (list . "") }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{ include "quorate.memberLabels" . }}
+{{- end }}
+{{- if .Values.networkPolicy.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+{{ include "quorate.metadata" (list . "") }}
+spec:
+  podSelector:
+    matchLabels: {{ include "quorate.memberLabels" . }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 2379}, {port: 2380}]
+      from:
+        - podSelector:
+            matchLabels: {{ include "quorate.memberLabels" . }}
+    - ports: [{port: 2379}]
+      {{- with .Values.networkPolicy.clientsFrom }}
+      from:
+        - podSelector:
+            matchLabels: {{ include "quorate.backupLabels" $ }}
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    - ports: [{port: 2381}]
+      {{- with .Values.networkPolicy.metricsFrom }}
+      from: {{ toJson . }}
+      {{- end }}
+{{- end }}

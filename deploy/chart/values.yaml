@@ -1,0 +1,109 @@
+# docs/kubernetes.md explains the chart. NAME stands for the name of the release.
+
+# The number of members: 1, 3, 5 or 7. Change it with `helm upgrade`, not with `kubectl scale`.
+replicas: 3
+
+image:
+  repository: quorate
+  # By default the version of the chart.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Further flags of `quorate serve`.
+extraArgs: [--auto-compaction-retention=1h]
+
+# A pod delays its stop for at most this time while the others would have no quorum without it.
+stopWaitSeconds: 600
+
+storage:
+  size: 10Gi
+  # By default the cluster's default class.
+  className: ""
+
+# Where the Secrets come from: "generated", "cert-manager" or "existing".
+# With TLS they are NAME-member and NAME-client-USER, each with tls.crt, tls.key and ca.crt.
+# Without TLS there is NAME-join, with the key "secret".
+secrets: generated
+
+tls:
+  enabled: true
+  # If false, clients need only ca.crt.
+  requireClientCertificates: true
+  # The users that get a certificate, besides root.
+  clients: []
+  # Further DNS names in the members' certificate.
+  extraNames: []
+  clusterDomain: cluster.local
+  # For cert-manager: a CA issuer that serves only this release, as {name: ..., kind: Issuer}.
+  issuerRef: {}
+
+auth:
+  # Creates the users and enables authentication. Make later changes with `quorate user`.
+  enabled: false
+  # For example app: {password: ..., read: [/shared/], write: [/app/]}.
+  # A user with a certificate needs no password.
+  users:
+    root: {}
+  # A Secret to use instead. Its key users.yaml has the form of `users`.
+  # Without client certificates, it also needs the key root-login, with root:PASSWORD.
+  existingSecret: ""
+
+backup:
+  # Keeps a continuous backup at this URL, such as s3://bucket/prefix.
+  url: ""
+  # Encrypts it to this public key of age.
+  recipient: ""
+  # Further flags of `quorate backup run`.
+  extraArgs: []
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 512Mi}
+
+restore:
+  # If no member has data, the cluster begins with the backup at this URL.
+  url: ""
+  # A history of `quorate backup list`, or "newest", if the backup has several.
+  history: ""
+  # A Secret whose key "identity" decrypts the backup.
+  identitySecret: ""
+
+# How the backup and the restore reach their store.
+backupStore:
+  # A Secret with environment variables, such as AWS_ACCESS_KEY_ID.
+  envSecret: ""
+  # A volume to mount at /backup, such as {nfs: {server: ..., path: ...}}.
+  volume: {}
+
+monitoring:
+  # These two need the Prometheus operator.
+  podMonitor: false
+  alerts: false
+  # The labels by which Prometheus selects them.
+  labels: {}
+
+networkPolicy:
+  # Admits only members to the peer port.
+  enabled: true
+  # The peers of a NetworkPolicy that may use each other port. An empty list admits all.
+  clientsFrom: []
+  metricsFrom: []
+
+# Lets a drain evict only one member at a time.
+disruptionBudget: true
+
+# No two members share a value of this node label. An empty text lets them share a node.
+spreadBy: kubernetes.io/hostname
+
+resources:
+  requests: {cpu: "1", memory: 2Gi}
+  limits: {memory: 4Gi}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+podSecurityContext:
+  runAsNonRoot: true
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}

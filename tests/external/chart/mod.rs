@@ -1,0 +1,68 @@
+//! The Helm chart in `deploy/chart`.
+//!
+//! `QUORATE_TEST_CHART_TRIES` sets how often the quorum is lost. With `--nocapture`, the tests of
+//! the events print their times. They check the limits for them only in a release build.
+
+mod events;
+mod node;
+mod writer;
+
+use serde::Deserialize;
+use serde_json::Value;
+use tokio::process::Command;
+
+use crate::{common::command::output, programs};
+
+/// Returns the objects for these values, or Helm's error.
+async fn render(values: &str) -> Result<Vec<Value>, String> {
+    let mut helm = Command::new(programs::kubernetes_node().await.join("helm"));
+    helm.args(["template", "db", "deploy/chart", "--set", values]);
+    let done = output(helm.current_dir(env!("CARGO_MANIFEST_DIR"))).await;
+    if !done.status.success() {
+        return Err(String::from_utf8(done.stderr).unwrap());
+    }
+    let documents = serde_norway::Deserializer::from_slice(&done.stdout);
+    Ok(documents
+        .map(|it| Value::deserialize(it).unwrap())
+        .collect())
+}
+
+#[tokio::test]
+async fn values_for_other_operators_make_their_objects() {
+    let values = "secrets=cert-manager,tls.issuerRef.name=ca,monitoring.podMonitor=true,\
+                  monitoring.alerts=true,backup.url=s3://a/b";
+    let objects = render(values).await.unwrap();
+    let all = |kind: &str, path| -> Vec<_> {
+        let chosen = objects.iter().filter(|it| it["kind"] == kind);
+        chosen
+            .map(|it| it.pointer(path).unwrap().as_str().unwrap())
+            .collect()
+    };
+    assert_eq!(
+        all("Certificate", "/spec/secretName"),
+        ["db-client-root", "db-member"]
+    );
+    assert_eq!(
+        all("PodMonitor", "/metadata/name"),
+        ["db-backup", "db-member"]
+    );
+    assert_eq!(all("PrometheusRule", "/spec/groups/0/name"), ["quorate"]);
+    assert!(all("Secret", "/kind").is_empty());
+}
+
+#[tokio::test]
+async fn wrong_values_are_refused() {
+    for (values, error) in [
+        ("replicas=2", "replicas"),
+        ("replicaCount=3", "replicaCount"),
+        ("tls.clients={quorate-member}", "clients"),
+        ("secrets=cert-manager", "tls.issuerRef.name"),
+        (
+            "tls.enabled=false,auth.enabled=true",
+            "auth.users.root.password",
+        ),
+    ] {
+        let refusal = render(values).await.unwrap_err();
+        assert!(refusal.contains(error), "{refusal}");
+    }
+}
