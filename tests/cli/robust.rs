@@ -3,6 +3,7 @@
 //! | file | case |
 //! |---|---|
 //! | `stalled_clients` | clients that do not read responses or do not finish requests |
+//! | `large_ranges`, `large_answers` | responses that are sent in parts |
 //! | `slow_reader` | watchers that stop reading |
 //! | `malformed` | invalid HTTP/2 and protobuf |
 //! | `too_large` | requests over the size limits |
@@ -13,6 +14,7 @@
 
 mod bursts;
 mod honest_clients;
+mod large_answers;
 mod large_ranges;
 mod leaderless;
 mod malformed;

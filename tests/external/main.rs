@@ -13,6 +13,7 @@
 //! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second. Some tests need root, `unshare`, kube-apiserver and PostgreSQL, or micromamba to install those two |
 //! | `faults` | Go, and root or user namespaces |
 //! | `image` | root, `unshare` of util-linux, and curl |
+//! | `little_memory` | root, and control groups of version 1 or systemd |
 //! | `loads` | Go for etcd, and strace |
 //! | `networks` | root, iproute2 and `/dev/net/tun` |
 //! | `prometheus` | Prometheus, or apt to download it |
@@ -55,6 +56,7 @@ mod costs;
 mod etcd;
 mod faults;
 mod image;
+mod little_memory;
 mod loads;
 mod networks;
 mod programs;

@@ -204,6 +204,7 @@ fn request_limits(options: &MemberOptions) -> RequestLimits {
         txn_ops_max: 128,
         // The simulation has no transport that counts unread bytes.
         unread_bytes_max: usize::MAX,
+        calls_bytes_max: usize::MAX,
         quota_bytes: options.quota_bytes,
         lease_ttl_secs_min: 2,
         lease_checkpoints: None,

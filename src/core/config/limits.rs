@@ -59,17 +59,9 @@ pub(crate) const WATCH_FEED_BYTES: usize = 32 * 1024 * 1024;
 /// The calls of clients may use the memory divided by this. By default, unread responses may use as
 /// much again.
 pub(crate) const CLIENT_MEMORY_DIVISOR: usize = 4;
-/// Lower bound of the default limit for unread responses: a large response must be possible even
-/// with little memory.
-pub(crate) const UNREAD_BYTES_MIN: usize = 256 * 1024 * 1024;
 /// The default limit for unread responses on a machine with much memory. Large ranges are sent in
 /// parts, so a higher limit would not make them faster.
 pub(crate) const UNREAD_BYTES_DEFAULT: usize = 512 * 1024 * 1024;
-/// Largest response of a transaction, and of a write that returns previous values, in bytes. These
-/// responses are built in one piece. A plain range has no such limit, because it is sent in parts.
-pub(crate) const TXN_RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// Response bytes that a write may always use, even when the limit for unread responses is reached.
-pub(crate) const WRITE_RESPONSE_BYTES_GUARANTEED: usize = 64 * 1024;
 /// Keys that the ranges of a write transaction may visit together. They block all writes for about
 /// 0.1 s.
 pub(crate) const WRITE_TXN_KEYS_MAX: usize = 1_000_000;
@@ -94,10 +86,6 @@ const _: () = assert!(
     "PEER_VERSION ends with the format"
 );
 const _: () = assert!(GRPC_OVERHEAD_BYTES < REQUEST_BYTES_MAX);
-const _: () = assert!(
-    WRITE_RESPONSE_BYTES_GUARANTEED < TXN_RESPONSE_BYTES_MAX
-        && TXN_RESPONSE_BYTES_MAX < UNREAD_BYTES_MIN
-);
 const _: () = assert!(WATCH_QUEUE_BYTES <= WATCH_QUEUES_BYTES);
 const _: () = assert!(
     WATCHERS_BYTES_GUARANTEED < WATCHERS_BYTES_PER_STREAM

@@ -9,7 +9,7 @@ use std::{
 
 use futures_util::{FutureExt, future, future::BoxFuture};
 use http::{
-    HeaderMap, Request, Response, Version,
+    HeaderMap, Request, Response, StatusCode, Version,
     header::{CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, DATE, TRANSFER_ENCODING, UPGRADE},
 };
 use http_body::{Body, Frame, SizeHint};
@@ -26,10 +26,13 @@ use super::{
         call_metrics::{Call, ResponseBody},
         request_body::RequestBody,
     },
-    http::handler::{Body as HttpBody, HttpHandler},
-    limits::connections::{ActiveCall, ConnectionUsage, UnreadCharge, UnreadData},
+    http::handler::{Body as HttpBody, HttpHandler, failure},
+    limits::connections::{ConnectionUsage, UnreadData},
 };
-use crate::runtime::clock;
+use crate::{
+    runtime::clock,
+    server::{Charge, Phase, Unavailable},
+};
 
 /// A body of at least this size counts as unread as soon as it exists. A smaller one counts only
 /// when the HTTP library takes it, which is soon.
@@ -71,7 +74,7 @@ where
         short_call: Option<Counted>,
     ) -> impl Future<Output = Response<CountedBody<GB>>> + Unpin + use<G, GB, H> {
         let usage = Arc::clone(&self.connection.usage);
-        let call = usage.begin_call();
+        let call = usage.begin_call().ok();
         let to_grpc = match self.serves {
             Serves::GrpcAndHttp => is_grpc(request.version(), request.headers()),
             Serves::Grpc => true,
@@ -101,17 +104,17 @@ where
     fn call_http(
         &self,
         mut request: Request<Incoming>,
-        call: Option<&ActiveCall>,
+        call: Option<&Charge>,
     ) -> BoxFuture<'static, Response<HttpBody>> {
         let refused = if call.is_some() {
             self.refuse_host(&request)
+        } else if !is_grpc(request.version(), request.headers()) {
+            Some(failure(StatusCode::TOO_MANY_REQUESTS, "too many requests"))
         } else {
             Some(
-                Status::resource_exhausted(
-                    "quorate: this connection has too many calls in progress",
-                )
-                .into_http()
-                .map(Either::Left),
+                Status::from(Unavailable::TooManyRequests)
+                    .into_http()
+                    .map(Either::Left),
             )
         };
         let is_http2 = request.version() == Version::HTTP_2;
@@ -207,19 +210,19 @@ pub(crate) struct CountedBody<GB> {
     usage: Arc<ConnectionUsage>,
     /// The charge for the parts that are still in `body`. The HTTP library takes the next part only
     /// when the client's flow-control window allows it.
-    held: Option<UnreadCharge>,
-    _call: Option<ActiveCall>,
+    held: Option<Charge>,
+    _call: Option<Charge>,
     /// Keeps the connection open if the client has closed its sending side.
     _short_call: Option<Counted>,
 }
 
 /// Charges the connection for a large body that is completely in memory.
-fn charge_held(body: &impl Body, usage: &Arc<ConnectionUsage>) -> Option<UnreadCharge> {
+fn charge_held(body: &impl Body, usage: &Arc<ConnectionUsage>) -> Option<Charge> {
     let bytes = body
         .size_hint()
         .exact()
         .and_then(|bytes| usize::try_from(bytes).ok())?;
-    (bytes >= HELD_BYTES_MIN).then(|| usage.charge(bytes))
+    (bytes >= HELD_BYTES_MIN).then(|| usage.memory.charge(Phase::Unread, bytes))
 }
 
 impl<GB: ByteBody> Body for CountedBody<GB> {

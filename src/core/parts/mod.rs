@@ -12,9 +12,8 @@ pub use crate::{
         },
         json_gateway::object_scanner::ObjectScanner,
         kv::{
-            range::local_range,
-            txn::local_txn,
-            writes::{compact, delete_range, put},
+            local::{delete_range, local_range, local_txn, put},
+            writes::compact,
         },
         lease::LeaseService,
         watch::{message::WatchMessage, spec},

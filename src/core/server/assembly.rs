@@ -21,7 +21,7 @@ use quorate_storage::backend::{Backend, BackendError};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::{
-    admission::{response_budget::ResponseBudget, write_queue::WriteQueue},
+    admission::{memory::MemoryBudget, write_queue::WriteQueue},
     apply::{apply_loop::ApplyLoop, apply_progress::ApplyProgress},
     consensus::{
         group_writer::StartWriter,
@@ -171,7 +171,7 @@ impl Assembly {
             WatchHandle::new(Arc::new(StoreHistory(Arc::clone(&state.store))));
         let (compact_hashes, hash_jobs) = CompactHashes::new(Arc::clone(&sweep), flush.clone());
         let compact_hashes = Arc::new(compact_hashes);
-        let response_budget = ResponseBudget::new(limits.unread_bytes_max);
+        let memory = MemoryBudget::new(limits.calls_bytes_max, limits.unread_bytes_max).account();
 
         // The entry points for clients and for other members.
         let removed = Arc::<AtomicBool>::default();
@@ -191,7 +191,7 @@ impl Assembly {
             clock: clock.clone(),
             transport: Arc::clone(&transport),
             auth,
-            response_budget: Arc::clone(&response_budget),
+            memory: Arc::clone(&memory),
             write_queue: WriteQueue::new(limits.waiting_bytes_max()),
             overdue_index: 0.into(),
             shared_reads: SharedReads::default(),
@@ -217,7 +217,7 @@ impl Assembly {
             backend: Arc::clone(&backend),
             node: node.clone(),
             pending_requests,
-            response_budget,
+            memory,
             progress,
             leases,
             flush: flush.clone(),

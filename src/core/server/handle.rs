@@ -24,7 +24,7 @@ use scopeguard::ScopeGuard;
 
 use super::{
     admission::{
-        response_budget::ResponseBudget,
+        memory::Account,
         write_deposit::Deposit,
         write_queue::{WritePermit, WriteQueue, Writer},
     },
@@ -61,6 +61,8 @@ pub struct RequestLimits {
     pub txn_ops_max: usize,
     /// Bytes of responses that clients have not read yet, for all clients together. Approximate.
     pub unread_bytes_max: usize,
+    /// Bytes of calls in progress and their messages, likewise.
+    pub calls_bytes_max: usize,
     /// Bytes in use on disk at which writes are refused; negative for no space quota.
     pub quota_bytes: i64,
     /// Shortest TTL in seconds. Shorter ones are raised to it.
@@ -117,7 +119,8 @@ pub struct ServerParts {
     pub transport: SharedTransport,
     /// Tokens, passwords and the audit log.
     pub auth: Arc<Authenticator>,
-    pub response_budget: Arc<ResponseBudget>,
+    /// The account for work without a connection. It leads to the budget of all clients.
+    pub memory: Arc<Account>,
     pub write_queue: WriteQueue,
     /// The last index that was not committed in time; 0 if there was none.
     pub overdue_index: AtomicU64,

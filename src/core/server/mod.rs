@@ -12,7 +12,7 @@
 //!
 //! | folder | threads | content |
 //! |---|---|---|
-//! | [`admission`] | | limits on writes in progress and on the memory of responses |
+//! | [`admission`] | | limits on writes in progress and on the memory of clients |
 //! | [`consensus`] | `raft`, `wal` | Raft, its log, and the requests that wait for it |
 //! | [`apply`] | `apply` | applies committed entries to the state machine in memory |
 //! | [`disk`] | `flush` | writes applied changes to LMDB; compaction, defragmentation, snapshots, space |
@@ -57,8 +57,9 @@ pub(crate) mod watch;
 
 pub(crate) use self::{
     admission::{
-        pinned_records::PinnedRecords,
-        response_budget::{ReadShare, ReadTurn, Reservation, ResponseBudget},
+        memory::{Account, Charge, MemoryBudget, Phase, SMALL_BYTES},
+        pinned_records::{PinnedRecords, run_pin_expiry},
+        turns::{Turn, Work},
         write_queue::{WriteAccount, Writer},
     },
     assembly::AssemblyError,

@@ -13,7 +13,7 @@ use quorate_storage::backend::{Backend, Generation};
 use quorate_testing::MemoryStore;
 
 use super::{
-    admission::response_budget::ResponseBudget,
+    admission::memory::MemoryBudget,
     apply::apply_progress::ApplyProgress,
     consensus::{node_handle::NodeHandle, pending_requests::PendingRequests},
     corruption::compact_hashes::CompactHashes,
@@ -86,7 +86,8 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
         limits: RequestLimits {
             request_bytes_max: 1000,
             txn_ops_max: 1,
-            unread_bytes_max: 1000,
+            unread_bytes_max: 1 << 20,
+            calls_bytes_max: 1 << 20,
             quota_bytes: -1,
             lease_ttl_secs_min: 1,
             lease_checkpoints: None,
@@ -110,7 +111,7 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
         on_fault: Arc::new(drop),
         transport: Arc::new(NoPeers),
         auth: Arc::default(),
-        response_budget: ResponseBudget::new(1000),
+        memory: MemoryBudget::new(1 << 20, 1 << 20).account(),
         write_queue: super::admission::write_queue::WriteQueue::new(1 << 20),
         overdue_index: 0.into(),
         shared_reads: Default::default(),

@@ -8,9 +8,6 @@ pub enum Unavailable {
     TooLarge,
     #[error("too many requests")]
     TooManyRequests,
-    /// A large response waited for memory that is used by responses which clients have not read.
-    #[error("no memory for a large response until clients have read earlier ones")]
-    UnreadResponses,
     #[error("leader changed")]
     LeaderChanged,
     /// This member is cut off. The request has no effect.

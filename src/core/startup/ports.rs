@@ -8,8 +8,8 @@ use tokio::{sync::watch, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    error::ServeError, memory::client_memory_bytes, running_member::RunningMember,
-    services::grpc_router, threads::Runtimes, tls_files::MemberTls,
+    error::ServeError, running_member::RunningMember, services::grpc_router, threads::Runtimes,
+    tls_files::MemberTls,
 };
 use crate::{
     api::{
@@ -206,13 +206,9 @@ impl BoundPorts {
             member.watch().clone(),
             ready.clone(),
         ));
-        let connections = ConnectionLimits::new(
-            config,
-            Arc::clone(&member.server().response_budget),
-            client_memory_bytes(),
-        )
-        .with_traces(config, monitoring.traces.clone())
-        .with_threads(&runtimes.clients);
+        let connections = ConnectionLimits::new(config, Arc::clone(&member.server().memory.budget))
+            .with_traces(config, monitoring.traces.clone())
+            .with_threads(&runtimes.clients);
         jobs.spawn(connections.enforce_limits().boxed());
         let mut http = HttpRouter {
             endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line),

@@ -463,7 +463,7 @@ fn unread_bytes_max(config: &ServerConfig) -> usize {
     if config.max_unread_bytes != 0 {
         return config.max_unread_bytes;
     }
-    client_memory_bytes().clamp(limits::UNREAD_BYTES_MIN, limits::UNREAD_BYTES_DEFAULT)
+    client_memory_bytes().min(limits::UNREAD_BYTES_DEFAULT)
 }
 
 fn request_limits(config: &ServerConfig, request_timeout: Duration) -> RequestLimits {
@@ -471,6 +471,7 @@ fn request_limits(config: &ServerConfig, request_timeout: Duration) -> RequestLi
         request_bytes_max: config.max_request_bytes,
         txn_ops_max: config.max_txn_ops,
         unread_bytes_max: unread_bytes_max(config),
+        calls_bytes_max: client_memory_bytes(),
         quota_bytes: config.quota_bytes(),
         lease_ttl_secs_min: config.lease_ttl_secs_min(),
         lease_checkpoints: config.lease_checkpoint,

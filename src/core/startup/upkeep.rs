@@ -15,7 +15,7 @@ use crate::{
     server::{
         ServerHandle,
         corruption::{Comparison, exclusion},
-        run_nospace_recovery, run_space_warnings,
+        run_nospace_recovery, run_pin_expiry, run_space_warnings,
     },
 };
 
@@ -64,6 +64,7 @@ pub(crate) async fn start(
     if config.auto_disarm_nospace {
         spawn_task(run_nospace_recovery(server.clone()));
     }
+    spawn_task(run_pin_expiry(server.clone()));
     spawn_task(run_space_warnings(server.clone()));
     spawn_task(follow_cluster(
         config.data_dir.clone(),

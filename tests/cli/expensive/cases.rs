@@ -328,7 +328,7 @@ async fn repeated_deletes(client: &mut LoadClient) {
         .unwrap();
 }
 
-/// Each range read skips deleted keys. The reads take turns, and some may be refused after waiting.
+/// Each range read skips deleted keys. The reads take turns.
 async fn ranges_over_deleted(client: &mut LoadClient) {
     client.fill("d", 0).await;
     let delete = DeleteRangeRequest {
@@ -353,10 +353,7 @@ async fn ranges_over_deleted(client: &mut LoadClient) {
         });
     }
     while let Some(answer) = in_flight.next().await {
-        match answer {
-            Ok(count) => assert_eq!(count, 0),
-            Err(refused) => assert_eq!(refused.message(), "etcdserver: too many requests"),
-        }
+        assert_eq!(answer.unwrap(), 0);
     }
 }
 
@@ -501,14 +498,13 @@ async fn reads_of_large(client: &mut LoadClient) {
 async fn reads_alone(client: &mut LoadClient) {
     client.put_large().await;
     let success = list(vec![Request::RequestRange(get(LARGE, "")); 128]);
-    let refused = client
+    let answer = client
         .txn(TxnRequest {
             success,
             ..Default::default()
         })
-        .await
-        .unwrap_err();
-    assert_eq!(refused.code(), Code::ResourceExhausted);
+        .await;
+    assert_eq!(answer.unwrap().responses.len(), 128);
 }
 
 /// Small requests that rewrite a large value and return the previous one.
@@ -559,7 +555,6 @@ async fn many_large(client: &mut LoadClient) {
         ..put(format!("v{at:03}"), "")
     });
     let rewritten = client.txn(nested(again.map(Request::RequestPut))).await;
-    let is_too_much = count * LARGE_BYTES > 64 << 20;
     assert_eq!(
         rewritten.err().map(|status| status.message().to_owned()),
         (count * LARGE_BYTES > 192 << 20).then(|| TOO_LARGE.to_owned())
@@ -575,24 +570,7 @@ async fn many_large(client: &mut LoadClient) {
         .kv
         .delete_range(with_token(&client.token, delete.clone()))
         .await;
-    if is_too_much {
-        assert_eq!(deleted_values.unwrap_err().code(), Code::ResourceExhausted);
-        let all = DeleteRangeRequest {
-            prev_kv: false,
-            ..delete
-        };
-        let deleted = client
-            .clients
-            .kv
-            .delete_range(with_token(&client.token, all))
-            .await
-            .unwrap()
-            .into_inner()
-            .deleted;
-        assert_eq!(deleted, count as i64, "the refused request deleted nothing");
-    } else {
-        assert_eq!(deleted_values.unwrap().into_inner().prev_kvs.len(), count);
-    }
+    assert_eq!(deleted_values.unwrap().into_inner().prev_kvs.len(), count);
 }
 
 /// Each watch has its own range, and all of them contain the key.

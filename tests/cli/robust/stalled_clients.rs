@@ -47,7 +47,7 @@ pub async fn call(
     call_service(connection, "KV", method).await
 }
 
-async fn call_service(
+pub async fn call_service(
     connection: &SendRequest<Bytes>,
     service: &str,
     method: &str,

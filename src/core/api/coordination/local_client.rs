@@ -6,12 +6,11 @@ use bytes::Bytes;
 use prost::Message;
 use quorate_proto::{
     etcdserverpb::{
-        DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, ResponseHeader,
-        TxnRequest, WatchResponse,
+        DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, RangeResponse,
+        ResponseHeader, TxnRequest, WatchResponse, response_op::Response,
     },
     mvccpb::{Event, KeyValue},
 };
-use quorate_state::mvcc::KvList;
 use tonic::{Request, Status};
 
 use super::error::relayed;
@@ -21,12 +20,7 @@ use crate::{
             audited::audited,
             credentials::{RequestCredentials, check_metadata},
         },
-        kv::{
-            encoding::{RangeResponse, Response},
-            range::local_range,
-            txn::local_txn,
-            writes::delete_range,
-        },
+        kv::local::{delete_range, local_range, local_txn},
         lease::LeaseService,
     },
     security::audit::Change,
@@ -174,15 +168,13 @@ impl CallerClient {
             .responses
             .into_iter()
             .filter_map(|op| match op.response {
-                Some(Response::Range(range)) => Some(range),
+                Some(Response::ResponseRange(range)) => Some(range),
                 _ => None,
             });
         Ok(TxnResult {
             header: answer.header.unwrap_or_default(),
             succeeded: answer.succeeded,
-            found: ranges
-                .map(|range| first(&range.kvs))
-                .collect::<Result<_, _>>()?,
+            found: ranges.map(|range| range.kvs.into_iter().next()).collect(),
         })
     }
 
@@ -197,7 +189,7 @@ impl CallerClient {
                 .map_err(|status| relayed(&status))?;
         Ok(FirstKey {
             header: header.unwrap_or_default(),
-            kv: first(&kvs)?,
+            kv: kvs.into_iter().next(),
         })
     }
 
@@ -308,12 +300,4 @@ fn decoded(events: &Events) -> Vec<Event> {
             .expect("the hub encoded these events");
     }
     response.events
-}
-
-/// Decodes the first record of a range.
-fn first(kvs: &KvList) -> Result<Option<KeyValue>, Status> {
-    let decoded = kvs.iter().next().map(KeyValue::decode).transpose();
-    decoded.map_err(|error| {
-        Status::data_loss(format!("quorate: a stored record cannot be read: {error}"))
-    })
 }

@@ -27,7 +27,7 @@ use crate::{
     runtime::background::spawn_task,
     security::users::{Caller, Source},
     server::{
-        ReadShare, ServerHandle, Stage, Writer,
+        Account, ServerHandle, Stage, Writer,
         login::{Credentials, identify},
     },
 };
@@ -183,14 +183,9 @@ impl RequestCredentials {
             .map_or("local", |connection| &connection.address)
     }
 
-    /// Returns the limits for long reads on the client's connection.
-    pub fn reads(&self) -> Option<&ReadShare> {
-        self.usage().map(|usage| usage.reads())
-    }
-
-    /// The bytes of responses that the client has not read on this connection.
-    pub(crate) fn unread_bytes(&self) -> usize {
-        self.usage().map_or(0, |usage| usage.unread_bytes())
+    /// Returns the account to which the memory of this call is charged.
+    pub(crate) fn memory<'a>(&'a self, server: &'a ServerHandle) -> &'a Arc<Account> {
+        self.usage().map_or(&server.memory, |usage| &usage.memory)
     }
 
     /// Adds how long the client waits for the response.

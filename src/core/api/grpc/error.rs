@@ -42,7 +42,6 @@ pub enum ApiError {
     NotForLearner,
     RequestTooLarge,
     TooManyRequests,
-    UnreadResponses,
     NoLeader,
     NotLeader,
     LeaderChanged,
@@ -90,7 +89,7 @@ pub enum ApiError {
 
 impl ApiError {
     /// All errors, for the test that compares them with etcd's.
-    pub const ALL: [Self; 68] = [
+    pub const ALL: [Self; 67] = [
         Self::EmptyKey,
         Self::KeyNotFound,
         Self::ValueProvided,
@@ -116,7 +115,6 @@ impl ApiError {
         Self::NotForLearner,
         Self::RequestTooLarge,
         Self::TooManyRequests,
-        Self::UnreadResponses,
         Self::NoLeader,
         Self::NotLeader,
         Self::LeaderChanged,
@@ -225,11 +223,6 @@ impl ApiError {
             ),
             Self::RequestTooLarge => (InvalidArgument, "etcdserver: request is too large"),
             Self::TooManyRequests => (Unknown, "etcdserver: too many requests"),
-            Self::UnreadResponses => (
-                Unavailable,
-                "quorate: no memory for a large answer until clients have read earlier ones; \
-                 try again",
-            ),
             Self::NoLeader => (Unavailable, "etcdserver: no leader"),
             Self::NotLeader => (FailedPrecondition, "etcdserver: not leader"),
             Self::LeaderChanged => (Unavailable, "etcdserver: leader changed"),
@@ -457,7 +450,6 @@ impl From<Unavailable> for ApiError {
         match error {
             Unavailable::TooLarge => Self::RequestTooLarge,
             Unavailable::TooManyRequests => Self::TooManyRequests,
-            Unavailable::UnreadResponses => Self::UnreadResponses,
             Unavailable::LeaderChanged => Self::LeaderChanged,
             Unavailable::NoLeader => Self::NoLeader,
             Unavailable::Stopped => Self::Stopped,

@@ -76,7 +76,7 @@ pub(super) fn decode_with<B: Buf, Q>(
 
 /// Returns the prefix of a message of this length. Fails above the 2 GiB that Go clients can
 /// accept.
-pub(super) fn prefix(length: usize) -> Result<[u8; PREFIX_BYTES], Status> {
+pub(crate) fn prefix(length: usize) -> Result<[u8; PREFIX_BYTES], Status> {
     let too_large = |_| {
         Status::resource_exhausted(format!(
             "grpc: trying to send message larger than max ({length} vs. {})",

@@ -14,7 +14,7 @@ pub(crate) mod audited;
 pub(crate) mod blocking;
 pub(crate) mod credentials;
 pub(crate) mod error;
-mod framing;
+pub(crate) mod framing;
 pub(crate) mod leader_loss;
 pub(crate) mod older_versions;
 pub(crate) mod reads;

@@ -1,19 +1,18 @@
 //! The bodies of gRPC responses, and how the response of a unary call is encoded into one.
 
 use std::{
-    collections::VecDeque,
     pin::Pin,
     task::{Context, Poll, ready},
 };
 
 use bytes::{BufMut, Bytes};
+use futures_util::{StreamExt, stream::BoxStream};
 use http::Response;
 use http_body::{Body, Frame, SizeHint};
 use prost::Message;
 use tonic::Status;
 
 use super::framing::{PREFIX_BYTES, prefix, response_with, trailers};
-use crate::{api::kv::range_parts::RangeParts, server::Reservation};
 
 /// Builds the HTTP response of a call.
 pub(crate) fn respond<A: UnaryResponse>(answer: Result<A, Status>) -> Response<UnaryBody> {
@@ -34,96 +33,38 @@ pub(crate) trait PlainResponse: Message {}
 
 impl<A: PlainResponse> UnaryResponse for A {
     fn into_body(self) -> Result<UnaryBody, Status> {
-        encode_body(&self)
+        let length = self.encoded_len();
+        // prost writes byte by byte, which is several times faster in a vector than in `BytesMut`.
+        let mut data = Vec::with_capacity(PREFIX_BYTES + length);
+        data.put_slice(&prefix(length)?);
+        self.encode_raw(&mut data);
+        Ok(UnaryBody::new(data.into(), None))
     }
 }
 
-/// A response with the memory that is reserved for it until the client has read it.
-pub(crate) struct Reserved<A>(pub A, pub Reservation);
-
-impl<A: UnaryResponse> UnaryResponse for Reserved<A> {
+impl UnaryResponse for UnaryBody {
     fn into_body(self) -> Result<UnaryBody, Status> {
-        let Self(response, reservation) = self;
-        let mut body = response.into_body()?;
-        // The reservation ends when the HTTP library drops the largest piece.
-        let mut largest = &mut body.first;
-        for piece in &mut body.rest {
-            if let Piece::Encoded(bytes) = piece
-                && bytes.len() > largest.len()
-            {
-                largest = bytes;
-            }
-        }
-        *largest = reservation.hold(std::mem::take(largest));
-        Ok(body)
+        Ok(self)
     }
 }
 
-/// Encodes a message into one buffer. Best for all but large messages.
-///
-/// # Errors
-/// See [`UnaryResponse::into_body`].
-pub(crate) fn encode_body<A: Message>(message: &A) -> Result<UnaryBody, Status> {
-    let length = message.encoded_len();
-    // prost writes byte by byte, which is several times faster in a vector than in `BytesMut`.
-    let mut data = Vec::with_capacity(PREFIX_BYTES + length);
-    data.put_slice(&prefix(length)?);
-    message.encode_raw(&mut data);
-    Ok(UnaryBody {
-        first: data.into(),
-        rest: VecDeque::new(),
-        with_trailers: true,
-    })
-}
-
-/// Builds a body from an encoded message in several pieces, without copying them.
-///
-/// # Errors
-/// See [`UnaryResponse::into_body`].
-pub(crate) fn body_from_pieces(pieces: [Bytes; 3]) -> Result<UnaryBody, Status> {
-    let prefix = prefix(pieces.iter().map(Bytes::len).sum())?;
-    Ok(UnaryBody::in_pieces(prefix, pieces.map(Piece::Encoded)))
-}
-
-/// Builds a body from an encoded message, whose second piece is empty and is sent in parts.
-///
-/// # Errors
-/// See [`UnaryResponse::into_body`].
-pub(crate) fn body_in_parts(
-    [before, _, behind]: [Bytes; 3],
-    parts: RangeParts,
-) -> Result<UnaryBody, Status> {
-    let prefix = prefix(before.len() + parts.bytes() + behind.len())?;
-    Ok(UnaryBody::in_pieces(
-        prefix,
-        [
-            Piece::Encoded(before),
-            Piece::Records(parts),
-            Piece::Encoded(behind),
-        ],
-    ))
-}
+/// The rest of a large message.
+pub(crate) type Parts = BoxStream<'static, Result<Bytes, Status>>;
 
 /// One message, and the trailers of success. Empty if the call failed.
 #[derive(Default)]
 pub(crate) struct UnaryBody {
     first: Bytes,
-    /// The pieces that follow `first`. Only large messages have any, so others allocate no queue.
-    rest: VecDeque<Piece>,
+    rest: Option<Parts>,
     with_trailers: bool,
 }
 
-enum Piece {
-    Encoded(Bytes),
-    /// Records that are read from the store while they are sent.
-    Records(RangeParts),
-}
-
 impl UnaryBody {
-    fn in_pieces(prefix: [u8; PREFIX_BYTES], rest: [Piece; 3]) -> Self {
+    /// Creates the body of a message. `first` begins with its prefix.
+    pub(crate) fn new(first: Bytes, rest: Option<Parts>) -> Self {
         Self {
-            first: Bytes::copy_from_slice(&prefix),
-            rest: rest.into(),
+            first,
+            rest,
             with_trailers: true,
         }
     }
@@ -133,18 +74,14 @@ impl UnaryBody {
         if !self.first.is_empty() {
             return Poll::Ready(Some(Ok(std::mem::take(&mut self.first))));
         }
-        while let Some(piece) = self.rest.front_mut() {
-            let data = match piece {
-                Piece::Encoded(bytes) if bytes.is_empty() => None,
-                Piece::Encoded(bytes) => Some(Ok(std::mem::take(bytes))),
-                Piece::Records(parts) => ready!(parts.poll_next(cx)),
-            };
-            if data.is_some() {
-                return Poll::Ready(data);
-            }
-            self.rest.pop_front();
+        let Some(rest) = &mut self.rest else {
+            return Poll::Ready(None);
+        };
+        let part = ready!(rest.poll_next_unpin(cx));
+        if part.is_none() {
+            self.rest = None;
         }
-        Poll::Ready(None)
+        Poll::Ready(part)
     }
 }
 
@@ -173,14 +110,10 @@ impl Body for UnaryBody {
     /// Returns the exact size if the whole body is in memory. The listener then counts it as
     /// unread.
     fn size_hint(&self) -> SizeHint {
-        let mut length = self.first.len();
-        for piece in &self.rest {
-            match piece {
-                Piece::Encoded(bytes) => length += bytes.len(),
-                Piece::Records(_) => return SizeHint::default(),
-            }
+        match self.rest {
+            Some(_) => SizeHint::default(),
+            None => SizeHint::with_exact(self.first.len() as u64),
         }
-        SizeHint::with_exact(length as u64)
     }
 }
 

@@ -39,9 +39,8 @@ use crate::{
         extensions::ExtensionsService,
         health::grpc::HealthCheck,
         kv::{
-            encoding::RangeStreamResponse,
-            range::{LargeResult, range},
-            range_stream,
+            range::range,
+            range_stream::{self, RangeStreamResponse},
             txn::txn,
             writes::{compact, delete_range, put},
         },
@@ -135,14 +134,7 @@ impl Service<Request<RequestBody>> for GrpcRouter {
 /// Passes a call of the KV service to the handler of its method.
 fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
     match request.uri().path() {
-        "/etcdserverpb.KV/Range" => serve_unary(
-            request,
-            server,
-            Decode::Flat,
-            |server, credentials, request| {
-                range(server, credentials, request, LargeResult::InParts)
-            },
-        ),
+        "/etcdserverpb.KV/Range" => serve_unary(request, server, Decode::Flat, range),
         "/etcdserverpb.KV/Put" => {
             serve_unary(request, server, Decode::Flat, audited(put, Change::put))
         }

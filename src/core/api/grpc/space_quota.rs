@@ -10,7 +10,7 @@ use quorate_state::{alarm::AlarmKind, apply::Command};
 use tonic::Status;
 
 use super::error::{ApiError, read_fault};
-use crate::server::{ServerHandle, disk::space::uncounted_bytes};
+use crate::server::{ServerHandle, Unavailable, disk::space::uncounted_bytes};
 
 /// Pause before a flush that a write waits for.
 const FLUSH_PAUSE: Duration = Duration::from_millis(2);
@@ -28,7 +28,7 @@ const QUOTA_BYTES_PER_BYTE: u64 = 3;
 /// alarm for this member.
 ///
 /// # Errors
-/// [`ApiError::NoSpace`], or [`ApiError::TooManyRequests`] if flushes are too slow to find out.
+/// [`ApiError::NoSpace`], or [`Unavailable::Timeout`] if flushes are too slow to find out.
 pub(crate) async fn check_space(server: &ServerHandle, cost: usize) -> Result<(), Status> {
     if space_for(server, cost, 0) == Space::Enough {
         return Ok(());
@@ -80,6 +80,7 @@ async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Sta
         .map_err(|error| read_fault(server, error))?;
     let own = server.identity.member_id;
     let deadline = server.clock.now() + server.limits.request_timeout;
+    let mut has_swept = false;
     while server.clock.now() < deadline {
         match space_for(server, cost, uncounted) {
             Space::Enough => return Ok(()),
@@ -97,6 +98,18 @@ async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Sta
                     .map_err(ApiError::from)?;
                 return Err(ApiError::NoSpace.into());
             }
+            Space::QuotaFull if !has_swept => {
+                // Slow readers must not fill the quota with compacted history. If the sweep takes
+                // too long, the next check decides with what it has freed.
+                let compacted = server.state.store.compact_revision();
+                server.sweep.end_pins_below(compacted);
+                let limit = server.limits.request_timeout / 2;
+                let _ = server
+                    .clock
+                    .timeout(limit, server.sweep.completed(compacted))
+                    .await;
+                has_swept = true;
+            }
             Space::QuotaFull => {
                 if !server.state.alarms.read().has(AlarmKind::NoSpace, own) {
                     server
@@ -107,7 +120,7 @@ async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Sta
             }
         }
     }
-    Err(ApiError::TooManyRequests.into())
+    Err(Unavailable::Timeout.into())
 }
 
 /// Returns the bytes that a put counts against the space quota.

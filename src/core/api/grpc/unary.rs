@@ -13,21 +13,23 @@ use prost::{DecodeError, Message};
 use tonic::{Status, codegen::StdError};
 
 use super::{
-    blocking::run_blocking,
     credentials::{RequestCredentials, check_metadata},
     framing::{
         PREFIX_BYTES, announced_length, check_encoding, decode_message, decode_with, next_data,
     },
+    reads::run_in_turn,
     response_body::{GrpcBody, UnaryResponse, respond},
 };
 use crate::{
-    listener::{grpc::request_body::RequestBody, limits::conversions::ConversionSlots},
-    server::{ServerHandle, Stage, Unavailable},
+    listener::grpc::request_body::RequestBody,
+    server::{Account, ServerHandle, Stage, Work},
 };
 
 /// A larger message that may contain any number of others, such as a transaction, is decoded on a
 /// blocking thread. That takes much more time and memory than its size suggests.
 pub(crate) const NESTED_BYTES_MAX: usize = 256 * 1024;
+/// The charge for a call covers a message of this size.
+pub(crate) const UNCHARGED_BYTES_MAX: usize = 2 * 1024;
 
 /// The buffer of a message grows by this factor, up to the announced length. So a large message is
 /// moved seldom, and an announcement alone takes no memory.
@@ -58,7 +60,12 @@ where
         let answer = async {
             check_metadata(&server, &headers)?;
             let bytes = read_bytes(&headers, &mut body, server.limits.message_bytes_max()).await?;
-            let request = decode(bytes, kind, &body.connection.limits.conversions).await?;
+            let memory = &body.connection.usage.memory;
+            let is_charged = bytes.len() > UNCHARGED_BYTES_MAX;
+            let _charge = is_charged
+                .then(|| memory.charge_request(bytes.len()))
+                .transpose()?;
+            let request = decode(&server, memory, bytes, kind).await?;
             Stage::Check.begin();
             let credentials = RequestCredentials::of_connection(
                 &server,
@@ -77,34 +84,19 @@ where
 
 /// Decodes a request with its prefix.
 async fn decode<Q: Message + Default + 'static>(
+    server: &ServerHandle,
+    memory: &Account,
     bytes: Bytes,
     kind: Decode<Q>,
-    slots: &ConversionSlots,
 ) -> Result<Q, Status> {
     match kind {
         Decode::Flat => decode_message(bytes),
         Decode::Nested(decode) if bytes.len() <= NESTED_BYTES_MAX => decode_with(bytes, decode),
         Decode::Nested(decode) => {
-            Box::pin(decode_blocking(slots, move || decode_with(bytes, decode))).await
+            let decode = move || decode_with(bytes, decode);
+            Box::pin(run_in_turn(server, memory, Work::Decode, decode)).await
         }
     }
-}
-
-/// Decodes a large message on a blocking thread, one at a time. So small requests do not wait, and
-/// the memory for decoding is limited.
-///
-/// # Errors
-/// Those of `decode`, and "too many requests" if too many messages wait.
-pub(crate) async fn decode_blocking<T: Send + 'static>(
-    slots: &ConversionSlots,
-    decode: impl FnOnce() -> Result<T, Status> + Send + 'static,
-) -> Result<T, Status> {
-    let _queued = slots.queue_request().ok_or(Unavailable::TooManyRequests)?;
-    let turn = slots.request_turn().await;
-    // The thread holds the permit until it is done, even if the client disconnects.
-    run_blocking(move || Ok((decode()?, turn)))
-        .await
-        .map(|(decoded, _)| decoded)
 }
 
 /// Reads the single message of a request, with its prefix.
@@ -174,12 +166,7 @@ mod tests {
             .build()
             .unwrap();
         runtime.block_on(async {
-            decode(
-                read_bytes(&HeaderMap::new(), Full::new(Bytes::from(body)), max).await?,
-                Decode::Flat,
-                &ConversionSlots::default(),
-            )
-            .await
+            decode_message(read_bytes(&HeaderMap::new(), Full::new(Bytes::from(body)), max).await?)
         })
     }
 
@@ -216,9 +203,10 @@ mod tests {
             value: vec![7; NESTED_BYTES_MAX].into(),
             ..PutRequest::default()
         };
+        let server = crate::server::testing::isolated_server();
         for kind in [Decode::Flat, Decode::Nested(Message::decode)] {
             assert_eq!(
-                decode::<PutRequest>(framed(&request).into(), kind, &ConversionSlots::default())
+                decode::<PutRequest>(&server, &server.memory, framed(&request).into(), kind)
                     .await
                     .unwrap(),
                 request

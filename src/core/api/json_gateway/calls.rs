@@ -30,9 +30,7 @@ use super::{
 };
 use crate::{
     api::grpc::{
-        response_body::GrpcBody,
-        router::GrpcRouter,
-        unary::{NESTED_BYTES_MAX, decode_blocking},
+        reads::run_in_turn, response_body::GrpcBody, router::GrpcRouter, unary::NESTED_BYTES_MAX,
     },
     listener::{
         body::{BoxError, ByteBody, CallBody, message_stream, one_message},
@@ -45,7 +43,7 @@ use crate::{
         limits::connection_limits::ConnectionLimits,
         requests::call_grpc,
     },
-    server::metrics::Metrics,
+    server::{Account, ServerHandle, Work, metrics::Metrics},
 };
 
 /// JSON may take this many times the bytes of the request that it describes. Base64 takes 4/3.
@@ -62,6 +60,7 @@ pub(crate) struct JsonGateway {
 pub(super) struct Inner {
     /// Locked only while a call is created.
     grpc: Mutex<GrpcRouter>,
+    server: ServerHandle,
     pub metrics: Arc<Metrics>,
     pub limits: ConnectionLimits,
     pub json_bytes_max: usize,
@@ -72,6 +71,7 @@ impl JsonGateway {
         let json_bytes_max = JSON_EXPANSION_MAX * grpc.server.limits.message_bytes_max();
         Self {
             inner: Arc::new(Inner {
+                server: grpc.server.clone(),
                 grpc: Mutex::new(grpc),
                 metrics,
                 limits,
@@ -115,8 +115,7 @@ impl JsonGateway {
     }
 
     fn error_format(&self) -> ErrorFormat {
-        let grpc = self.inner.grpc.lock();
-        if grpc.server.state.is_etcd_mode_before("3.6") {
+        if self.inner.server.state.is_etcd_mode_before("3.6") {
             ErrorFormat::V1
         } else {
             ErrorFormat::V2
@@ -131,7 +130,7 @@ impl JsonGateway {
             .is_some_and(|certificate| !certificate.common_name.is_empty());
         let text = "CommonName of client sending a request against gateway will be ignored \
             and not used as expected";
-        let is_refused = has_name && self.inner.grpc.lock().server.state.auth.is_enabled();
+        let is_refused = has_name && self.inner.server.state.auth.is_enabled();
         is_refused.then(|| failure(StatusCode::BAD_REQUEST, text))
     }
 
@@ -163,9 +162,8 @@ impl JsonGateway {
         let response = UnaryResponse::begin(response).await?;
         let kind = &route.method.response;
         if response.bytes > PIECE_BYTES {
-            let connection = head.extensions.get::<Arc<ConnectionInfo>>();
-            let usage = connection.map(|connection| Arc::clone(&connection.usage));
-            let body = LargeResponse::new(kind.clone(), response.first, response.rest, usage);
+            let memory = Arc::clone(memory_of(head));
+            let body = LargeResponse::new(kind.clone(), response.first, response.rest, memory);
             return Ok(streamed(body));
         }
 
@@ -202,7 +200,8 @@ impl JsonGateway {
             request_error: Some(request_error),
             incomplete: None,
             large_line: None,
-            conversions: Arc::clone(&self.inner.limits.conversions),
+            server: self.inner.server.clone(),
+            memory: Arc::clone(memory_of(head)),
             deadline,
         };
         let Some(first) = poll_fn(|cx| lines.poll_next(cx)).await.transpose()? else {
@@ -232,10 +231,12 @@ impl JsonGateway {
             messages.finish(json.len()).await?;
         }
         let kind = route.method.request.clone();
-        let is_large = json.len() > NESTED_BYTES_MAX;
+        let bytes = json.len();
         let encode = move || requests::encode(&kind, &json).map_err(requests::malformed);
-        if is_large {
-            decode_blocking(&self.inner.limits.conversions, encode).await
+        if bytes > NESTED_BYTES_MAX {
+            let memory = memory_of(head);
+            let _charge = memory.charge_request(bytes)?;
+            run_in_turn(&self.inner.server, memory, Work::Decode, encode).await
         } else {
             encode()
         }
@@ -269,6 +270,14 @@ impl JsonGateway {
         )
         .await
     }
+}
+
+fn memory_of(head: &Parts) -> &Arc<Account> {
+    let connection = head.extensions.get::<Arc<ConnectionInfo>>();
+    &connection
+        .expect("the listener adds the connection")
+        .usage
+        .memory
 }
 
 /// A successful response whose body is a stream.

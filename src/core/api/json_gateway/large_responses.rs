@@ -10,7 +10,7 @@
 //! ```
 //!
 //! A field that is itself a large message, such as a range in a transaction, is converted in the
-//! same way, one [`Level`] deeper.
+//! same way, one [`Level`] deeper. That begins before the whole field has arrived.
 
 use std::{
     mem,
@@ -19,7 +19,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use http_body::{Body, Frame};
 use prost::encoding::{WireType, decode_key, decode_varint};
 use quorate_proto::json::{MessageType, Style};
@@ -29,9 +29,9 @@ use super::{
     errors::undecodable,
     responses::{join, poll_data},
 };
-use crate::listener::{
-    body::BoxError,
-    limits::connections::{ConnectionUsage, UnreadCharge},
+use crate::{
+    listener::body::BoxError,
+    server::{Account, Charge, Phase},
 };
 
 /// Larger responses are converted in pieces of about this size.
@@ -43,9 +43,10 @@ pub(crate) struct LargeResponse<B> {
     levels: Vec<Level>,
     /// The rest of the response.
     rest: B,
-    /// The connection of the client, and the memory that is charged to it for this response.
-    usage: Option<Arc<ConnectionUsage>>,
-    unread: Option<UnreadCharge>,
+    /// What has arrived and is not converted, and the charge for it.
+    buffer: Bytes,
+    charge: Option<Charge>,
+    memory: Arc<Account>,
     /// Other tasks run between two pieces.
     must_yield: bool,
 }
@@ -53,8 +54,8 @@ pub(crate) struct LargeResponse<B> {
 /// A message that is being converted.
 struct Level {
     kind: MessageType,
-    /// What has arrived and is not converted.
-    buffer: Bytes,
+    /// The bytes that are not converted. The response itself has no limit, and ends with its body.
+    bytes_left: usize,
     /// Whether any JSON was written.
     has_begun: bool,
     /// The number of the last field, if it is a list. Its JSON has no end yet.
@@ -62,68 +63,77 @@ struct Level {
 }
 
 impl Level {
-    fn new(kind: MessageType, buffer: Bytes) -> Self {
+    fn new(kind: MessageType, bytes_left: usize) -> Self {
         Self {
             kind,
-            buffer,
+            bytes_left,
             has_begun: false,
             list: None,
         }
     }
 
-    /// Converts the next fields. `length` is the length of the first one. Returns the message in it
-    /// instead, if that is large.
+    /// Returns the type of a field that is converted one level deeper.
+    fn large_message(&self, field: Field) -> Option<MessageType> {
+        if field.length > PIECE_BYTES {
+            self.kind.field(field.number)?.message()
+        } else {
+            None
+        }
+    }
+
+    /// Converts the next fields in `buffer`. Returns the message in the first one instead, if that
+    /// is large.
     fn convert(
         &mut self,
-        number: u32,
-        length: usize,
+        first: Field,
+        buffer: &mut Bytes,
         json: &mut Vec<u8>,
     ) -> Result<Option<Self>, Status> {
+        let number = first.number;
         let field = self
             .kind
             .field(number)
             .ok_or_else(|| undecodable("a response has an unknown field"))?;
-        if length > PIECE_BYTES
-            && let Some(kind) = field.message()
-        {
-            let continues_list = self.list == Some(number);
-            self.write_separator(number, json);
-            if !continues_list {
-                json.extend_from_slice(format!("\"{}\":", field.name()).as_bytes());
-                if field.is_list() {
-                    json.push(b'[');
-                }
+        let Some(kind) = self.large_message(first) else {
+            return self
+                .convert_small_fields(first, buffer, json)
+                .map(|()| None);
+        };
+        let continues_list = self.list == Some(number);
+        self.write_separator(number, json);
+        if !continues_list {
+            json.extend_from_slice(format!("\"{}\":", field.name()).as_bytes());
+            if field.is_list() {
+                json.push(b'[');
             }
-            self.list = field.is_list().then_some(number);
-            let mut message = self.buffer.split_to(length);
-            // The field's tag and length come before the message.
-            decode_key(&mut message).map_err(undecodable)?;
-            decode_varint(&mut message).map_err(undecodable)?;
-            return Ok(Some(Self::new(kind, message)));
         }
-        self.convert_small_fields(number, length, json)?;
-        Ok(None)
+        self.list = field.is_list().then_some(number);
+        self.bytes_left -= first.length;
+        buffer.advance(first.head);
+        Ok(Some(Self::new(kind, first.length - first.head)))
     }
 
     /// Converts the next field and the small ones after it, up to about [`PIECE_BYTES`].
     fn convert_small_fields(
         &mut self,
-        number: u32,
-        length: usize,
+        Field { number, length, .. }: Field,
+        buffer: &mut Bytes,
         json: &mut Vec<u8>,
     ) -> Result<(), Status> {
+        let arrived = buffer.len().min(self.bytes_left);
         let mut end = length;
         let mut last = number;
         while end < PIECE_BYTES
-            && let Some((number, length)) = field_at(&self.buffer[end..])
-            && length <= PIECE_BYTES
+            && let Some(next) = field_at(&buffer[end..])
+            && next.length <= PIECE_BYTES.min(arrived - end)
         {
-            last = number;
-            end += length;
+            last = next.number;
+            end += next.length;
         }
+        self.bytes_left -= end;
         let fields = self
             .kind
-            .decode(self.buffer.split_to(end), Style::Gateway)
+            .decode(buffer.split_to(end), Style::Gateway)
             .map_err(undecodable)?;
         let fields = serde_json::to_vec(&fields).map_err(undecodable)?;
         // The piece continues an object, so its own braces are left out.
@@ -176,45 +186,39 @@ impl Level {
 
 impl<B: Body<Data = Bytes, Error = Status> + Unpin> LargeResponse<B> {
     /// `first` is the beginning of the message.
-    pub(crate) fn new(
-        kind: MessageType,
-        first: Bytes,
-        rest: B,
-        usage: Option<Arc<ConnectionUsage>>,
-    ) -> Self {
-        let unread = usage.as_ref().map(|usage| usage.charge(first.len()));
+    pub(crate) fn new(kind: MessageType, first: Bytes, rest: B, memory: Arc<Account>) -> Self {
         Self {
-            levels: vec![Level::new(kind, first)],
+            levels: vec![Level::new(kind, usize::MAX)],
             rest,
-            usage,
-            unread,
+            charge: Some(memory.charge(Phase::Unread, first.len())),
+            buffer: first,
+            memory,
             must_yield: false,
         }
     }
 
-    /// Waits until the next field of the last level is complete. Returns its number and length.
-    fn poll_field(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<(u32, usize)>, Status>> {
-        loop {
-            let is_response = self.levels.len() == 1;
-            let Some(level) = self.levels.last_mut() else {
-                return Poll::Ready(Ok(None));
-            };
-            if let Some(field) = field_at(&level.buffer) {
+    /// Waits until the next field of the last level can be converted. Returns `None` at the end of
+    /// that level.
+    fn poll_field(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Field>, Status>> {
+        while let Some(level) = self.levels.last()
+            && level.bytes_left > 0
+        {
+            if let Some(field) = field_at(&self.buffer)
+                && field.length <= level.bytes_left
+                && (field.length <= self.buffer.len() || level.large_message(field).is_some())
+            {
                 return Poll::Ready(Ok(Some(field)));
             }
-            let data = if is_response {
-                ready!(poll_data(&mut self.rest, cx)?)
-            } else {
-                None
-            };
-            match data {
-                Some(data) => level.buffer = join(mem::take(&mut level.buffer), data),
-                None if level.buffer.is_empty() => return Poll::Ready(Ok(None)),
+            // The next part must not wait for the memory of the last one.
+            self.charge = None;
+            match ready!(poll_data(&mut self.rest, cx)?) {
+                Some(data) => self.buffer = join(mem::take(&mut self.buffer), data),
+                None if self.buffer.is_empty() && self.levels.len() == 1 => break,
                 None => return Poll::Ready(Err(undecodable("a response has an incomplete field"))),
             }
-            let bytes = level.buffer.len();
-            self.unread = self.usage.as_ref().map(|usage| usage.charge(bytes));
+            self.charge = Some(self.memory.charge(Phase::Unread, self.buffer.len()));
         }
+        Poll::Ready(Ok(None))
     }
 
     /// Converts the next piece. Returns `None` at the end.
@@ -227,8 +231,8 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> LargeResponse<B> {
             };
             match field {
                 None => level.end(&mut json),
-                Some((number, length)) => {
-                    let deeper = level.convert(number, length, &mut json)?;
+                Some(field) => {
+                    let deeper = level.convert(field, &mut self.buffer, &mut json)?;
                     self.levels.push(level);
                     self.levels.extend(deeper);
                 }
@@ -257,9 +261,16 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> Body for LargeResponse<B> {
     }
 }
 
-/// Returns the number and the length of the field at the beginning of `bytes`. `None` if it is
-/// incomplete.
-fn field_at(bytes: &[u8]) -> Option<(u32, usize)> {
+/// An encoded field. Its `length` includes the `head`, which has its tag and the length of the rest.
+#[derive(Clone, Copy)]
+struct Field {
+    number: u32,
+    head: usize,
+    length: usize,
+}
+
+/// Returns the field at the beginning of `bytes`. `None` if its head is incomplete.
+fn field_at(bytes: &[u8]) -> Option<Field> {
     let mut rest = bytes;
     let (number, wire_type) = decode_key(&mut rest).ok()?;
     let length = match wire_type {
@@ -270,7 +281,12 @@ fn field_at(bytes: &[u8]) -> Option<(u32, usize)> {
         // Not used by this API.
         WireType::StartGroup | WireType::EndGroup => return None,
     };
-    (length <= rest.len()).then_some((number, bytes.len() - rest.len() + length))
+    let head = bytes.len() - rest.len();
+    Some(Field {
+        number,
+        head,
+        length: head.checked_add(length)?,
+    })
 }
 
 #[cfg(test)]
@@ -294,7 +310,8 @@ mod tests {
             .map(|part| Ok(Frame::data(Bytes::copy_from_slice(part))))
             .collect();
         let body = StreamBody::new(tokio_stream::iter(parts));
-        let mut response = LargeResponse::new(MessageType::named(name), Bytes::new(), body, None);
+        let memory = crate::server::MemoryBudget::new(1, 1).account();
+        let mut response = LargeResponse::new(MessageType::named(name), Bytes::new(), body, memory);
         let mut count = 0;
         let mut json = Vec::new();
         while let Some(piece) = response.frame().await {
@@ -394,11 +411,13 @@ mod tests {
         let whole = MessageType::named("etcdserverpb.TxnResponse")
             .decode(&*message, Style::Gateway)
             .unwrap();
-        let (pieces, json) = convert("etcdserverpb.TxnResponse", &message, usize::MAX)
-            .await
-            .unwrap();
-        assert_eq!(json, serde_json::to_string(&whole).unwrap());
-        assert!(pieces > message.len() / PIECE_BYTES, "{pieces}");
+        for size in [999, usize::MAX] {
+            let (pieces, json) = convert("etcdserverpb.TxnResponse", &message, size)
+                .await
+                .unwrap();
+            assert_eq!(json, serde_json::to_string(&whole).unwrap());
+            assert!(pieces > message.len() / PIECE_BYTES, "{pieces}");
+        }
     }
 
     #[tokio::test]

@@ -24,10 +24,9 @@ use super::{
     responses::GrpcMessages,
 };
 use crate::{
-    api::grpc::{blocking::run_blocking, response_body::GrpcBody},
-    listener::{
-        body::BoxError, grpc::call_metrics::ResponseBody, limits::conversions::ConversionSlots,
-    },
+    api::grpc::{reads::run_in_turn, response_body::GrpcBody},
+    listener::{body::BoxError, grpc::call_metrics::ResponseBody},
+    server::{Account, Phase, ServerHandle, Work},
 };
 
 /// Why the requests of a stream ended.
@@ -86,7 +85,8 @@ pub(super) struct Lines {
     pub incomplete: Option<Status>,
     /// The end of the time that the client has set.
     pub deadline: Option<Pin<Box<Sleep>>>,
-    pub conversions: Arc<ConversionSlots>,
+    pub server: ServerHandle,
+    pub memory: Arc<Account>,
     /// Set while a large message is converted on another thread.
     pub large_line: Option<BoxFuture<'static, Result<Bytes, Status>>>,
 }
@@ -113,8 +113,13 @@ impl Lines {
                     return Poll::Ready(Some(line(&self.kind, message)));
                 }
                 Some(message) => {
-                    let slots = Arc::clone(&self.conversions);
-                    self.large_line = Some(large_line(slots, self.kind.clone(), message).boxed());
+                    let line = large_line(
+                        self.server.clone(),
+                        Arc::clone(&self.memory),
+                        self.kind.clone(),
+                        message,
+                    );
+                    self.large_line = Some(line.boxed());
                 }
                 // The call may have read its requests only now.
                 None => {
@@ -156,19 +161,16 @@ fn line(kind: &MessageType, message: Bytes) -> Result<Bytes, Status> {
 ///
 /// The task has its turn even if the client stops reading meanwhile.
 async fn large_line(
-    slots: Arc<ConversionSlots>,
+    server: ServerHandle,
+    memory: Arc<Account>,
     kind: MessageType,
     message: Bytes,
 ) -> Result<Bytes, Status> {
     // Dropping the set cancels the task.
     let mut task = JoinSet::new();
     task.spawn(async move {
-        let turn = slots.response_turn().await;
-        run_blocking(move || {
-            let _turn = turn;
-            line(&kind, message)
-        })
-        .await
+        let _charge = memory.charge(Phase::Result, message.len());
+        run_in_turn(&server, &memory, Work::Json, move || line(&kind, message)).await
     });
     task.join_next()
         .await

@@ -59,14 +59,17 @@ use tokio_tungstenite::{
 use tokio_util::io::InspectReader;
 
 use super::calls::JsonGateway;
-use crate::listener::{
-    body::BoxError,
-    connection::info::ConnectionInfo,
-    http::handler::{Body, failure},
-    limits::{
-        connections::{ConnectionUsage, UnreadData},
-        unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+use crate::{
+    listener::{
+        body::BoxError,
+        connection::info::ConnectionInfo,
+        http::handler::{Body, failure},
+        limits::{
+            connections::{ConnectionUsage, UnreadData},
+            unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+        },
     },
+    server::{Charge, Phase},
 };
 
 type Reader = WebSocketStream<Join<InspectReader<ReadHalf<TokioIo<Upgraded>>, CountBytes>, Sink>>;
@@ -138,7 +141,7 @@ impl JsonGateway {
             let Ok(upgraded) = upgrade.await else {
                 return;
             };
-            let Some(_call) = usage.begin_call() else {
+            let Ok(_call) = usage.begin_call() else {
                 return;
             };
             if let Err(error) = self.clone().serve_websocket(upgraded, head, &usage).await {
@@ -211,7 +214,7 @@ async fn forward_requests(
     while let Some(message) = poll_fn(|cx| messages.poll_next(cx)).await.transpose()? {
         if message.len() > buffer_bytes {
             buffer_bytes = message.len();
-            _buffer_charge = Some(usage.charge(buffer_bytes));
+            _buffer_charge = Some(usage.memory.charge(Phase::Unread, buffer_bytes));
         }
         match message {
             Message::Text(_) | Message::Binary(_) => {
@@ -308,33 +311,40 @@ async fn send_lines(
     usage: &Arc<ConnectionUsage>,
 ) -> Result<(), BoxError> {
     let mut kind = Data::Text;
+    // Collected pieces do not count as unread, or the rest of the response would wait for them.
     let mut pieces = Vec::new();
+    let unread = |pieces: &mut Vec<(Charge, Bytes)>| -> Vec<_> {
+        pieces
+            .drain(..)
+            .map(|(_, data)| usage.count_unread(data))
+            .collect()
+    };
     while let Some(frame) = body.frame().await {
         let Ok(mut data) = frame?.into_data() else {
             continue;
         };
-        if !pieces.is_empty() && usage.is_memory_short() {
+        if !pieces.is_empty() && !usage.memory.may_take(Phase::Result, usize::MAX) {
             let frame = FrameHeader {
                 is_final: false,
                 opcode: OpCode::Data(kind),
                 ..FrameHeader::default()
             };
-            send(writer, frame, mem::take(&mut pieces)).await?;
+            send(writer, frame, unread(&mut pieces)).await?;
             kind = Data::Continue;
         }
         let ends_line = data.ends_with(b"\n");
         if ends_line {
             data.truncate(data.len() - 1);
         }
-        pieces.push(usage.count_unread(data));
+        pieces.push((usage.memory.charge(Phase::Result, data.len()), data));
         if ends_line {
             let frame = final_frame(OpCode::Data(kind));
-            send(writer, frame, mem::take(&mut pieces)).await?;
+            send(writer, frame, unread(&mut pieces)).await?;
             kind = Data::Text;
         }
     }
     if !pieces.is_empty() {
-        send(writer, final_frame(OpCode::Data(kind)), pieces).await?;
+        send(writer, final_frame(OpCode::Data(kind)), unread(&mut pieces)).await?;
     }
     Ok(())
 }

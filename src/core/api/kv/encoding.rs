@@ -1,283 +1,178 @@
-//! KV responses that contain stored records without decoding them.
+//! Encodes KV responses, whose records are copied as they are stored.
 //!
-//! The messages are those of `etcdserverpb`, but each `KeyValue` is kept as the bytes in the store.
-//! In protobuf, an embedded message and a bytes field have the same encoding, so records can be
-//! copied as they are.
+//! The messages are those of `etcdserverpb`. The result is a list of [`Piece`]s, because the
+//! records of a large response have not been read yet.
 
-use bytes::{Buf, BufMut, Bytes};
-use prost::{
-    DecodeError, Message, Oneof,
-    encoding::{DecodeContext, WireType, skip_field},
+use std::{collections::VecDeque, mem};
+
+use prost::encoding::{
+    WireType, encode_key, encode_varint, encoded_len_varint, int64, key_len, message,
 };
-use quorate_proto::etcdserverpb::{CompactionResponse, ResponseHeader};
+use quorate_proto::etcdserverpb::ResponseHeader;
 use quorate_state::{
-    apply::{DeleteReply, OpReply, PutReply, RangeReply, TxnReply},
-    mvcc::{KVS_FIELD, KvList},
-};
-use tonic::Status;
-
-use crate::api::grpc::response_body::{
-    PlainResponse, UnaryBody, UnaryResponse, body_from_pieces, encode_body,
+    apply::OpReply,
+    mvcc::{KVS_FIELD, KvList, Located},
 };
 
-/// From this size on, sending records in separate frames is cheaper than copying them once more.
-const SEPARATE_FRAME_BYTES: usize = 64 * 1024;
+/// From this size on, sending records in a separate piece is cheaper than copying them once more.
+pub(super) const SEPARATE_BYTES: usize = 64 * 1024;
 
-/// Same as the generated message, but with the records as a [`KvList`].
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct RangeResponse {
-    pub header: Option<ResponseHeader>,
-    pub kvs: KvList,
-    pub more: bool,
-    pub count: i64,
+// The field numbers in `rpc.proto`.
+const HEADER: u32 = 1;
+const RANGE_MORE: u32 = 3;
+const RANGE_COUNT: u32 = 4;
+const PUT_PREV_KV: u32 = 2;
+const DELETE_DELETED: u32 = 2;
+const DELETE_PREV_KVS: u32 = 3;
+const TXN_SUCCEEDED: u32 = 2;
+const TXN_RESPONSES: u32 = 3;
+
+/// A section of an encoded response.
+pub(super) enum Piece {
+    Encoded(Vec<u8>),
+    /// Records that are still to be read, and their field number.
+    Records(Box<Located>, u32),
 }
 
-/// The fields before and after the records.
-#[derive(Clone, PartialEq, Message)]
-struct RangeFrame {
-    #[prost(message, optional, tag = "1")]
-    header: Option<ResponseHeader>,
-    #[prost(bool, tag = "3")]
-    more: bool,
-    #[prost(int64, tag = "4")]
-    count: i64,
+/// A response that is being encoded.
+#[derive(Default)]
+pub(super) struct Encoder {
+    pub pieces: VecDeque<Piece>,
+    /// The bytes after `pieces`. A small response has nothing else.
+    pub tail: Vec<u8>,
 }
 
-const _: () = assert!(
-    KVS_FIELD == 2,
-    "the records go between the header and `more`"
-);
+/// Returns the length of the response for `reply`.
+pub(super) fn response_len(header: Option<&ResponseHeader>, reply: &OpReply) -> usize {
+    let fields = match reply {
+        OpReply::Range(range) => {
+            range.kvs.response_bytes()
+                + number_len(RANGE_MORE, range.more.into())
+                + number_len(RANGE_COUNT, range.count)
+        }
+        OpReply::Put(put) => put.previous.response_bytes(),
+        OpReply::Delete(delete) => {
+            number_len(DELETE_DELETED, delete.deleted) + delete.previous.response_bytes()
+        }
+        OpReply::Txn(txn) => {
+            let of_op = |op| {
+                let length = response_len(Some(&inner_header(op)), op);
+                message_len(TXN_RESPONSES, message_len(op_field(op), length))
+            };
+            number_len(TXN_SUCCEEDED, txn.succeeded.into())
+                + txn.replies.iter().map(of_op).sum::<usize>()
+        }
+    };
+    header.map_or(0, |header| message::encoded_len(HEADER, header)) + fields
+}
 
-impl RangeResponse {
-    fn fields_before_kvs(&self) -> RangeFrame {
-        RangeFrame {
-            header: self.header,
-            more: false,
-            count: 0,
+/// Encodes a response into one buffer. All of its records must have been copied.
+pub(crate) fn encode_copied(header: Option<&ResponseHeader>, reply: OpReply) -> Vec<u8> {
+    let mut encoded = Vec::with_capacity(response_len(header, &reply));
+    let mut encoder = Encoder::default();
+    encoder.response(header, reply);
+    encoder.end_piece();
+    for piece in encoder.pieces {
+        match piece {
+            Piece::Encoded(bytes) => encoded.extend(bytes),
+            Piece::Records(..) => unreachable!("the read had no limit for copies"),
         }
     }
+    encoded
+}
 
-    fn fields_after_kvs(&self) -> RangeFrame {
-        RangeFrame {
-            header: None,
-            more: self.more,
-            count: self.count,
+impl Encoder {
+    /// Appends the response for `reply`.
+    pub(super) fn response(&mut self, header: Option<&ResponseHeader>, reply: OpReply) {
+        if let Some(header) = header {
+            message::encode(HEADER, header, &mut self.tail);
         }
-    }
-
-    /// Returns the encoded message in three pieces, without copying the records.
-    pub(crate) fn into_pieces(self) -> [Bytes; 3] {
-        let before = self.fields_before_kvs().encode_to_vec();
-        let behind = self.fields_after_kvs().encode_to_vec();
-        [before.into(), self.kvs.into_frames().into(), behind.into()]
-    }
-}
-
-impl Message for RangeResponse {
-    fn encode_raw(&self, buf: &mut impl BufMut) {
-        self.fields_before_kvs().encode_raw(buf);
-        buf.put_slice(self.kvs.frames());
-        self.fields_after_kvs().encode_raw(buf);
-    }
-
-    fn merge_field(
-        &mut self,
-        tag: u32,
-        wire_type: WireType,
-        buf: &mut impl Buf,
-        ctx: DecodeContext,
-    ) -> Result<(), DecodeError> {
-        // Required by the trait, but these messages are never decoded.
-        skip_field(wire_type, tag, buf, ctx)
-    }
-
-    fn encoded_len(&self) -> usize {
-        self.fields_before_kvs().encoded_len()
-            + self.kvs.frames().len()
-            + self.fields_after_kvs().encoded_len()
-    }
-
-    fn clear(&mut self) {
-        *self = Self::default();
-    }
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct RangeStreamResponse {
-    #[prost(message, optional, tag = "1")]
-    pub range_response: Option<RangeResponse>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct PutResponse {
-    #[prost(message, optional, tag = "1")]
-    pub header: Option<ResponseHeader>,
-    #[prost(bytes = "bytes", optional, tag = "2")]
-    pub prev_kv: Option<Bytes>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct DeleteRangeResponse {
-    #[prost(message, optional, tag = "1")]
-    pub header: Option<ResponseHeader>,
-    #[prost(int64, tag = "2")]
-    pub deleted: i64,
-    #[prost(bytes = "bytes", repeated, tag = "3")]
-    pub prev_kvs: Vec<Bytes>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct TxnResponse {
-    #[prost(message, optional, tag = "1")]
-    pub header: Option<ResponseHeader>,
-    #[prost(bool, tag = "2")]
-    pub succeeded: bool,
-    #[prost(message, repeated, tag = "3")]
-    pub responses: Vec<ResponseOp>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct ResponseOp {
-    #[prost(oneof = "Response", tags = "1, 2, 3, 4")]
-    pub response: Option<Response>,
-}
-
-#[derive(Clone, PartialEq, Oneof)]
-pub enum Response {
-    #[prost(message, tag = "1")]
-    Range(RangeResponse),
-    #[prost(message, tag = "2")]
-    Put(PutResponse),
-    #[prost(message, tag = "3")]
-    DeleteRange(DeleteRangeResponse),
-    #[prost(message, tag = "4")]
-    Txn(TxnResponse),
-}
-
-impl RangeResponse {
-    pub fn new(header: Option<ResponseHeader>, reply: RangeReply) -> Self {
-        Self {
-            header,
-            kvs: reply.kvs,
-            more: reply.more,
-            count: reply.count,
-        }
-    }
-}
-
-impl PutResponse {
-    pub fn new(header: Option<ResponseHeader>, reply: PutReply) -> Self {
-        Self {
-            header,
-            prev_kv: reply.previous,
-        }
-    }
-}
-
-impl DeleteRangeResponse {
-    pub fn new(header: Option<ResponseHeader>, reply: DeleteReply) -> Self {
-        Self {
-            header,
-            deleted: reply.deleted,
-            prev_kvs: reply.previous,
-        }
-    }
-}
-
-impl TxnResponse {
-    pub fn new(header: Option<ResponseHeader>, reply: TxnReply) -> Self {
-        Self {
-            header,
-            succeeded: reply.succeeded,
-            responses: reply.replies.into_iter().map(ResponseOp::from).collect(),
-        }
-    }
-}
-
-impl From<OpReply> for ResponseOp {
-    /// Headers inside a transaction contain only the revision. That of a nested transaction is
-    /// empty. Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
-    fn from(reply: OpReply) -> Self {
-        let header = |revision| {
-            Some(ResponseHeader {
-                revision,
-                ..ResponseHeader::default()
-            })
-        };
-        let response = match reply {
-            OpReply::Range(reply) => {
-                Response::Range(RangeResponse::new(header(reply.revision), reply))
+        match reply {
+            OpReply::Range(range) => {
+                self.records(KVS_FIELD, range.kvs);
+                self.number(RANGE_MORE, range.more.into());
+                self.number(RANGE_COUNT, range.count);
             }
-            OpReply::Put(reply) => Response::Put(PutResponse::new(header(reply.revision), reply)),
-            OpReply::Delete(reply) => {
-                Response::DeleteRange(DeleteRangeResponse::new(header(reply.revision), reply))
+            OpReply::Put(put) => self.records(PUT_PREV_KV, put.previous),
+            OpReply::Delete(delete) => {
+                self.number(DELETE_DELETED, delete.deleted);
+                self.records(DELETE_PREV_KVS, delete.previous);
             }
-            OpReply::Txn(reply) => Response::Txn(TxnResponse::new(header(0), reply)),
-        };
-        Self {
-            response: Some(response),
+            OpReply::Txn(txn) => {
+                self.number(TXN_SUCCEEDED, txn.succeeded.into());
+                for op in txn.replies {
+                    let header = inner_header(&op);
+                    let length = response_len(Some(&header), &op);
+                    self.begin_message(TXN_RESPONSES, message_len(op_field(&op), length));
+                    self.begin_message(op_field(&op), length);
+                    self.response(Some(&header), op);
+                }
+            }
         }
     }
-}
 
-impl UnaryResponse for RangeResponse {
-    fn into_body(self) -> Result<UnaryBody, Status> {
-        if self.kvs.frames().len() < SEPARATE_FRAME_BYTES {
-            encode_body(&self)
+    /// Moves the tail to the pieces.
+    pub(super) fn end_piece(&mut self) {
+        if !self.tail.is_empty() {
+            self.pieces
+                .push_back(Piece::Encoded(mem::take(&mut self.tail)));
+        }
+    }
+
+    fn records(&mut self, field: u32, mut list: KvList) {
+        let located = list.located.take();
+        let frames = list.into_frames(field);
+        if frames.len() < SEPARATE_BYTES {
+            self.tail.extend_from_slice(&frames);
         } else {
-            body_from_pieces(self.into_pieces())
+            self.end_piece();
+            self.pieces.push_back(Piece::Encoded(frames));
         }
+        if let Some(located) = located {
+            self.end_piece();
+            self.pieces.push_back(Piece::Records(located, field));
+        }
+    }
+
+    fn number(&mut self, field: u32, number: i64) {
+        if number != 0 {
+            int64::encode(field, &number, &mut self.tail);
+        }
+    }
+
+    fn begin_message(&mut self, field: u32, length: usize) {
+        encode_key(field, WireType::LengthDelimited, &mut self.tail);
+        encode_varint(length as u64, &mut self.tail);
     }
 }
 
-impl PlainResponse for PutResponse {}
-impl PlainResponse for DeleteRangeResponse {}
-impl PlainResponse for TxnResponse {}
-impl PlainResponse for CompactionResponse {}
-
-#[cfg(test)]
-mod tests {
-    use quorate_proto::{etcdserverpb, mvccpb::KeyValue};
-
-    use super::*;
-
-    #[test]
-    fn encoding_equals_that_of_the_generated_message() {
-        let kv = KeyValue {
-            key: "k".into(),
-            value: "v".into(),
-            mod_revision: 3,
-            ..KeyValue::default()
-        };
-        let ours = RangeResponse {
-            header: None,
-            kvs: [kv.encode_to_vec()].into_iter().collect(),
-            more: true,
-            count: 2,
-        };
-        assert_eq!(ours.encoded_len(), ours.encode_to_vec().len());
-        assert_eq!(ours.clone().into_pieces().concat(), ours.encode_to_vec());
-        let theirs = etcdserverpb::RangeResponse {
-            header: None,
-            kvs: vec![kv],
-            more: true,
-            count: 2,
-        };
-        assert_eq!(ours.encode_to_vec(), theirs.encode_to_vec());
+/// Headers inside a transaction contain only the revision. That of a nested transaction is empty.
+/// Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
+fn inner_header(op: &OpReply) -> ResponseHeader {
+    ResponseHeader {
+        revision: op.revision(),
+        ..ResponseHeader::default()
     }
+}
 
-    #[test]
-    fn header_of_a_nested_transaction_is_present_and_empty() {
-        let nested = TxnReply {
-            revision: 0,
-            succeeded: true,
-            replies: vec![],
-        };
-        let bytes = ResponseOp::from(OpReply::Txn(nested)).encode_to_vec();
-        let read = etcdserverpb::ResponseOp::decode(bytes.as_slice()).unwrap();
-        let Some(etcdserverpb::response_op::Response::ResponseTxn(txn)) = read.response else {
-            panic!("a txn")
-        };
-        assert_eq!(txn.header, Some(ResponseHeader::default()));
+/// Returns the field number of an operation in `ResponseOp`.
+fn op_field(op: &OpReply) -> u32 {
+    match op {
+        OpReply::Range(_) => 1,
+        OpReply::Put(_) => 2,
+        OpReply::Delete(_) => 3,
+        OpReply::Txn(_) => 4,
     }
+}
+
+fn number_len(field: u32, number: i64) -> usize {
+    if number == 0 {
+        0
+    } else {
+        int64::encoded_len(field, &number)
+    }
+}
+
+fn message_len(field: u32, length: usize) -> usize {
+    key_len(field) + encoded_len_varint(length as u64) + length
 }

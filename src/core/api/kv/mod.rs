@@ -2,13 +2,14 @@
 //!
 //! | file | content |
 //! |---|---|
-//! | [`range`], [`range_parts`] | `Range`, and the records of a large response |
+//! | [`range`] | `Range` |
 //! | [`range_stream`] | `RangeStream` |
 //! | [`writes`] | `Put`, `DeleteRange` and `Compact` |
 //! | [`txn`] | `Txn` |
 //! | [`tree`] | the calls of the service `Storage` for directories and TTLs of the v2 API |
 //! | [`validate`], [`duplicate_keys`] | the checks that need only the request |
-//! | [`encoding`] | the responses |
+//! | [`encoding`], [`answer`] | the responses, and how large ones are sent in parts |
+//! | [`local`] | the same calls for callers inside this process |
 //!
 //! The service is not generated, because its responses contain stored records as they are. The
 //! [router](super::grpc::router) calls the handlers directly.
@@ -24,10 +25,11 @@
 //! - "Corrupt cluster" during that alarm.
 //! - `Unavailable` if the member stops or the request times out. The write may still be applied.
 
+mod answer;
 mod duplicate_keys;
 pub(crate) mod encoding;
+pub(crate) mod local;
 pub(crate) mod range;
-pub(crate) mod range_parts;
 pub(crate) mod range_stream;
 pub(crate) mod tree;
 pub(crate) mod txn;

@@ -1,89 +1,41 @@
 //! `Range`: returns keys and values at one revision.
 //!
-//! How a range is read depends on the size of its result:
-//!
-//! - A few keys are read at once, on the thread of the request.
-//! - Many keys are read on a blocking thread, in turns with other reads.
-//! - Of a large result, only the size is determined first. Its records are read in parts while the
-//!   client receives them, so a slow client costs little memory ([`super::range_parts`]).
+//! A few keys are found at once, on the thread of the request. Many keys are found on a blocking
+//! thread, in turns with other reads. In both cases only the first records are copied, and the
+//! others follow [in parts](super::answer).
 
 use quorate_proto::etcdserverpb::RangeRequest;
 use quorate_state::{
-    apply::{RangeReply, range_options},
-    mvcc::{Admission, RangeBudget, ResultSize, run_range_if},
+    apply::{OpReply, RangeReply, range_options},
+    mvcc::{RangeBudget, run_range_within},
 };
 use tonic::Status;
 
-use super::{encoding::RangeResponse, range_parts::RangeParts, validate};
+use super::{answer::answer, validate};
 use crate::{
     api::grpc::{
         credentials::{RequestCredentials, check_auth_unchanged},
         older_versions,
-        reads::{INLINE_READ, admit_short_read, read_at, read_within_limits},
-        response_body::{Reserved, UnaryBody, UnaryResponse, body_in_parts},
+        reads::{admit_short_read, read_at, run_in_turn, short_read_budget},
+        response_body::UnaryBody,
     },
     runtime::clock,
-    server::{PinnedRecords, Reservation, ServerHandle, Stage},
+    server::{Account, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Work},
 };
 
-/// The response to a client.
-pub(crate) struct RangeAnswer {
-    response: RangeResponse,
-    reservation: Reservation,
-    /// The records that are sent in parts, if the response does not have them.
-    parts: Option<RangeParts>,
-}
-
-impl UnaryResponse for RangeAnswer {
-    fn into_body(self) -> Result<UnaryBody, Status> {
-        match self.parts {
-            Some(parts) => body_in_parts(self.response.into_pieces(), parts),
-            None => Reserved(self.response, self.reservation).into_body(),
-        }
-    }
-}
-
-/// How the records of a large result are read.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LargeResult {
-    AtOnce,
-    /// They are only located at first, and read while the response is sent.
-    InParts,
-}
-
-/// The result of a read: a complete reply, or one whose records are still to be read.
-struct Found {
-    reply: RangeReply,
-    /// The records and their size in the response, if they are to be read in parts.
-    records: Option<(PinnedRecords, usize)>,
-}
-
-/// Serves `Range` for a caller inside this process, which gets all records at once.
-///
-/// # Errors
-/// Those of [`validate::range`], "compacted", "future revision", "permission denied", and "not
-/// supported for learner" unless it is serializable. `Unavailable` if no quorum confirms the read,
-/// or if there is no memory for the response.
-pub async fn local_range(
-    server: ServerHandle,
-    credentials: RequestCredentials,
-    request: RangeRequest,
-) -> Result<RangeResponse, Status> {
-    Ok(range(server, credentials, request, LargeResult::AtOnce)
-        .await?
-        .response)
-}
+/// A reply, and the pin for its located records if it has any.
+type Found = (RangeReply, Option<PinnedRecords>);
 
 /// Serves `Range`.
 ///
 /// # Errors
-/// Those of [`local_range`].
+/// Those of [`validate::range`], "compacted", "future revision", "permission denied", and "not
+/// supported for learner" unless it is serializable. `Unavailable` if no quorum confirms the read.
 pub(crate) async fn range(
     server: ServerHandle,
     credentials: RequestCredentials,
     request: RangeRequest,
-    large: LargeResult,
-) -> Result<RangeAnswer, Status> {
+) -> Result<UnaryBody, Status> {
     validate::range(&request)?;
     let request_timer = server.metrics.time_request("Range", clock::now());
     if !request.serializable {
@@ -100,133 +52,73 @@ pub(crate) async fn range(
         .await?;
 
     let read_timer = server.metrics.time_range(Stage::Read.begin());
-    let inline = if request.range_end.is_empty() {
-        RangeBudget::UNLIMITED
-    } else {
-        INLINE_READ
-    };
-    let mut reservation = server.response_budget.reservation();
-    let short = read(
-        &server,
-        &request,
-        inline,
-        &mut reservation,
-        LargeResult::AtOnce,
-    )?;
-    let (Found { reply, records }, reservation) = match short {
-        Some(found) => (found, reservation),
+    let memory = credentials.memory(&server);
+    let (reply, pinned) = match read(&server, &request, short_read_budget(memory))? {
+        Some(found) => found,
         // The future is boxed, so that it does not enlarge the future of a short read.
-        None => {
-            Box::pin(read_long(
-                &server,
-                &credentials,
-                request.clone(),
-                reservation,
-                large,
-            ))
-            .await?
-        }
+        None => Box::pin(read_long(&server, memory, request.clone())).await?,
     };
 
     let end = Stage::Respond.begin();
     read_timer.succeeded(end);
-    let bytes = records
-        .as_ref()
-        .map_or(reply.kvs.frames().len(), |(_, bytes)| *bytes);
+    let bytes = reply.kvs.response_bytes();
     server
         .metrics
         .activity
         .read(credentials.address(), &request.key, bytes);
     check_auth_unchanged(&server, &caller)?;
     request_timer.succeeded(end);
-
-    let response = RangeResponse::new(server.header_at(reply.revision), reply);
-    let parts = records.map(|(records, bytes)| {
-        RangeParts::send(server.clone(), credentials.usage(), records, bytes)
-    });
-    Ok(RangeAnswer {
-        response,
-        reservation,
-        parts,
-    })
+    answer(&server, &credentials, OpReply::Range(reply), pinned)
 }
 
 /// Reads a range of any size on a blocking thread.
 async fn read_long(
     server: &ServerHandle,
-    credentials: &RequestCredentials,
+    memory: &Account,
     request: RangeRequest,
-    reservation: Reservation,
-    large: LargeResult,
-) -> Result<(Found, Reservation), Status> {
-    // Without values, a response is small enough to be sent in one piece.
-    let large = if request.keys_only {
-        LargeResult::AtOnce
+) -> Result<Found, Status> {
+    // Keys are copied from the index. In parts, their values would have to be read too.
+    let bytes_max = if request.keys_only {
+        memory.budget.scan_bytes()
     } else {
-        large
+        SMALL_BYTES
+    };
+    let budget = RangeBudget {
+        bytes_max,
+        ..RangeBudget::UNLIMITED
     };
     let on_thread = server.clone();
-    let read_all = move |reservation: &mut _| {
-        read(
-            &on_thread,
-            &request,
-            RangeBudget::UNLIMITED,
-            reservation,
-            large,
-        )
-    };
-    read_within_limits(server, credentials, reservation, read_all).await
+    let scan = move || read(&on_thread, &request, budget);
+    let found = run_in_turn(server, memory, Work::Scan, scan).await?;
+    Ok(found.expect("only the copies are limited"))
 }
 
-/// Reads a range. Returns `None` if that takes more than `budget`, or more memory than can be
-/// reserved now.
+/// Reads a range. Returns `None` if that takes more than `budget`.
 fn read(
     server: &ServerHandle,
     request: &RangeRequest,
     budget: RangeBudget,
-    reservation: &mut Reservation,
-    large: LargeResult,
 ) -> Result<Option<Found>, Status> {
     let mut options = range_options(request);
     options.keys_have_leases = options.keys_only && server.state.keys_have_leases();
-    let store = &server.state.store;
-    let large_bytes = server.response_budget.large_bytes();
+    let mut pinned = None;
     let (found, revision) = read_at(server, request.revision, |view| {
-        let mut left = budget;
-        let mut bytes_in_parts = None;
-        let mut admit = |size| match size {
-            ResultSize::Exactly(exact) if large == LargeResult::InParts && exact > large_bytes => {
-                bytes_in_parts = Some(exact);
-                Admission::InParts
-            }
-            size => {
-                let is_admitted = reservation.admit(size);
-                if is_admitted {
-                    Admission::Admitted
-                } else {
-                    Admission::Refused
-                }
-            }
-        };
-        let Some(mut found) = run_range_if(view, &options, &mut left, &mut admit)? else {
-            return Ok(None);
-        };
-        let revisions = std::mem::take(&mut found.found);
-        let records = bytes_in_parts.map(|bytes| {
-            (
-                PinnedRecords::new(store, &server.sweep, view.upper().main, revisions),
-                bytes,
-            )
-        });
-        Ok(Some((found, records)))
+        let found = run_range_within(view, &options, &mut { budget })?;
+        if found
+            .as_ref()
+            .is_some_and(|found| found.kvs.located.is_some())
+        {
+            pinned = Some(PinnedRecords::new(server, view.upper().main));
+        }
+        Ok(found)
     })?;
-    Ok(found.map(|(found, records)| Found {
-        reply: RangeReply {
+    Ok(found.map(|found| {
+        let reply = RangeReply {
             revision,
             kvs: found.kvs,
             more: found.more,
             count: found.count,
-        },
-        records,
+        };
+        (reply, pinned)
     }))
 }

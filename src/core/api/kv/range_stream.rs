@@ -14,7 +14,7 @@ use std::pin::Pin;
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::RangeRequest;
 use quorate_state::{
-    apply::{RangeReply, range_options},
+    apply::{OpReply, RangeReply, range_options},
     auth::{AuthStore, Author},
     mvcc::{KvList, RangeOptions, View},
 };
@@ -23,26 +23,28 @@ use tokio::sync::mpsc;
 use tokio_stream::{Stream, StreamExt, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, server::ServerStreamingService};
 
-use super::{
-    encoding::{RangeResponse, RangeStreamResponse},
-    validate,
-};
+use super::{encoding::encode_copied, validate};
 use crate::{
     api::grpc::{
-        blocking::run_blocking,
         credentials::{RequestCredentials, check_auth_unchanged, check_metadata},
         error::ApiError,
-        reads::{admit_long_read, read_at},
+        reads::{read_at, run_in_turn},
     },
-    listener::limits::connections::UnreadCharge,
     runtime::background::spawn_task,
-    server::ServerHandle,
+    server::{Charge, Phase, ServerHandle, Work},
 };
 
 /// Maximum number of keys in the first chunk.
 const FIRST_CHUNK_KEYS: usize = 10;
 /// Chunks that may wait for a slow client.
 const CHUNKS_AHEAD: usize = 2;
+
+/// The message of `etcdserverpb`, with its content already encoded.
+#[derive(prost::Message)]
+pub(crate) struct RangeStreamResponse {
+    #[prost(bytes = "bytes", required, tag = "1")]
+    range_response: Bytes,
+}
 
 /// The method `RangeStream`, for tonic.
 pub(crate) struct Method(pub ServerHandle);
@@ -51,7 +53,7 @@ type Chunks = Pin<Box<dyn Stream<Item = Result<RangeStreamResponse, Status>> + S
 
 /// A chunk and its charge to the connection's unread bytes. The listener charges it anew when it
 /// leaves the queue.
-type QueuedChunk = (Result<RangeStreamResponse, Status>, Option<UnreadCharge>);
+type QueuedChunk = (Result<RangeStreamResponse, Status>, Option<Charge>);
 
 impl ServerStreamingService<RangeRequest> for Method {
     type Response = RangeStreamResponse;
@@ -156,7 +158,7 @@ impl Progress {
     ///
     /// Each chunk has its own view of the store, so no read transaction stays open while the client
     /// reads.
-    fn next(&mut self, server: &ServerHandle) -> Result<RangeResponse, Status> {
+    fn next(&mut self, server: &ServerHandle) -> Result<Vec<u8>, Status> {
         let count_only = self.options.count_only;
         let wanted = if count_only {
             0
@@ -169,7 +171,13 @@ impl Progress {
             ..self.options.clone()
         };
         let (chunk, _) = read_at(server, self.pinned, |view| {
-            read_chunk(view, &part, wanted, is_last)
+            read_chunk(
+                view,
+                &part,
+                wanted,
+                server.memory.budget.scan_bytes() / 4,
+                is_last,
+            )
         })?;
         self.sent += chunk.kvs.len();
         let bytes = chunk.kvs.frames().len();
@@ -181,10 +189,11 @@ impl Progress {
                 } else if bytes > self.small_bytes * 4 {
                     self.chunk_keys = (self.chunk_keys / 2).max(1);
                 }
-                Ok(RangeResponse {
+                let reply = RangeReply {
                     kvs: chunk.kvs,
-                    ..RangeResponse::default()
-                })
+                    ..RangeReply::default()
+                };
+                Ok(encode_copied(None, OpReply::Range(reply)))
             }
             next => {
                 let more = next.is_some() && !count_only;
@@ -196,7 +205,10 @@ impl Progress {
                     count,
                 };
                 self.is_done = true;
-                Ok(RangeResponse::new(server.header_at(self.current), reply))
+                Ok(encode_copied(
+                    server.header_at(self.current).as_ref(),
+                    OpReply::Range(reply),
+                ))
             }
         }
     }
@@ -217,18 +229,13 @@ async fn send_all(
     let gone = || Status::cancelled("context canceled");
     loop {
         let slot = chunks.reserve().await.map_err(|_| gone())?;
-        let turn = admit_long_read(server, credentials).await?;
         let on_thread = server.clone();
-        let (response, advanced) = run_blocking(move || {
-            let response = progress.next(&on_thread)?;
-            Ok((response, progress))
-        })
-        .await?;
-        progress = advanced;
-        let charge = credentials
-            .usage()
-            .map(|usage| usage.charge(response.kvs.frames().len()));
-        drop(turn);
+        let read = move || Ok((progress.next(&on_thread)?, progress));
+        let memory = credentials.memory(server);
+        let response;
+        // The size of a chunk is known only afterwards.
+        (response, progress) = run_in_turn(server, memory, Work::Part(usize::MAX), read).await?;
+        let charge = Some(memory.charge(Phase::Unread, response.len()));
         // Check again for each chunk, since permissions may have changed.
         if let Some(revision) = auth_revision {
             server
@@ -240,7 +247,7 @@ async fn send_all(
         }
         slot.send((
             Ok(RangeStreamResponse {
-                range_response: Some(response),
+                range_response: response.into(),
             }),
             charge,
         ));
@@ -258,19 +265,21 @@ struct Chunk {
     rest: Option<i64>,
 }
 
-/// Reads up to `keys` keys. If this is the last chunk, also counts the remaining ones.
+/// Reads up to `keys` keys, and about `bytes_max` bytes. If these keys are the last to send, it
+/// also counts the remaining ones.
 fn read_chunk(
     view: &View,
     options: &RangeOptions,
     keys: usize,
+    bytes_max: usize,
     is_last: bool,
 ) -> Result<Chunk, BackendError> {
     let mut scan = view.scan(&options.range)?;
     let mut kvs = KvList::default();
     while let Some((key, found)) = scan.next_key()? {
-        if kvs.len() == keys {
+        if kvs.len() == keys || kvs.frames().len() > bytes_max {
             let next = Bytes::copy_from_slice(key);
-            let rest = if is_last {
+            let rest = if is_last && kvs.len() == keys {
                 let mut unlimited = usize::MAX;
                 Some(view.count(&options.range.starting_at(next.clone()), &mut unlimited)?)
             } else {
@@ -293,7 +302,8 @@ fn read_chunk(
 
 #[cfg(test)]
 mod tests {
-    use quorate_proto::etcdserverpb::AuthRoleAddRequest;
+    use prost::Message;
+    use quorate_proto::etcdserverpb::{AuthRoleAddRequest, RangeResponse};
     use quorate_state::{
         auth::AuthCommand,
         mvcc::{WriteTxn, WriterDisk},
@@ -333,7 +343,10 @@ mod tests {
                 &Generation::default(),
             )
             .unwrap();
-            first.range_response.unwrap().kvs.len()
+            RangeResponse::decode(first.range_response)
+                .unwrap()
+                .kvs
+                .len()
         };
         let credentials = RequestCredentials::default();
         let sending = send_all(

@@ -1,5 +1,7 @@
 //! `Txn`: a transaction with writes is replicated like a put. One without is read like a range.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use futures_util::future::Either;
 use quorate_proto::etcdserverpb::{RequestOp, TxnRequest, request_op::Request as OpRequest};
@@ -12,9 +14,9 @@ use quorate_state::{
 use tonic::Status;
 
 use super::{
-    encoding::TxnResponse,
+    answer::answer,
     validate,
-    writes::{RESPONSE_TOO_LARGE, missing_reply},
+    writes::{TOO_MANY_KEYS, missing_reply},
 };
 use crate::{
     api::grpc::{
@@ -22,43 +24,30 @@ use crate::{
         blocking::run_blocking,
         credentials::{RequestCredentials, check_auth_unchanged},
         error::{ApiError, read_result},
-        reads::{
-            INLINE_READ, admit_large_response, admit_long_read, admit_long_response,
-            admit_short_read, read_at,
-        },
-        response_body::Reserved,
+        reads::{admit_short_read, read_at, run_in_turn, short_read_budget},
+        response_body::UnaryBody,
         space_quota::{check_space, txn_cost},
+        unary::UNCHARGED_BYTES_MAX,
     },
     config::limits,
     runtime::clock,
     security::audit::Change,
-    server::{Reservation, ServerHandle, Stage},
+    server::{Account, Charge, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Work},
 };
 
-/// Limit for the operations of a read-only transaction on a thread that serves clients. Their
-/// values are limited by [`INLINE_READ`].
+/// Limit for the operations of a read-only transaction on a thread that serves clients.
 const INLINE_OPS_MAX: usize = 128;
 
-/// Serves `Txn` for a caller inside this process.
+/// Serves `Txn`. It is not `async`, so that its future holds the request only once.
 ///
 /// # Errors
-/// Those of [`validate::txn`], those of its operations, and `ResourceExhausted` if the response
-/// exceeds 64 MiB.
-pub async fn local_txn(
-    server: ServerHandle,
-    credentials: RequestCredentials,
-    request: TxnRequest,
-) -> Result<TxnResponse, Status> {
-    let Reserved(response, _) = txn(server, credentials, request).await?;
-    Ok(response)
-}
-
-/// Serves `Txn`. It is not `async`, so that its future holds the request only once.
+/// Those of [`validate::txn`], those of its operations, and `ResourceExhausted` if its ranges have
+/// too many keys.
 pub(crate) fn txn(
     server: ServerHandle,
     credentials: RequestCredentials,
     request: TxnRequest,
-) -> impl Future<Output = Result<Reserved<TxnResponse>, Status>> {
+) -> impl Future<Output = Result<UnaryBody, Status>> {
     if reads_only(&request) {
         Either::Left(read_txn(server, credentials, request))
     } else {
@@ -75,22 +64,17 @@ async fn write_txn(
     server: ServerHandle,
     credentials: RequestCredentials,
     request: TxnRequest,
-) -> Result<Reserved<TxnResponse>, Status> {
+) -> Result<UnaryBody, Status> {
     server.metrics.activity.txn(credentials.address(), &request);
     validate::txn(&request, server.limits.txn_ops_max)?;
+    let _charge = charge_decoded(credentials.memory(&server), &request)?;
     check_space(&server, txn_cost(&request)).await?;
     check_kept_values(&server, &request).await?;
-    if reads_ranges(&request) {
-        admit_long_response(&server).await?;
-    } else {
-        admit_short_read(&server, &credentials).await?;
-    }
+    admit_short_read(&server, &credentials).await?;
+    let pinned = pin_records(&server, &request);
     let caller = credentials.caller(&server).await?;
     match propose(&server, &credentials, caller, Command::Txn(request)).await? {
-        Reply::Op(OpReply::Txn(reply)) => Ok(Reserved(
-            TxnResponse::new(server.header_at(reply.revision), reply),
-            server.response_budget.reservation(),
-        )),
+        Reply::Op(reply) => answer(&server, &credentials, reply, pinned),
         reply => Err(missing_reply(&reply)),
     }
 }
@@ -103,9 +87,10 @@ async fn read_txn(
     server: ServerHandle,
     credentials: RequestCredentials,
     request: TxnRequest,
-) -> Result<Reserved<TxnResponse>, Status> {
+) -> Result<UnaryBody, Status> {
     let timer = server.metrics.time_request("ReadonlyTxn", clock::now());
     validate::txn(&request, server.limits.txn_ops_max)?;
+    let _charge = charge_decoded(credentials.memory(&server), &request)?;
     server.metrics.activity.txn(credentials.address(), &request);
     if !operations(&request).all(is_serializable_range) {
         server.linearizable().await?;
@@ -119,21 +104,19 @@ async fn read_txn(
         .await?;
     Stage::Read.begin();
     server.metrics.txn.inc();
-    let (reply, reservation) = run_within_limits(&server, &credentials, request).await?;
+    let (reply, pinned) = run_within_limits(&server, &credentials, request).await?;
     check_auth_unchanged(&server, &caller)?;
     server.metrics.range.inc_by(reply.replies.len() as u64);
     timer.succeeded(Stage::Respond.begin());
-    let response = TxnResponse::new(server.header_at(reply.revision), reply);
-    Ok(Reserved(response, reservation))
+    answer(&server, &credentials, OpReply::Txn(reply), pinned)
 }
 
-/// Runs a read-only transaction with up to three budgets, until one is enough: as a short read, as
-/// a long read, and with memory reserved for the largest response.
+/// Runs a read-only transaction: at once if it has few keys, and otherwise on a blocking thread.
 async fn run_within_limits(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     request: TxnRequest,
-) -> Result<(TxnReply, Reservation), Status> {
+) -> Result<(TxnReply, Option<PinnedRecords>), Status> {
     let ops = request.compare.len() + request.success.len() + request.failure.len();
     let is_short = ops <= INLINE_OPS_MAX
         && request
@@ -141,41 +124,68 @@ async fn run_within_limits(
             .iter()
             .all(|compare| compare.range_end.is_empty());
     let on_thread = server.clone();
-    let run =
-        move |budget| read_result(&on_thread, run_read_txn(&on_thread.state, &request, budget));
-    let run_long = async |bytes_max| {
-        let _turn = admit_long_read(server, credentials).await?;
-        let run = run.clone();
-        let budget = RangeBudget {
-            keys_max: limits::READ_TXN_KEYS_MAX,
-            bytes_max,
-        };
-        run_blocking(move || run(budget)).await
+    let run = move |budget| -> Result<_, Status> {
+        let pinned = pin_records(&on_thread, &request);
+        let reply = read_result(&on_thread, run_read_txn(&on_thread.state, &request, budget))?;
+        Ok(reply.map(|reply| (reply, pinned)))
     };
-    let mut reservation = server.response_budget.reservation();
+    let memory = credentials.memory(server);
     if is_short {
         admit_short_read(server, credentials).await?;
-        if let Some(reply) = run(INLINE_READ)? {
-            return Ok((reply, reservation));
+        if let Some(found) = run(short_read_budget(memory))? {
+            return Ok(found);
         }
     }
-
-    let large_bytes = server.response_budget.large_bytes();
-    if let Some(reply) = run_long(large_bytes.min(limits::TXN_RESPONSE_BYTES_MAX)).await? {
-        return Ok((reply, reservation));
-    }
-    // The size of a large response is known only afterwards. It is copied once when it is sent.
-    if !reservation.try_reserve(2 * limits::TXN_RESPONSE_BYTES_MAX) {
-        admit_large_response(server, credentials, &mut reservation).await?;
-    }
-    let reply = run_long(limits::TXN_RESPONSE_BYTES_MAX).await?;
-    reservation.end_turn();
-    let too_large = || {
-        Status::resource_exhausted(format!(
-            "quorate: the transaction is refused: {RESPONSE_TOO_LARGE}"
-        ))
+    let budget = RangeBudget {
+        keys_max: limits::READ_TXN_KEYS_MAX,
+        bytes_max: SMALL_BYTES,
+        memory_max: memory.budget.scan_bytes(),
     };
-    Ok((reply.ok_or_else(too_large)?, reservation))
+    let found = Box::pin(run_in_turn(server, memory, Work::Scan, move || run(budget))).await?;
+    found.ok_or_else(|| {
+        Status::resource_exhausted(format!(
+            "quorate: the transaction is refused: {TOO_MANY_KEYS}"
+        ))
+    })
+}
+
+/// Charges the lists of a transaction, which take many times their encoded size.
+fn charge_decoded(memory: &Arc<Account>, request: &TxnRequest) -> Result<Option<Charge>, Status> {
+    let bytes = decoded_bytes(request);
+    let charge = (bytes > UNCHARGED_BYTES_MAX).then(|| memory.charge_request(bytes));
+    Ok(charge.transpose()?)
+}
+
+fn decoded_bytes(request: &TxnRequest) -> usize {
+    let of_op = |op: &RequestOp| match &op.request {
+        Some(OpRequest::RequestTxn(nested)) => size_of::<RequestOp>() + decoded_bytes(nested),
+        _ => size_of::<RequestOp>(),
+    };
+    size_of_val(&*request.compare) + operations(request).map(of_op).sum::<usize>()
+}
+
+/// Pins all records that a transaction may return if it runs after this call.
+fn pin_records(server: &ServerHandle, request: &TxnRequest) -> Option<PinnedRecords> {
+    let store = &server.state.store;
+    let oldest = oldest_read(request)?.min(store.current_revision());
+    // A range below the compact revision is refused, and needs no records.
+    Some(PinnedRecords::new(
+        server,
+        oldest.max(store.compact_revision()),
+    ))
+}
+
+/// Returns the oldest revision whose records the response may have, with `i64::MAX` for the current
+/// one. `None` if it can have no records.
+fn oldest_read(request: &TxnRequest) -> Option<i64> {
+    let of_op = |op: &RequestOp| match op.request.as_ref()? {
+        OpRequest::RequestRange(range) if range.revision > 0 => Some(range.revision),
+        OpRequest::RequestRange(_) => Some(i64::MAX),
+        OpRequest::RequestPut(put) => put.prev_kv.then_some(i64::MAX),
+        OpRequest::RequestDeleteRange(delete) => delete.prev_kv.then_some(i64::MAX),
+        OpRequest::RequestTxn(nested) => oldest_read(nested),
+    };
+    operations(request).filter_map(of_op).min()
 }
 
 /// Refuses a transaction whose puts with `ignore_value` write too many bytes again. Every member
@@ -235,18 +245,6 @@ fn is_serializable_range(op: &RequestOp) -> bool {
 fn reads_only(request: &TxnRequest) -> bool {
     let range = |op: &RequestOp| matches!(op.request, Some(OpRequest::RequestRange(_)));
     operations(request).all(range)
-}
-
-/// Whether the response may contain more than the values of a few keys.
-fn reads_ranges(request: &TxnRequest) -> bool {
-    operations(request).any(|op| match &op.request {
-        Some(OpRequest::RequestRange(range)) => !range.range_end.is_empty(),
-        Some(OpRequest::RequestDeleteRange(delete)) => {
-            delete.prev_kv && !delete.range_end.is_empty()
-        }
-        Some(OpRequest::RequestTxn(nested)) => reads_ranges(nested),
-        _ => false,
-    })
 }
 
 #[cfg(test)]

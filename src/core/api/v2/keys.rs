@@ -22,14 +22,13 @@ use super::{
 use crate::{
     api::grpc::{
         audited,
-        blocking::run_blocking,
         credentials::RequestCredentials,
         error::{ApiError, read_result, unexpected_reply},
-        reads::{admit_large_response, admit_long_read, admit_short_read},
+        reads::{admit_short_read, run_in_turn},
         space_quota::{PUT_COST_BYTES, check_space},
     },
     security::{audit::Change, users::Caller},
-    server::ServerHandle,
+    server::{Account, ServerHandle, Work},
 };
 
 /// Bytes of a listing. A larger one is refused.
@@ -199,49 +198,40 @@ struct Listing {
 }
 
 impl Listing {
-    /// Returns the JSON and its index. A large listing reserves memory and is read again.
+    /// Returns the JSON and its index. It is built in one piece, so a large listing is read again
+    /// in one of the few turns for that.
     async fn read(&self, credentials: &RequestCredentials) -> Result<(Bytes, i64), Error> {
-        let budget = &self.server.response_budget;
-        let turn = admit_long_read(&self.server, credentials).await?;
-        if let (Some(small), _) = self
-            .read_within(budget.large_bytes().min(LISTING_BYTES_MAX), turn)
-            .await?
-        {
+        let memory = credentials.memory(&self.server);
+        let small_bytes = LISTING_BYTES_MAX.min(memory.budget.scan_bytes() / 4);
+        if let Some(small) = self.read_within(memory, Work::Scan, small_bytes).await? {
             return Ok(small);
         }
-        let mut reservation = budget.reservation();
-        // Twice the size is reserved: for the nodes and for their JSON.
-        if !reservation.try_reserve(2 * LISTING_BYTES_MAX) {
-            admit_large_response(&self.server, credentials, &mut reservation).await?;
-        }
-        let (large, mut reservation) = self.read_within(LISTING_BYTES_MAX, reservation).await?;
-        reservation.end_turn();
+        let large = self
+            .read_within(memory, Work::Json, LISTING_BYTES_MAX)
+            .await?;
         let cause = format!(
             "the listing is larger than {LISTING_BYTES_MAX} bytes; read subdirectories, or \
              use the v3 API"
         );
-        let (body, index) = large.ok_or_else(|| Invalid::Field.because(cause))?;
-        Ok((reservation.hold(body), index))
+        large.ok_or_else(|| Invalid::Field.because(cause))
     }
 
-    /// Reads on a blocking thread. The thread holds `permit`, even if the client disconnects.
-    ///
-    /// Returns the JSON with its index, unless it exceeds `bytes_max`, and gives the permit back.
-    async fn read_within<P: Send + 'static>(
+    /// Returns the JSON with its index, unless it exceeds `bytes_max`.
+    async fn read_within(
         &self,
+        memory: &Account,
+        work: Work,
         bytes_max: usize,
-        permit: P,
-    ) -> Result<(Option<(Bytes, i64)>, P), Error> {
+    ) -> Result<Option<(Bytes, i64)>, Error> {
         let this = self.clone();
         let read = move || {
             let tree = &this.server.state.tree;
             let read = tree.read_at(0, this.scope, |tree| this.json(tree, bytes_max));
-            let (json, index) = read_result(&this.server, read)?;
-            Ok((json, index, permit))
+            read_result(&this.server, read)
         };
-        let (json, index, permit) = run_blocking(read).await?;
+        let (json, index) = run_in_turn(&self.server, memory, work, read).await?;
         let json = json.map_err(|refusal| Error::refused(refusal, index))?;
-        Ok((json.map(|json| (json, index)), permit))
+        Ok(json.map(|json| (json, index)))
     }
 
     /// Returns the response, or `None` if it exceeds `bytes_left`.

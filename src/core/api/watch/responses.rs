@@ -17,8 +17,8 @@ use tonic::Status;
 
 use super::message::WatchMessage;
 use crate::{
-    listener::limits::connections::ConnectionUsage,
-    server::{ServerHandle, watch::stream::WatchResponses},
+    api::grpc::streaming::StreamMessage,
+    server::{Account, Phase, ServerHandle, watch::stream::WatchResponses},
 };
 
 /// How often a stream checks whether its connection is still congested.
@@ -28,10 +28,10 @@ const CONGESTION_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) struct ResponseStream {
     server: ServerHandle,
     responses: WatchResponses,
-    /// Remaining fragments of the current response.
+    /// The current response if it waits for memory, or its remaining fragments.
     pieces: VecDeque<WatchMessage>,
     task: AbortHandle,
-    usage: Option<Arc<ConnectionUsage>>,
+    memory: Arc<Account>,
     pause: Option<Pin<Box<Sleep>>>,
 }
 
@@ -41,26 +41,22 @@ impl ResponseStream {
         server: ServerHandle,
         responses: WatchResponses,
         task: AbortHandle,
-        usage: Option<Arc<ConnectionUsage>>,
+        memory: Arc<Account>,
     ) -> Self {
         Self {
             server,
             responses,
             pieces: VecDeque::new(),
             task,
-            usage,
+            memory,
             pause: None,
         }
     }
 
-    /// Waits while the connection is congested. Each of its streams would buffer more events
-    /// otherwise.
-    fn poll_connection(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        while self
-            .usage
-            .as_ref()
-            .is_some_and(|usage| usage.is_congested())
-        {
+    /// Waits until the connection may take `bytes` more. Each of its streams would buffer more
+    /// events otherwise. It joins no queue, because a stream that is not read is not polled.
+    fn poll_memory(&mut self, bytes: usize, cx: &mut Context<'_>) -> Poll<()> {
+        while !self.memory.may_take(Phase::Unread, bytes) {
             let pause = self
                 .pause
                 .get_or_insert_with(|| Box::pin(sleep(CONGESTION_PAUSE)));
@@ -75,22 +71,22 @@ impl Stream for ResponseStream {
     type Item = Result<WatchMessage, Status>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        if let Some(piece) = self.pieces.pop_front() {
-            return Poll::Ready(Some(Ok(piece)));
+        if self.pieces.is_empty() {
+            let delivery = ready!(self.responses.poll_next(cx))?;
+            let may_fragment = delivery.may_fragment;
+            let message = WatchMessage::new(self.server.header(), delivery);
+            if may_fragment {
+                self.pieces = message
+                    .pieces(self.server.limits.message_bytes_max())
+                    .into();
+            } else if self.memory.may_take(Phase::Unread, usize::MAX) {
+                return Poll::Ready(Some(Ok(message)));
+            } else {
+                self.pieces.push_back(message);
+            }
         }
-        ready!(self.poll_connection(cx));
-        let delivery = match ready!(self.responses.poll_next(cx)) {
-            Ok(delivery) => delivery,
-            Err(status) => return Poll::Ready(Some(Err(status))),
-        };
-        let may_fragment = delivery.may_fragment;
-        let message = WatchMessage::new(self.server.header(), delivery);
-        if !may_fragment {
-            return Poll::Ready(Some(Ok(message)));
-        }
-        self.pieces = message
-            .pieces(self.server.limits.message_bytes_max())
-            .into();
+        let bytes = self.pieces.front().map_or(0, WatchMessage::bytes);
+        ready!(self.poll_memory(bytes, cx));
         Poll::Ready(self.pieces.pop_front().map(Ok))
     }
 }

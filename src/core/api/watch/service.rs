@@ -53,7 +53,7 @@ impl WatchService {
             return Err(ApiError::NoLeader.into());
         }
         let credentials = RequestCredentials::of_stream(&head.headers, &head.extensions);
-        let usage = credentials.usage().cloned();
+        let memory = credentials.memory(&self.server).clone();
         let (hub, responses) = self.hub.open_stream();
         let task = spawn_task(serve_requests(
             self.server.clone(),
@@ -66,7 +66,7 @@ impl WatchService {
             self.server.clone(),
             responses,
             task.abort_handle(),
-            usage,
+            memory,
         ))
     }
 }

@@ -31,7 +31,7 @@ use crate::{
         bind::ListenError, body::Incoming, connection::authority::PREFACE, grpc::call_metrics,
         http::handler::Body as HttpBody,
     },
-    server::ResponseBudget,
+    server::MemoryBudget,
 };
 
 const DEADLINE: Duration = Duration::from_secs(120);
@@ -106,7 +106,7 @@ async fn start_with(serves: Serves, config: &ServerConfig) -> TestServer {
     let metrics = Arc::new(Metrics::new(&call_metrics::methods(), false));
     let stop = CancellationToken::new();
     let http = HttpService::new(Arc::new(Healthy), metrics.clone(), &[]);
-    let limits = ConnectionLimits::new(config, ResponseBudget::new(1 << 20), 0);
+    let limits = ConnectionLimits::new(config, MemoryBudget::new(1 << 30, 1 << 20));
     let served = tokio::spawn(serve(
         listener,
         serves,
@@ -289,8 +289,11 @@ async fn connections_beyond_the_limit_wait_for_a_free_slot() {
     let address = listener.local_addr().unwrap();
     let metrics = Arc::new(Metrics::new(&[], false));
     let http = HttpService::new(Arc::new(Healthy), metrics.clone(), &[]);
-    let limits =
-        ConnectionLimits::with_slots(&ServerConfig::default(), ResponseBudget::new(1 << 20), 0, 1);
+    let limits = ConnectionLimits::with_slots(
+        &ServerConfig::default(),
+        MemoryBudget::new(1 << 30, 1 << 20),
+        1,
+    );
     tokio::spawn(serve(
         listener,
         Serves::GrpcAndHttp,
@@ -335,7 +338,10 @@ async fn handler_panic_closes_only_its_connection() {
     let address = listener.local_addr().unwrap();
     let url = listener.url().to_owned();
     let metrics = Arc::new(Metrics::new(&[], false));
-    let limits = ConnectionLimits::new(&ServerConfig::default(), ResponseBudget::new(1 << 20), 0);
+    let limits = ConnectionLimits::new(
+        &ServerConfig::default(),
+        MemoryBudget::new(1 << 30, 1 << 20),
+    );
     tokio::spawn(serve(
         listener,
         Serves::GrpcAndHttp,
@@ -420,8 +426,11 @@ async fn idle_connection_is_closed_for_a_new_one() {
     let url = listener.url().to_owned();
     let metrics = Arc::new(Metrics::new(&call_metrics::methods(), false));
     let http = HttpService::new(Arc::new(Healthy), metrics.clone(), &[]);
-    let limits =
-        ConnectionLimits::with_slots(&ServerConfig::default(), ResponseBudget::new(1 << 20), 0, 2);
+    let limits = ConnectionLimits::with_slots(
+        &ServerConfig::default(),
+        MemoryBudget::new(1 << 30, 1 << 20),
+        2,
+    );
     tokio::spawn(limits.enforce_limits());
     tokio::spawn(serve(
         listener,

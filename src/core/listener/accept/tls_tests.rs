@@ -19,7 +19,7 @@ use crate::{
         body::Incoming,
         http::handler::{Body, complete},
     },
-    server::ResponseBudget,
+    server::MemoryBudget,
 };
 
 /// Responds with the common name in the client's certificate.
@@ -84,7 +84,7 @@ async fn who_am_i(client_cert_auth: bool) -> String {
     let listener = bound.remove(0);
     let url = listener.url().to_owned();
     let metrics = Arc::new(Metrics::new(&[], false));
-    let limits = ConnectionLimits::new(&config, ResponseBudget::new(1 << 20), 0);
+    let limits = ConnectionLimits::new(&config, MemoryBudget::new(1 << 30, 1 << 20));
     let stop = CancellationToken::new();
     let grpc = tonic_health::server::health_reporter().1;
     tokio::spawn(serve(

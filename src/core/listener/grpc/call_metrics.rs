@@ -253,7 +253,7 @@ mod tests {
             body::message_stream, grpc::request_body::RequestBody,
             limits::connection_limits::ConnectionLimits,
         },
-        server::{ResponseBudget, metrics::Metrics},
+        server::{MemoryBudget, metrics::Metrics},
     };
 
     /// Returns a connection on which calls are slow after this time.
@@ -262,7 +262,7 @@ mod tests {
             warning_unary_request_duration: slow_after,
             ..ServerConfig::default()
         };
-        let limits = ConnectionLimits::new(&config, ResponseBudget::new(1 << 20), 0);
+        let limits = ConnectionLimits::new(&config, MemoryBudget::new(1 << 30, 1 << 20));
         Arc::new(ConnectionInfo {
             address: "client".into(),
             source: Default::default(),

@@ -9,9 +9,7 @@ use quorate_net::{
 };
 use tokio::runtime::Handle;
 
-use super::{
-    connections::Connections, conversions::ConversionSlots, unfinished_requests::UnfinishedRequests,
-};
+use super::{connections::Connections, unfinished_requests::UnfinishedRequests};
 use crate::{
     config::ServerConfig,
     listener::{
@@ -22,7 +20,7 @@ use crate::{
     },
     peer::AcceptLimits,
     server::{
-        ResponseBudget,
+        MemoryBudget, Phase,
         metrics::{Metrics, fd_limit},
     },
 };
@@ -57,7 +55,6 @@ pub(crate) struct ConnectionLimits {
     pub streams_max: u32,
     pub ping_interval: Duration,
     pub ping_timeout: Duration,
-    pub conversions: Arc<ConversionSlots>,
     pub decompression: DecompressionBudget,
     pub rejections: Arc<RejectionLog>,
     pub handshakes: Arc<Handshakes>,
@@ -76,25 +73,24 @@ struct ClientThread {
 }
 
 impl ConnectionLimits {
-    /// Takes the limits from the configuration and the number of file descriptors. Unread responses
-    /// count in `budget`. Calls may use about `calls_bytes` of memory.
-    pub(crate) fn new(
-        config: &ServerConfig,
-        budget: Arc<ResponseBudget>,
-        calls_bytes: usize,
-    ) -> Self {
+    /// Takes the limits from the configuration and the number of file descriptors. Those for
+    /// memory follow from `budget`.
+    pub(crate) fn new(config: &ServerConfig, budget: Arc<MemoryBudget>) -> Self {
         let connections = usize::try_from(connections_max(fd_limit())).unwrap_or(usize::MAX);
-        Self::with_slots(config, budget, calls_bytes, connections)
+        Self::with_slots(config, budget, connections)
     }
 
     pub(crate) fn with_slots(
         config: &ServerConfig,
-        budget: Arc<ResponseBudget>,
-        calls_bytes: usize,
+        budget: Arc<MemoryBudget>,
         slots: usize,
     ) -> Self {
-        let unfinished = Arc::new(UnfinishedRequests::new(budget.bytes_max()));
-        let connections = Arc::new(Connections::new(budget, calls_bytes));
+        let arriving_bytes = match config.max_unread_bytes {
+            0 => budget.bytes_max(Phase::Request),
+            configured => configured,
+        };
+        let unfinished = Arc::new(UnfinishedRequests::new(arriving_bytes));
+        let connections = Arc::new(Connections::new(budget));
         let close_idlest = {
             let connections = Arc::clone(&connections);
             move || connections.close_idlest()
@@ -105,7 +101,6 @@ impl ConnectionLimits {
             streams_max: config.max_concurrent_streams.min(STREAMS_MAX),
             ping_interval: config.grpc_keepalive_interval,
             ping_timeout: config.grpc_keepalive_timeout,
-            conversions: Arc::default(),
             decompression: DecompressionBudget::default(),
             rejections: Arc::default(),
             reports: Arc::new(CallReports::new(

@@ -4,13 +4,11 @@
 //! |---|---|---|
 //! | opens many connections | the longest idle one is closed | [`connections`] |
 //! | does not read responses | its connection is closed | [`connections`] |
-//! | has very many calls in progress | further ones are refused | [`connections`] |
+//! | fills its share of the memory with calls | further ones are refused | [`connections`] |
 //! | does not finish requests | the oldest are cancelled | [`unfinished_requests`] |
-//! | sends or asks for large messages | they wait for a turn | [`conversions`] |
 //!
 //! [`connection_limits`] derives the numbers from the configuration, and holds the shared state.
 
 pub(crate) mod connection_limits;
 pub(crate) mod connections;
-pub(crate) mod conversions;
 pub(crate) mod unfinished_requests;

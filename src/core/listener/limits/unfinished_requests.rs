@@ -5,7 +5,8 @@
 //!
 //! - A message must be complete within two minutes. The time starts with its first byte, or with
 //!   the call if the method takes a single message.
-//! - All unfinished messages together may take [`BYTES_MAX`]. Above that, the oldest are cancelled.
+//! - All unfinished messages together may take a part of the memory. Above that, the oldest are
+//!   cancelled. A single message may have any size that the flags allow.
 //!
 //! Most requests arrive in one piece and are never registered here.
 
@@ -26,8 +27,6 @@ use tonic::Status;
 
 /// Time within which a message must be complete.
 const COMPLETE_WITHIN: Duration = Duration::from_secs(120);
-/// Limit for the bytes of all unfinished messages. Lower if memory is short.
-const BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Cost of an unfinished message besides its bytes: the call and its stream.
 const CALL_BYTES: usize = 4096;
 
@@ -61,11 +60,11 @@ pub(crate) struct UnfinishedRequest {
 }
 
 impl UnfinishedRequests {
-    /// `memory_max` is the memory for all clients. It replaces [`BYTES_MAX`] if it is smaller.
-    pub(crate) fn new(memory_max: usize) -> Self {
+    /// Creates a table for `bytes_max` bytes of unfinished messages.
+    pub(crate) fn new(bytes_max: usize) -> Self {
         Self {
             table: Mutex::default(),
-            bytes_max: BYTES_MAX.min(memory_max),
+            bytes_max,
             complete_within: COMPLETE_WITHIN,
         }
     }
@@ -123,6 +122,7 @@ impl UnfinishedRequest {
             entry.bytes = bytes;
         }
         while table.bytes > self.all.bytes_max
+            && table.open.len() > 1
             && let Some((_, oldest)) = table.open.pop_first()
         {
             table.bytes -= oldest.bytes;

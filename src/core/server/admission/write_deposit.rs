@@ -31,6 +31,7 @@ const WORK_OF_LONG_SCAN: Work = CAPACITY / 16;
 const TRIAL: RangeBudget = RangeBudget {
     keys_max: 1024,
     bytes_max: 256 * 1024,
+    memory_max: 0,
 };
 
 /// What is known about a write before it is applied.

@@ -21,7 +21,7 @@ use super::apply_progress::ApplyProgress;
 use crate::{
     runtime::clock::Clock,
     server::{
-        admission::response_budget::ResponseBudget,
+        admission::memory::{Account, Phase},
         consensus::{
             node_handle::NodeHandle,
             pending_requests::{ApplyTimes, Delivery, PendingRequests},
@@ -55,7 +55,7 @@ pub struct ApplyLoop {
     pub backend: Arc<Backend>,
     pub node: NodeHandle,
     pub pending_requests: Arc<PendingRequests>,
-    pub response_budget: Arc<ResponseBudget>,
+    pub memory: Arc<Account>,
     pub progress: Arc<ApplyProgress>,
     pub leases: Arc<LeaseClock>,
     pub flush: FlushSignal,
@@ -236,7 +236,7 @@ impl ApplyLoop {
                 began,
                 finished,
             };
-            batch.add(applied, times, &self.response_budget);
+            batch.add(applied, times, &self.memory);
             if finished - started >= BATCH_TIME_MAX {
                 break;
             }
@@ -257,7 +257,7 @@ impl ApplyLoop {
     /// at this member.
     fn reads_for(&self, id: u64) -> Reads {
         if self.pending_requests.has(id) {
-            Reads::within(self.response_budget.range_budget_for_write())
+            Reads::within(self.memory.budget.range_budget_for_write())
         } else {
             Reads::NONE
         }
@@ -430,15 +430,16 @@ struct AppliedBatch {
 }
 
 impl AppliedBatch {
-    /// Adds the result of one entry, and charges what it has read to `budget`.
-    fn add(&mut self, applied: Applied, times: ApplyTimes, budget: &Arc<ResponseBudget>) {
+    /// Adds the result of one entry, and charges what it has read to `memory`.
+    fn add(&mut self, applied: Applied, times: ApplyTimes, memory: &Arc<Account>) {
         self.entries += 1;
         self.counts.outcome(&applied.outcome);
         // No request waits for an entry without an id.
         if applied.id != 0 {
             let delivery = Delivery {
                 outcome: Ok(applied.outcome),
-                charge: (applied.read_bytes > 0).then(|| budget.charge(applied.read_bytes)),
+                charge: (applied.read_bytes > 0)
+                    .then(|| memory.charge(Phase::Result, applied.read_bytes)),
                 times: Some(times),
             };
             self.outcomes.push((applied.id, delivery));

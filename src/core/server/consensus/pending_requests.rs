@@ -13,7 +13,7 @@ use quorate_state::{apply::Reply, refusal::Refusal};
 use tokio::sync::oneshot;
 
 use crate::server::{
-    admission::{response_budget::BudgetCharge, write_queue::WritePermit},
+    admission::{memory::Charge, write_queue::WritePermit},
     unavailable::Unavailable,
 };
 
@@ -23,8 +23,8 @@ pub(crate) type Outcome = Result<Result<Reply, Refusal>, Unavailable>;
 /// What a waiting request receives.
 pub struct Delivery {
     pub outcome: Outcome,
-    /// Counts the reply in the response budget until the request has received it.
-    pub charge: Option<BudgetCharge>,
+    /// Counts the reply in the memory budget until the request has received it.
+    pub charge: Option<Charge>,
     /// `None` if the request ended without being applied.
     pub times: Option<ApplyTimes>,
 }
@@ -119,7 +119,7 @@ impl PendingRequests {
         self.deliver(outcomes.map(|(id, outcome)| (id, outcome.into())));
     }
 
-    /// As [`Self::answer`], with charges to the response budget.
+    /// As [`Self::answer`], with charges to the memory budget.
     pub fn deliver(&self, outcomes: impl Iterator<Item = (u64, Delivery)>) {
         let mut ready = Vec::with_capacity(outcomes.size_hint().0);
         let mut queue = self.queue.lock();

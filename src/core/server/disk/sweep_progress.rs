@@ -39,6 +39,8 @@ struct Sweep {
     replaced: u64,
     /// Main revisions that must stay readable, and the number of their [`Pin`]s.
     pinned: BTreeMap<i64, usize>,
+    /// The pins below this main revision have ended.
+    pins_from: i64,
 }
 
 /// A slice to sweep. It is valid only for the state that existed when it was made.
@@ -58,12 +60,14 @@ impl Sweep {
             swept,
             replaced: 0,
             pinned: BTreeMap::new(),
+            pins_from: i64::MIN,
         }
     }
 
     /// The oldest pinned main revision, or the greatest number if there is none.
     fn oldest_pinned(&self) -> i64 {
-        self.pinned.keys().next().copied().unwrap_or(i64::MAX)
+        let oldest = self.pinned.range(self.pins_from..).next();
+        oldest.map_or(i64::MAX, |(main, _)| *main)
     }
 }
 
@@ -76,9 +80,10 @@ pub struct Pin {
 }
 
 impl Pin {
-    /// Whether the revision is readable. `false` after a received snapshot has replaced the state.
+    /// Whether the revision is readable. `false` after the pin was ended.
     pub fn holds(&self) -> bool {
-        self.progress.sweep.lock().replaced == self.replaced
+        let sweep = self.progress.sweep.lock();
+        sweep.replaced == self.replaced && self.main >= sweep.pins_from
     }
 }
 
@@ -121,6 +126,12 @@ impl SweepProgress {
             main,
             replaced: sweep.replaced,
         }
+    }
+
+    /// Ends the pins that delay the sweep of the compaction at `revision`.
+    pub(crate) fn end_pins_below(&self, revision: i64) {
+        let mut sweep = self.sweep.lock();
+        sweep.pins_from = sweep.pins_from.max(revision);
     }
 
     /// Ends all pins. Must be called before a received snapshot replaces the state, which may lack

@@ -95,11 +95,11 @@ mod tests {
         let delete = OpReply::Delete(DeleteReply {
             revision: 7,
             deleted: 2,
-            previous: Vec::new(),
+            previous: Default::default(),
         });
         let put = OpReply::Put(PutReply {
             revision: 7,
-            previous: None,
+            previous: Default::default(),
         });
         let replies = vec![
             put,

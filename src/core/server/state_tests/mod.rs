@@ -186,6 +186,7 @@ impl World {
         let effort = RangeBudget {
             keys_max: self.draw.below(90) as usize,
             bytes_max: self.draw.below(400) as usize,
+            memory_max: usize::MAX,
         };
         let store = &self.members[at].state.store;
         let present = store.current_revision();
@@ -243,24 +244,24 @@ impl World {
             (found, left)
         };
         let (within, _) = run(effort);
-        let bytes = |result: &RangeResult| result.kvs.frames().len();
         match within {
-            Some(result) => {
+            Some(mut result) => {
+                assert!(result.kvs.frames().len() <= effort.bytes_max, "{effort:?}");
+                assert_eq!(result.kvs.response_bytes(), whole.kvs.frames().len());
+                if let Some(mut located) = result.kvs.located.take() {
+                    let view = store.view_at(0).unwrap().0;
+                    while located.bytes() > 0 {
+                        let bytes_max = located.next_bytes().max(effort.bytes_max);
+                        let part = located.read(&view, bytes_max).unwrap();
+                        part.iter().for_each(|record| result.kvs.push(record));
+                    }
+                }
                 assert_eq!(&result, whole);
-                let frames_of = |keys: usize| 4 * keys;
-                assert!(
-                    bytes(&result) <= effort.bytes_max + frames_of(result.kvs.len()),
-                    "{effort:?}"
-                );
             }
             None => {
                 let (_, left) = run(RangeBudget::UNLIMITED);
                 let keys = usize::MAX - left.keys_max;
-                let bytes = usize::MAX - left.bytes_max;
-                assert!(
-                    keys >= effort.keys_max || bytes > effort.bytes_max,
-                    "{effort:?} for {request:?}"
-                );
+                assert!(keys >= effort.keys_max, "{effort:?} for {request:?}");
             }
         }
     }

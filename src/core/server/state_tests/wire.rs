@@ -12,7 +12,7 @@ use quorate_state::{
 };
 use quorate_verify::history::{Answer, Call};
 
-use crate::api::{grpc::error::ApiError, kv::encoding as stored};
+use crate::api::{grpc::error::ApiError, kv::encoding::encode_copied};
 
 /// The call that a client would make for this command. `None` for commands that only members send.
 pub(crate) fn call(command: &Command) -> Option<Call> {
@@ -35,23 +35,23 @@ fn header(revision: i64) -> Option<ResponseHeader> {
     })
 }
 
-fn read<T: Message + Default>(message: &impl Message) -> T {
-    T::decode(message.encode_to_vec().as_slice()).unwrap()
+/// Encodes a reply, and checks that the generated message has the same bytes.
+fn read<T: Message + Default>(reply: OpReply) -> T {
+    let encoded = encode_copied(header(reply.revision()).as_ref(), reply);
+    let message = T::decode(encoded.as_slice()).unwrap();
+    assert_eq!(message.encode_to_vec(), encoded);
+    message
 }
 
 /// The answer to a call.
 pub(crate) fn answer(call: &Call, outcome: Result<Reply, Refusal>) -> Result<Answer, &'static str> {
     let reply = outcome.map_err(|refusal| ApiError::from(refusal).code_and_text().1)?;
     Ok(match (call, reply) {
-        (Call::Put(_), Reply::Op(OpReply::Put(reply))) => Answer::Put(read(
-            &stored::PutResponse::new(header(reply.revision), reply),
-        )),
-        (Call::DeleteRange(_), Reply::Op(OpReply::Delete(reply))) => Answer::DeleteRange(read(
-            &stored::DeleteRangeResponse::new(header(reply.revision), reply),
-        )),
-        (Call::Txn(_), Reply::Op(OpReply::Txn(reply))) => Answer::Txn(read(
-            &stored::TxnResponse::new(header(reply.revision), reply),
-        )),
+        (Call::Put(_), Reply::Op(reply @ OpReply::Put(_))) => Answer::Put(read(reply)),
+        (Call::DeleteRange(_), Reply::Op(reply @ OpReply::Delete(_))) => {
+            Answer::DeleteRange(read(reply))
+        }
+        (Call::Txn(_), Reply::Op(reply @ OpReply::Txn(_))) => Answer::Txn(read(reply)),
         (Call::Compact(_), Reply::Compacted { revision }) => {
             Answer::Compact(wire::CompactionResponse {
                 header: header(revision),
@@ -86,7 +86,7 @@ pub(crate) fn range(found: RangeResult, current: i64) -> wire::RangeResponse {
         more: found.more,
         count: found.count,
     };
-    read(&stored::RangeResponse::new(header(current), reply))
+    read(OpReply::Range(reply))
 }
 
 pub(crate) fn events(changes: &RevisionChanges) -> Vec<Event> {

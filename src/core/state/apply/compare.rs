@@ -30,6 +30,7 @@ use crate::{
 const SEPARATE_LIMIT: RangeBudget = RangeBudget {
     keys_max: 50_000,
     bytes_max: 16 * 1024 * 1024,
+    memory_max: 0,
 };
 
 /// Evaluates the compares of one request.

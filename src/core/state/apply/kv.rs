@@ -12,7 +12,7 @@ use quorate_storage::backend::Result;
 use super::{
     super::{
         lease::Lessor,
-        mvcc::{RangeOptions, SortBy, View, WriteTxn, decode_record},
+        mvcc::{Collector, KvList, RangeOptions, Shown, SortBy, View, WriteTxn, decode_record},
         refusal::Refusal,
     },
     outcome::{DeleteReply, PutReply, RangeReply},
@@ -77,13 +77,13 @@ pub(crate) fn put(
 ) -> Result<PutReply> {
     let before = txn.get(&put.key)?;
     let mut value = put.value.clone();
-    let mut previous = None;
+    let mut previous = KvList::default();
     if let Some(found) = &before {
         if put.ignore_value {
             value = decode_record(txn.view().record(found)?, found.revision)?.value;
         }
         if put.prev_kv {
-            previous = reads.record(&txn.view(), found)?;
+            previous = reads.replaced(&txn.view(), &put.key, found)?;
         }
     }
     let old_lease = before.as_ref().map_or(0, |found| found.version.lease);
@@ -115,13 +115,13 @@ pub(crate) fn delete_range(
     request: &DeleteRangeRequest,
     reads: &mut Reads,
 ) -> Result<DeleteReply> {
-    let mut previous = Vec::new();
+    let mut previous = Collector::new(Shown::Record);
     let generation = Arc::clone(txn.generation());
     let deleted = txn.delete_range(
         &KeyRange::new(&request.key, &request.range_end),
-        |view, key, found| {
+        |key, found| {
             if request.prev_kv {
-                previous.extend(reads.record(view, found)?);
+                reads.deleted(&mut previous, key, found);
             }
             if found.version.lease != 0 {
                 lessor.detach(found.version.lease, key, &generation);
@@ -129,6 +129,8 @@ pub(crate) fn delete_range(
             Ok(())
         },
     )?;
+    let previous = previous.finish(&txn.view())?;
+    reads.count(&previous);
     Ok(DeleteReply {
         revision: txn.revision(),
         deleted: deleted as i64,

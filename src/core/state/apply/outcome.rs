@@ -77,6 +77,18 @@ pub enum OpReply {
     Txn(TxnReply),
 }
 
+impl OpReply {
+    /// The revision for the header of the response.
+    pub fn revision(&self) -> i64 {
+        match self {
+            Self::Range(reply) => reply.revision,
+            Self::Put(reply) => reply.revision,
+            Self::Delete(reply) => reply.revision,
+            Self::Txn(reply) => reply.revision,
+        }
+    }
+}
+
 /// The result of a range.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct RangeReply {
@@ -90,7 +102,8 @@ pub struct RangeReply {
 #[derive(Debug, PartialEq, Eq)]
 pub struct PutReply {
     pub revision: i64,
-    pub previous: Option<Bytes>,
+    /// At most one record.
+    pub previous: KvList,
 }
 
 /// The result of a delete.
@@ -98,7 +111,7 @@ pub struct PutReply {
 pub struct DeleteReply {
     pub revision: i64,
     pub deleted: i64,
-    pub previous: Vec<Bytes>,
+    pub previous: KvList,
 }
 
 /// The result of a transaction.

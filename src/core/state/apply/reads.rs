@@ -3,11 +3,14 @@
 //! No write depends on them. So a member reads only if one of its own clients waits for the reply,
 //! and only up to a limit. Other members, and all members after a restart, apply the same entry
 //! without these reads. etcd does the same, without the limit (`server/etcdserver/txn/txn.go`).
+//!
+//! Only the first records of a reply are copied. The others are located, and read when it is sent.
 
-use bytes::Bytes;
 use quorate_storage::backend::Result;
 
-use super::super::mvcc::{Found, RangeBudget, RangeOptions, RangeResult, View, run_range_within};
+use super::super::mvcc::{
+    Collector, Found, KvList, RangeBudget, RangeOptions, RangeResult, Shown, View, run_range_within,
+};
 
 /// What may still be read for one reply.
 #[derive(Debug)]
@@ -15,7 +18,7 @@ pub struct Reads {
     /// `None` if nothing may be read, or the limit was exceeded.
     left: Option<RangeBudget>,
     is_incomplete: bool,
-    /// Bytes of records that were read.
+    /// Bytes of memory that the reply holds.
     bytes: usize,
     /// See [`RangeOptions::keys_have_leases`].
     pub(super) keys_have_leases: bool,
@@ -60,7 +63,7 @@ impl Reads {
         };
         match run_range_within(view, options, budget)? {
             Some(found) => {
-                self.bytes += found.kvs.frames().len();
+                self.count(&found.kvs);
                 Ok(found)
             }
             None => {
@@ -70,18 +73,25 @@ impl Reads {
         }
     }
 
-    /// Returns the record of a version. `None` if no client waits or the limit is exceeded.
-    pub fn record(&mut self, view: &View, found: &Found) -> Result<Option<Bytes>> {
+    /// Returns the version that a put replaces. The list is empty if no client waits.
+    pub(super) fn replaced(&mut self, view: &View, key: &[u8], found: &Found) -> Result<KvList> {
         let Some(budget) = &mut self.left else {
-            return Ok(None);
+            return Ok(KvList::default());
         };
-        let record = view.record(found)?;
-        if budget.take_bytes(record.len()) {
-            self.bytes += record.len();
-            return Ok(Some(record));
+        Collector::one(view, Shown::Record, key, found, budget).inspect(|list| self.count(list))
+    }
+
+    /// Adds a deleted version to `deleted`, if a client waits. There is no limit, because a
+    /// location takes much less memory than the delete itself.
+    pub(super) fn deleted(&mut self, deleted: &mut Collector, key: &[u8], found: &Found) {
+        if let Some(budget) = &mut self.left {
+            deleted.push(key, key.len(), found, budget);
         }
-        self.give_up();
-        Ok(None)
+    }
+
+    /// Counts the memory of a list in the reply.
+    pub(super) fn count(&mut self, list: &KvList) {
+        self.bytes += list.frames().len() + list.location_bytes();
     }
 
     /// Returns whether the reply may keep `bytes` that were read for the write itself.
@@ -89,7 +99,7 @@ impl Reads {
         let Some(budget) = &mut self.left else {
             return false;
         };
-        if budget.take_bytes(bytes) {
+        if budget.take_memory(bytes) {
             self.bytes += bytes;
             return true;
         }

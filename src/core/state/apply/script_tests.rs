@@ -305,12 +305,12 @@ fn show_op(op: &OpReply, indent: usize, out: &mut String) {
         }
         OpReply::Put(r) => list(
             format!("put: revision {}", r.revision),
-            &mut r.previous.iter().map(AsRef::as_ref),
+            &mut r.previous.iter(),
         ),
         OpReply::Delete(r) => {
             list(
                 format!("delete: revision {}, deleted {}", r.revision, r.deleted),
-                &mut r.previous.iter().map(AsRef::as_ref),
+                &mut r.previous.iter(),
             );
         }
         OpReply::Txn(r) => {

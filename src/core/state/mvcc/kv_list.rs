@@ -10,7 +10,11 @@ use quorate_storage::{
     revision::Revision,
 };
 
-use super::record::{record_len, write_record};
+use super::{
+    located::{Located, Shown},
+    record::{record_len, write_record},
+    view::View,
+};
 
 /// The field number of `kvs` in etcd's `RangeResponse`.
 pub const KVS_FIELD: u32 = 2;
@@ -21,22 +25,45 @@ pub const KVS_FIELD: u32 = 2;
 pub struct KvList {
     frames: Vec<u8>,
     len: usize,
+    /// Further records, which exceeded the [`RangeBudget`](super::RangeBudget) for copies. The
+    /// methods of the list leave them out, unless they say otherwise.
+    pub located: Option<Box<Located>>,
 }
 
 impl KvList {
-    /// Creates a list with capacity for frames of this size.
-    pub fn with_capacity(framed_bytes: usize) -> Self {
-        Self {
-            frames: Vec::with_capacity(framed_bytes),
-            len: 0,
-        }
+    /// Reserves capacity for frames of this size.
+    pub(super) fn reserve(&mut self, framed_bytes: usize) {
+        self.frames.reserve_exact(framed_bytes);
     }
 
-    /// The size of the frames for records of these lengths.
-    pub(crate) fn framed_bytes(lengths: impl Iterator<Item = usize>) -> usize {
-        lengths
-            .map(|length| 1 + encoded_len_varint(length as u64) + length)
-            .sum()
+    /// The size of the frame for a record of this length.
+    pub(super) fn frame_len(length: usize) -> usize {
+        1 + encoded_len_varint(length as u64) + length
+    }
+
+    /// The bytes of all records in the response, including the located ones.
+    pub fn response_bytes(&self) -> usize {
+        self.frames.len() + self.located.as_deref().map_or(0, Located::bytes)
+    }
+
+    /// The memory that the locations take, in bytes.
+    pub fn location_bytes(&self) -> usize {
+        self.located.as_deref().map_or(0, Located::memory_bytes)
+    }
+
+    /// Appends what a reply shows of a version.
+    pub(super) fn push_version(
+        &mut self,
+        view: &View,
+        shown: Shown,
+        key: &[u8],
+        found: &Found,
+    ) -> Result<()> {
+        match shown {
+            Shown::Record => self.push(&view.record_in_place(found)?),
+            Shown::Key { with_lease } => self.push_key(key, found, with_lease),
+        }
+        Ok(())
     }
 
     pub fn push(&mut self, record: &[u8]) {
@@ -69,7 +96,7 @@ impl KvList {
             }
         };
         write_record(
-            self.begin(record_len(key, &[], found.revision, &version)),
+            self.begin(record_len(key.len(), 0, found.revision, &version)),
             key,
             &[],
             found.revision,
@@ -79,6 +106,7 @@ impl KvList {
 
     /// Begins the frame of a record with this length, which the caller must append.
     fn begin(&mut self, length: usize) -> &mut Vec<u8> {
+        self.frames.reserve(Self::frame_len(length));
         encode_key(KVS_FIELD, WireType::LengthDelimited, &mut self.frames);
         encode_varint(length as u64, &mut self.frames);
         self.len += 1;
@@ -99,8 +127,15 @@ impl KvList {
         &self.frames
     }
 
-    /// Like [`Self::frames`], without a copy.
-    pub fn into_frames(self) -> Vec<u8> {
+    /// Returns the records as fields with this number, without a copy. It must be below 16, so
+    /// that its tag is one byte.
+    pub fn into_frames(mut self, field: u32) -> Vec<u8> {
+        let mut rest = self.frames.as_mut_slice();
+        while field != KVS_FIELD && !rest.is_empty() {
+            encode_key(field, WireType::LengthDelimited, &mut &mut rest[..1]);
+            let length = decode_varint(&mut &rest[1..]).expect("each frame has a length");
+            rest = &mut rest[Self::frame_len(length as usize)..];
+        }
         self.frames
     }
 
@@ -131,6 +166,7 @@ impl fmt::Debug for KvList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list()
             .entries(self.iter().map(bytes::Bytes::copy_from_slice))
+            .entries(&self.located)
             .finish()
     }
 }
@@ -153,7 +189,10 @@ mod tests {
         let list: KvList = records.into_iter().collect();
         assert_eq!(
             list.frames().len(),
-            KvList::framed_bytes(records.iter().map(|record| record.len()))
+            records
+                .iter()
+                .map(|record| KvList::frame_len(record.len()))
+                .sum::<usize>()
         );
     }
 }

@@ -4,13 +4,14 @@
 //!   it to the backend's active generation in memory. Readers of older revisions don't see it.
 //!   Publishing the main revision makes all changes visible at once.
 //! - **Read.** A [`View`] merges the generations in memory with the disk, at one revision. It
-//!   [counts](View::count) a range without reading its keys.
+//!   [counts](View::count) a range without reading its keys. The records of a large result are
+//!   only [`Located`], and read later in parts.
 //! - **Flush.** A [`Flush`] writes a closed generation to disk.
 //! - **Compaction.** [`MvccStore::compact`] raises the compact revision; older revisions are
 //!   unreadable from then on. A sweep ([`SweepPlan`]) deletes them from disk later.
 //! - **Hash.** [`hash_kv`] compares the history of members.
 
-mod admission;
+mod collect;
 mod compact;
 mod count;
 mod event;
@@ -18,6 +19,7 @@ mod flush;
 mod hash;
 mod history;
 mod kv_list;
+mod located;
 #[cfg(test)]
 mod model_tests;
 mod range;
@@ -25,11 +27,13 @@ mod record;
 mod scan;
 mod store;
 mod usage;
+mod value_order;
 mod view;
 mod window;
 mod write_txn;
 
-pub use admission::{Admission, ResultSize};
+pub(crate) use collect::Collector;
+pub use collect::RangeBudget;
 pub use compact::{SweepPlan, SweepSlice};
 pub use event::{Change, ChangeKind, RevisionChanges};
 pub use flush::Flush;
@@ -38,12 +42,11 @@ pub use hash::{
 };
 pub use history::Revisions;
 pub use kv_list::{KVS_FIELD, KvList};
+pub use located::Located;
+pub(crate) use located::Shown;
 pub use quorate_storage::{backend::Found, revision::Revision};
 pub(crate) use range::SortBy;
-pub use range::{
-    RangeBudget, RangeOptions, RangeResult, fits_in_budget, run_range, run_range_if,
-    run_range_within,
-};
+pub use range::{RangeOptions, RangeResult, fits_in_budget, run_range, run_range_within};
 pub(crate) use record::decode_record;
 pub use record::{key_in, value_of};
 pub use scan::Scan;

@@ -124,7 +124,7 @@ impl World {
         if kind == 0 {
             let expected = self.visible(&range, i64::MAX);
             let mut found = Vec::new();
-            let each = |_: &View, key: &Bytes, last: &Found| {
+            let each = |key: &Bytes, last: &Found| {
                 found.push((key.clone(), last.revision.main));
                 Ok(())
             };
@@ -401,10 +401,9 @@ fn reads_do_not_step_over_what_they_do_not_return() {
 
     let mut disk = WriterDisk::default();
     let mut txn = WriteTxn::begin(&world.store, &mut disk);
-    txn.delete_range(
-        &KeyRange::Between("a/".into(), "a/49999".into()),
-        |_, _, _| Ok(()),
-    )
+    txn.delete_range(&KeyRange::Between("a/".into(), "a/49999".into()), |_, _| {
+        Ok(())
+    })
     .unwrap();
     txn.end();
     assert_eq!(

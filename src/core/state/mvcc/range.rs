@@ -1,17 +1,14 @@
 //! Runs range requests on a view.
 
 use bytes::Bytes;
-use quorate_proto::mvccpb::KeyValue;
-use quorate_storage::{
-    backend::{Found, Result},
-    revision::Revision,
-};
+use quorate_storage::backend::{Found, Result};
 
 use super::{
-    admission::{Admission, Admit, ResultSize},
+    collect::{Collector, RangeBudget},
     kv_list::KvList,
-    record::{decode_record, value_of},
-    view::{Records, View},
+    located::Shown,
+    value_order::order_by_value,
+    view::View,
 };
 use crate::key_range::{KeyRange, successor};
 
@@ -71,12 +68,16 @@ impl RangeOptions {
 
     /// Appends the record of a version to a reply, without its value if only keys were requested.
     pub fn show(&self, view: &View, key: &[u8], found: &Found, kvs: &mut KvList) -> Result<()> {
+        kvs.push_version(view, self.shown(), key, found)
+    }
+
+    fn shown(&self) -> Shown {
         if self.keys_only {
-            kvs.push_key(key, found, self.keys_have_leases);
+            let with_lease = self.keys_have_leases || self.sort_by == SortBy::Value;
+            Shown::Key { with_lease }
         } else {
-            kvs.push(&view.record_in_place(found)?);
+            Shown::Record
         }
-        Ok(())
     }
 
     /// Whether a version passes the filters for revisions.
@@ -100,44 +101,16 @@ impl RangeOptions {
     }
 }
 
-/// A limit for the work of ranges. Each range reduces it by what it used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RangeBudget {
-    /// Versions to step over.
-    pub keys_max: usize,
-    /// Bytes of records to read.
-    pub bytes_max: usize,
-}
-
-impl RangeBudget {
-    /// No limit.
-    pub const UNLIMITED: Self = Self {
-        keys_max: usize::MAX,
-        bytes_max: usize::MAX,
-    };
-
-    /// Subtracts bytes of records. Returns `false` if they exceed the limit.
-    pub(crate) fn take_bytes(&mut self, bytes: usize) -> bool {
-        let left = self.bytes_max.checked_sub(bytes);
-        self.bytes_max = left.unwrap_or(0);
-        left.is_some()
-    }
-}
-
 /// The result of a range.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RangeResult {
     pub kvs: KvList,
-    /// The revisions of the records, which replace `kvs` after [`Admission::InParts`].
-    pub found: Vec<Revision>,
     /// The limit has cut off further keys.
     pub more: bool,
     /// Number of keys in the range, regardless of limit and filters.
     pub count: i64,
 }
 
-/// A range reports [`ResultSize::ManyKeys`] after this many keys, a few milliseconds of reading.
-const MANY_KEYS: i64 = 10_000;
 /// A sorted range with a limit drops the keys beyond that limit in groups of at least this size.
 const SORTED_AT_ONCE: usize = 64;
 
@@ -152,91 +125,49 @@ pub fn run_range(view: &View, options: &RangeOptions) -> Result<RangeResult> {
     Ok(run_range_within(view, options, &mut any)?.expect("no range is more than that"))
 }
 
-/// Like [`run_range`], but returns `None` if the work exceeds `budget`. The caller should then run
-/// it on a thread for long reads.
+/// Like [`run_range`], but copies only the records that `budget` allows, and locates the rest.
+/// Returns `None` if it exceeds the steps or the memory of `budget`.
 pub fn run_range_within(
     view: &View,
     options: &RangeOptions,
     budget: &mut RangeBudget,
 ) -> Result<Option<RangeResult>> {
-    run_range_if(view, options, budget, &mut |_| Admission::Admitted)
+    let result = match &options.range {
+        KeyRange::One(key) => Some(single_key(view, key, options, budget)?),
+        _ => many_keys(view, options, budget)?,
+    };
+    Ok(result.filter(|result| budget.take_memory(result.kvs.location_bytes())))
 }
 
-/// Like [`run_range_within`], but also returns `None` if `admit` refuses the size of the result.
-/// Nothing is copied before that.
-pub fn run_range_if(
+/// A version that waits to be sorted.
+struct Candidate {
+    /// Empty unless the reply is made from the keys.
+    key: Box<[u8]>,
+    key_len: usize,
+    found: Found,
+}
+
+/// Finds the versions that a range returns, and counts its keys. It reads only as many keys as it
+/// returns, unless they must be filtered or sorted. `None` if it runs out of steps.
+fn many_keys(
     view: &View,
     options: &RangeOptions,
     budget: &mut RangeBudget,
-    admit: &mut Admit<'_>,
 ) -> Result<Option<RangeResult>> {
-    if let KeyRange::One(key) = &options.range {
-        return single_key(view, key, options, budget);
+    let mut result = RangeResult::default();
+    if options.count_only {
+        result.count = view.count(&options.range, &mut budget.keys_max)?;
+        return Ok((budget.keys_max > 0).then_some(result));
     }
+
     let limit = usize::try_from(options.limit)
         .ok()
         .filter(|limit| *limit > 0)
         .unwrap_or(usize::MAX);
-    let Some(Selection { mut result, keys }) =
-        select(view, options, limit, &mut budget.keys_max, admit)?
-    else {
-        return Ok(None);
-    };
-    if options.sort_by == SortBy::Value && !options.count_only {
-        return by_value(view, options, &keys, limit, result, budget, admit);
-    }
-    if options.keys_only || options.count_only {
-        for (key, found) in &keys {
-            result.kvs.push_key(key, found, options.keys_have_leases);
-        }
-        let bytes = result.kvs.frames().len();
-        if !budget.take_bytes(bytes) {
-            return Ok(None);
-        }
-        let is_admitted = admit(ResultSize::Exactly(bytes)) != Admission::Refused;
-        return Ok(is_admitted.then_some(result));
-    }
-    let versions: Vec<_> = keys.into_iter().map(|(_, found)| found).collect();
-    match view.read_records(&versions, budget.bytes_max, admit)? {
-        None => return Ok(None),
-        Some(Records::Found(found)) => result.found = found,
-        Some(Records::Copied(kvs)) => {
-            budget.take_bytes(kvs.frames().len());
-            result.kvs = kvs;
-        }
-    }
-    Ok(Some(result))
-}
-
-/// What the index says about a range.
-struct Selection {
-    /// Has `count` and `more`. For `keys_only` in key order, it is complete.
-    result: RangeResult,
-    /// The versions to return, in order. If they are to be sorted by value, all that may be
-    /// returned. Their keys are empty unless the reply is made from them.
-    keys: Vec<(Bytes, Found)>,
-}
-
-/// Finds the versions that a range returns, and counts its keys. It reads only as many keys as it
-/// returns, unless they must be filtered or sorted. `None` if it runs out of steps or is refused.
-fn select(
-    view: &View,
-    options: &RangeOptions,
-    limit: usize,
-    steps_left: &mut usize,
-    admit: &mut Admit<'_>,
-) -> Result<Option<Selection>> {
-    let mut result = RangeResult::default();
-    let mut keys = Vec::new();
-    if options.count_only {
-        result.count = view.count(&options.range, steps_left)?;
-        return Ok((*steps_left > 0).then_some(Selection { result, keys }));
-    }
-
     let descends_by_key = options.sort_by == SortBy::Key && options.descend;
     let is_last_keys = descends_by_key && !options.is_filtered() && limit < usize::MAX;
     let scanned = if is_last_keys {
-        view.end_of_range(&options.range, limit + 1, steps_left)?
+        view.end_of_range(&options.range, limit + 1, &mut budget.keys_max)?
     } else {
         options.range.clone()
     };
@@ -244,48 +175,49 @@ fn select(
     let mut rest = (scanned != options.range)
         .then(|| KeyRange::Between(options.range.start().clone(), scanned.start().clone()));
     let stops_at_limit = options.natural_order() || (options.unordered && !options.is_filtered());
-    // Such a reply needs neither records nor sorting, so it is written during the scan.
-    let replies_at_once = options.keys_only && options.natural_order();
 
-    let mut scan = view.scan_within(&scanned, *steps_left)?;
+    let mut scan = view.scan_within(&scanned, budget.keys_max)?;
+    let mut collector = Collector::new(options.shown());
+    let mut unsorted = Vec::new();
     let mut kept = 0;
     while let Some((key, found)) = scan.next_key()? {
         result.count += 1;
-        if result.count == MANY_KEYS && admit(ResultSize::ManyKeys) == Admission::Refused {
-            return Ok(None);
-        }
         if !options.keeps(found) {
             continue;
         }
         kept += 1;
-        if !replies_at_once {
-            let shown_key = if options.keys_only {
-                Bytes::copy_from_slice(key)
-            } else {
-                Bytes::new()
-            };
-            keys.push((shown_key, found.clone()));
+        if !options.natural_order() {
+            unsorted.push(Candidate {
+                key: if options.keys_only { key } else { &[] }.into(),
+                key_len: key.len(),
+                found: found.clone(),
+            });
         } else if kept <= limit {
-            result.kvs.push_key(key, found, options.keys_have_leases);
+            collector.push(key, key.len(), found, budget);
         }
         if kept > limit && stops_at_limit {
             rest = Some(options.range.starting_at(successor(key)));
             break;
         }
-        if keys.len() / 2 > limit.max(SORTED_AT_ONCE) {
-            keep_first(options, &mut keys, limit);
+        if unsorted.len() / 2 > limit.max(SORTED_AT_ONCE) {
+            keep_first(options, &mut unsorted, limit);
         }
     }
-    *steps_left = scan.steps_left();
+    budget.keys_max = scan.steps_left();
     result.more = kept > limit;
-    keep_first(options, &mut keys, limit);
     if let Some(rest) = rest {
-        result.count += view.count(&rest, steps_left)?;
+        result.count += view.count(&rest, &mut budget.keys_max)?;
     }
-    if descends_by_key {
-        keys.reverse();
+    keep_first(options, &mut unsorted, limit);
+    let order = final_order(view, options, &unsorted, &mut budget.keys_max)?;
+    if budget.keys_max == 0 {
+        return Ok(None);
     }
-    Ok((*steps_left > 0).then_some(Selection { result, keys }))
+    for next in order.into_iter().take(limit).map(|at| &unsorted[at]) {
+        collector.push(&next.key, next.key_len, &next.found, budget);
+    }
+    result.kvs = collector.finish(view)?;
+    Ok(Some(result))
 }
 
 /// Whether the records of a range fit in `budget`. Nothing is copied.
@@ -306,43 +238,26 @@ pub fn fits_in_budget(view: &View, range: &KeyRange, budget: &mut RangeBudget) -
     Ok(budget.keys_max > 0)
 }
 
-/// Runs the range of a single key. `None` if its record exceeds the budget.
+/// Runs the range of a single key.
 fn single_key(
     view: &View,
     key: &Bytes,
     options: &RangeOptions,
     budget: &mut RangeBudget,
-) -> Result<Option<RangeResult>> {
-    let Some(found) = view.get(key)? else {
-        return Ok(Some(RangeResult::default()));
-    };
-    let mut result = RangeResult {
-        count: 1,
-        ..RangeResult::default()
-    };
-    if !options.count_only && options.keeps(&found) {
-        // Sorted by value, `keys_only` reads the record and keeps the lease: see `by_value`.
-        if options.sort_by == SortBy::Value {
-            return by_value(
-                view,
-                options,
-                &[(key.clone(), found)],
-                usize::MAX,
-                result,
-                budget,
-                &mut |_| Admission::Admitted,
-            );
+) -> Result<RangeResult> {
+    let mut result = RangeResult::default();
+    if let Some(found) = view.get(key)? {
+        result.count = 1;
+        if !options.count_only && options.keeps(&found) {
+            result.kvs = Collector::one(view, options.shown(), key, &found, budget)?;
         }
-        options.show(view, key, &found, &mut result.kvs)?;
     }
-    Ok(budget
-        .take_bytes(result.kvs.iter().map(<[u8]>::len).sum())
-        .then_some(result))
+    Ok(result)
 }
 
 /// Keeps the `limit` keys that come first in the reply. They are sorted, unless the order is by key
 /// or by value. Equal ones stay in key order, also when descending.
-fn keep_first(options: &RangeOptions, keys: &mut Vec<(Bytes, Found)>, limit: usize) {
+fn keep_first(options: &RangeOptions, keys: &mut Vec<Candidate>, limit: usize) {
     let rank: fn(&Found) -> i64 = match options.sort_by {
         SortBy::Key if options.descend => {
             keys.drain(..keys.len().saturating_sub(limit));
@@ -358,65 +273,26 @@ fn keep_first(options: &RangeOptions, keys: &mut Vec<(Bytes, Found)>, limit: usi
         SortBy::Mod => |found| found.revision.main,
     };
     if options.descend {
-        keys.sort_by_key(|(_, found)| std::cmp::Reverse(rank(found)));
+        keys.sort_by_key(|key| std::cmp::Reverse(rank(&key.found)));
     } else {
-        keys.sort_by_key(|(_, found)| rank(found));
+        keys.sort_by_key(|key| rank(&key.found));
     }
     keys.truncate(limit);
 }
 
-/// Sorts by value, which reads all records even if only keys are returned. As in etcd, the lease is
-/// then returned too. `None` if the records exceed the budget.
-fn by_value(
+/// Returns the positions of the keys that [`keep_first`] has left, in the order of the reply.
+fn final_order(
     view: &View,
     options: &RangeOptions,
-    keys: &[(Bytes, Found)],
-    limit: usize,
-    mut result: RangeResult,
-    budget: &mut RangeBudget,
-    admit: &mut Admit<'_>,
-) -> Result<Option<RangeResult>> {
-    let mut records = Vec::with_capacity(keys.len());
-    for (_, found) in keys {
-        let record = view.record_in_place(found)?;
-        if !budget.take_bytes(record.len()) {
-            return Ok(None);
+    keys: &[Candidate],
+    steps_left: &mut usize,
+) -> Result<Vec<usize>> {
+    match options.sort_by {
+        SortBy::Value => {
+            let versions: Vec<_> = keys.iter().map(|key| &key.found).collect();
+            order_by_value(view, &versions, options.descend, steps_left)
         }
-        records.push((record, found.revision));
+        SortBy::Key if options.descend => Ok((0..keys.len()).rev().collect()),
+        _ => Ok((0..keys.len()).collect()),
     }
-    let mut sorted = Vec::with_capacity(records.len());
-    for (record, revision) in &records {
-        sorted.push((value_of(record, *revision)?, &**record, *revision));
-    }
-    if options.descend {
-        sorted.sort_by(|a, b| b.0.cmp(a.0));
-    } else {
-        sorted.sort_by(|a, b| a.0.cmp(b.0));
-    }
-    sorted.truncate(limit);
-    let shown_bytes = |(value, record, _): &(&[u8], &[u8], _)| {
-        record.len() - if options.keys_only { value.len() } else { 0 }
-    };
-    match admit(ResultSize::Exactly(KvList::framed_bytes(
-        sorted.iter().map(shown_bytes),
-    ))) {
-        Admission::Admitted => {}
-        Admission::InParts => {
-            result.found = sorted.iter().map(|(_, _, revision)| *revision).collect();
-            return Ok(Some(result));
-        }
-        Admission::Refused => return Ok(None),
-    }
-    for (_, record, revision) in sorted {
-        if options.keys_only {
-            let kv = decode_record(Bytes::copy_from_slice(record), revision)?;
-            result.kvs.push(&prost::Message::encode_to_vec(&KeyValue {
-                value: Bytes::new(),
-                ..kv
-            }));
-        } else {
-            result.kvs.push(record);
-        }
-    }
-    Ok(Some(result))
 }

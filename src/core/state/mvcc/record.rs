@@ -43,13 +43,18 @@ pub(crate) fn encode_record(
     revision: Revision,
     version: &Version,
 ) -> Bytes {
-    let mut out = Vec::with_capacity(record_len(key, value, revision, version));
+    let mut out = Vec::with_capacity(record_len(key.len(), value.len(), revision, version));
     write_record(&mut out, key, value, revision, version);
     out.into()
 }
 
 /// Returns the length of a record.
-pub(super) fn record_len(key: &[u8], value: &[u8], revision: Revision, version: &Version) -> usize {
+pub(super) fn record_len(
+    key_len: usize,
+    value_len: usize,
+    revision: Revision,
+    version: &Version,
+) -> usize {
     let int_len = |int: i64| {
         if int == 0 {
             0
@@ -61,7 +66,7 @@ pub(super) fn record_len(key: &[u8], value: &[u8], revision: Revision, version: 
         + int_len(revision.main)
         + int_len(version.version)
         + int_len(version.lease);
-    field_len(key) + field_len(value) + numbers
+    field_len(key_len) + field_len(value_len) + numbers
 }
 
 /// Appends a record to `out`.
@@ -110,7 +115,7 @@ impl DeleteEncoder {
     /// Returns the key and the record for watchers, which share their buffer. See
     /// [`delete_event_record`].
     pub(crate) fn encode(&mut self, key: &[u8], main: i64) -> (Bytes, Bytes) {
-        let key_field = field_len(key);
+        let key_field = field_len(key.len());
         let len = key_field + 1 + encoded_len_varint(main.cast_unsigned());
         if self.buffer.capacity() < len {
             // Small deletes do not keep more memory than they need.
@@ -137,15 +142,15 @@ impl DeleteEncoder {
 /// Returns the stored record of a delete from its record for watchers. As in etcd it has only the
 /// key.
 pub(crate) fn tombstone_of(event: &Bytes, key: &[u8]) -> Bytes {
-    event.slice(..field_len(key))
+    event.slice(..field_len(key.len()))
 }
 
 /// Returns the length of a field of bytes.
-fn field_len(data: &[u8]) -> usize {
-    if data.is_empty() {
+fn field_len(bytes: usize) -> usize {
+    if bytes == 0 {
         0
     } else {
-        1 + encoded_len_varint(data.len() as u64) + data.len()
+        1 + encoded_len_varint(bytes as u64) + bytes
     }
 }
 
@@ -245,7 +250,7 @@ mod tests {
             assert_eq!(ours, theirs.encode_to_vec());
             assert_eq!(
                 ours.len(),
-                record_len(key, value, Revision::new(300, 4), &version)
+                record_len(key.len(), value.len(), Revision::new(300, 4), &version)
             );
             assert_eq!(key_of(&ours, key.len()), key);
             assert_eq!(value_of(&ours, Revision::new(300, 4)).unwrap(), value);

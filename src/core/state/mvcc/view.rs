@@ -12,14 +12,8 @@ use quorate_storage::{
     revision::Revision,
 };
 
-use super::{
-    admission::{Admission, Admit, ResultSize},
-    kv_list::KvList,
-};
+use super::kv_list::KvList;
 use crate::key_range::KeyRange;
-
-/// Above this many bytes, [`View::read_records`] reports the size of a result each time it doubles.
-const RECORDS_REPORTED_BYTES: usize = 1024 * 1024;
 
 /// Records that are copied out of a generation at a time. Its writer waits meanwhile.
 const RECORDS_PER_LOCK: usize = 256;
@@ -30,13 +24,6 @@ pub(super) struct UnflushedChange {
     pub tombstone: bool,
     /// Whether the key existed before the change.
     pub existed: bool,
-}
-
-/// The records of a result.
-pub(crate) enum Records {
-    Copied(KvList),
-    /// Their revisions, if they are to be read in parts.
-    Found(Vec<Revision>),
 }
 
 /// Reads versions at or below its revision. It may keep a read transaction open, so it must not be
@@ -188,88 +175,35 @@ impl View {
             .ok_or(BackendError::Missing(revision))
     }
 
-    /// Returns the records of these versions, in the same order. `None` if they exceed
-    /// `bytes_max`, or if `admit` refuses their size; nothing is copied then.
+    /// Appends the records of these revisions to `list`, in the same order. Those whose content is
+    /// not given are read. None of them may be a tombstone.
     ///
     /// The disk stores records by revision, so they are read in that order. For a large listing
     /// this is several times faster than the order of keys.
-    pub(crate) fn read_records(
+    pub(super) fn copy_records(
         &self,
-        places: &[Found],
-        bytes_max: usize,
-        admit: &mut Admit<'_>,
-    ) -> Result<Option<Records>> {
-        let value_bytes: usize = places
-            .iter()
-            .map(|place| place.version.value_bytes as usize)
-            .sum();
-        if value_bytes > bytes_max {
-            return Ok(None);
-        }
-        let disk = self.disk()?;
-        let mut order: Vec<(Revision, usize)> = Vec::new();
-        let mut records: Vec<&[u8]> = Vec::with_capacity(places.len());
-        for (at, place) in places.iter().enumerate() {
-            if place.record.is_none() {
-                order.push((place.revision, at));
+        wanted: &[(Revision, Option<Bytes>)],
+        list: &mut KvList,
+    ) -> Result<()> {
+        let mut to_read = Vec::new();
+        let mut records = Vec::with_capacity(wanted.len());
+        for (at, (revision, record)) in wanted.iter().enumerate() {
+            if record.is_none() {
+                to_read.push((*revision, at));
             }
-            records.push(place.record.as_deref().unwrap_or_default());
+            records.push(Cow::Borrowed(record.as_deref().unwrap_or_default()));
         }
-        order.sort_unstable();
-        let mut bytes: usize = records.iter().map(|record| record.len()).sum();
-        let mut reported = RECORDS_REPORTED_BYTES;
-        for (revision, at) in order {
-            if bytes > bytes_max {
-                break;
-            }
-            if bytes > reported {
-                if admit(ResultSize::AtLeast(bytes)) == Admission::Refused {
-                    return Ok(None);
-                }
-                reported = 2 * bytes;
-            }
-            let record = disk.get(Table::Record, revision.record_key(false).as_ref())?;
-            records[at] = record.ok_or(BackendError::Missing(revision))?;
-            bytes += unpacked_len(records[at]);
-        }
-        if bytes > bytes_max {
-            return Ok(None);
-        }
-        let framed_bytes = KvList::framed_bytes(records.iter().map(|record| unpacked_len(record)));
-        match admit(ResultSize::Exactly(framed_bytes)) {
-            Admission::Refused => Ok(None),
-            Admission::InParts => Ok(Some(Records::Found(
-                places.iter().map(|place| place.revision).collect(),
-            ))),
-            Admission::Admitted => {
-                let mut list = KvList::with_capacity(framed_bytes);
-                for (place, record) in places.iter().zip(records) {
-                    list.push_stored(disk, place.revision, record)?;
-                }
-                Ok(Some(Records::Copied(list)))
-            }
-        }
-    }
-
-    /// Returns the first of these records, up to about `bytes_max` bytes, but at least one. None of
-    /// them may be a tombstone. They are read in the order of revisions, as in
-    /// [`Self::read_records`].
-    pub fn copy_records(&self, revisions: &[Revision], bytes_max: usize) -> Result<KvList> {
-        let mut order: Vec<(Revision, usize)> = revisions.iter().copied().zip(0..).collect();
-        order.sort_unstable();
-        let mut records = vec![Cow::Borrowed([].as_slice()); revisions.len()];
-        for (revision, at) in order {
+        to_read.sort_unstable();
+        for (revision, at) in to_read {
             records[at] = self.stored_record(revision, false)?;
         }
-        let framed_bytes = KvList::framed_bytes(records.iter().map(|record| unpacked_len(record)));
-        let mut list = KvList::with_capacity(framed_bytes.min(bytes_max));
-        for (revision, record) in revisions.iter().zip(&records) {
-            if !list.is_empty() && list.frames().len() + unpacked_len(record) > bytes_max {
-                break;
-            }
-            list.push_stored(self.disk()?, *revision, record)?;
+        let lengths = records.iter().map(|record| unpacked_len(record));
+        list.reserve(lengths.map(KvList::frame_len).sum());
+        let disk = self.disk()?;
+        for ((revision, _), record) in wanted.iter().zip(&records) {
+            list.push_stored(disk, *revision, record)?;
         }
-        Ok(list)
+        Ok(())
     }
 
     /// Calls `each` with every record from `from` on, in the order of revisions, until it returns

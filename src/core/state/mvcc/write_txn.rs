@@ -247,7 +247,7 @@ impl<'a> WriteTxn<'a> {
     pub(crate) fn delete_range(
         &mut self,
         range: &KeyRange,
-        mut each: impl FnMut(&View, &Bytes, &Found) -> Result<()>,
+        mut each: impl FnMut(&Bytes, &Found) -> Result<()>,
     ) -> Result<usize> {
         let view = self.view();
         if let KeyRange::One(key) = range {
@@ -255,14 +255,14 @@ impl<'a> WriteTxn<'a> {
                 return Ok(0);
             };
             self.delete(key);
-            each(&view, key, &found)?;
+            each(key, &found)?;
             return Ok(1);
         }
         let first = Revision::new(self.main(), self.sub);
         let mut scan = view.scan(range)?;
         while let Some((key, found)) = scan.next_key()? {
             let sub = self.add_delete(key).sub;
-            each(&view, &self.changes[sub as usize].key, found)?;
+            each(&self.changes[sub as usize].key, found)?;
             if (sub - first.sub) as usize == LAYER_STEPS_MIN {
                 // Growing in steps would touch twice the memory. A count that gives up is only a
                 // worse guess.

@@ -51,7 +51,7 @@ fn applied_transaction_lists_only_the_taken_branches() {
     };
     let put_reply = OpReply::Put(PutReply {
         revision: 9,
-        previous: None,
+        previous: Default::default(),
     });
     let nested = OpReply::Txn(TxnReply {
         revision: 0,
@@ -61,7 +61,7 @@ fn applied_transaction_lists_only_the_taken_branches() {
     let deleted = OpReply::Delete(DeleteReply {
         revision: 9,
         deleted: 1,
-        previous: Vec::new(),
+        previous: Default::default(),
     });
     let replies = vec![OpReply::Range(RangeReply::default()), nested, deleted];
     let reply = Reply::Op(OpReply::Txn(TxnReply {

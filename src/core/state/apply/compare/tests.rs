@@ -84,6 +84,7 @@ fn a_sweep_gives_the_same_results_as_separate_compares() {
     let none = RangeBudget {
         keys_max: 0,
         bytes_max: 0,
+        memory_max: 0,
     };
     let mut together = Compares {
         budget: none,

@@ -1,0 +1,157 @@
+//! Turns the reply of a range, put, delete or transaction into a response.
+//!
+//! A large response is still a single message, whose length is sent first. But its records are read
+//! in parts, as fast as the client receives them. So a slow client costs little memory. If the rest
+//! can't be read any more, the stream is reset.
+
+use std::{collections::VecDeque, sync::Arc};
+
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use quorate_state::apply::OpReply;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tonic::Status;
+
+use super::encoding::{Encoder, Piece, SEPARATE_BYTES, response_len};
+use crate::{
+    api::grpc::{
+        credentials::RequestCredentials,
+        error::read_fault,
+        framing::{PREFIX_BYTES, prefix},
+        reads::run_in_turn,
+        response_body::UnaryBody,
+    },
+    server::{Account, Charge, Phase, PinnedRecords, ServerHandle, Work},
+};
+
+/// Parts of one response in memory: one is sent while the next is read.
+const PARTS_IN_MEMORY: usize = 2;
+
+/// Builds the response for `reply`. If that may have located records, `pinned` must cover them.
+///
+/// # Errors
+/// If the message is too large for gRPC.
+pub(super) fn answer(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    reply: OpReply,
+    pinned: Option<PinnedRecords>,
+) -> Result<UnaryBody, Status> {
+    let header = server.header_at(reply.revision());
+    let length = response_len(header.as_ref(), &reply);
+    let mut encoder = Encoder::default();
+    if length < SEPARATE_BYTES {
+        encoder.tail = Vec::with_capacity(PREFIX_BYTES + length);
+    }
+    encoder.tail.extend_from_slice(&prefix(length)?);
+    encoder.response(header.as_ref(), reply);
+    if encoder.pieces.is_empty() {
+        return Ok(UnaryBody::new(encoder.tail.into(), None));
+    }
+
+    encoder.end_piece();
+    let memory = credentials.memory(server);
+    let charged = |piece| {
+        let bytes = match &piece {
+            Piece::Encoded(bytes) => bytes.len(),
+            Piece::Records(records, _) => records.memory_bytes(),
+        };
+        (
+            piece,
+            memory.charge(Phase::Result, size_of::<(Piece, Charge)>() + bytes),
+        )
+    };
+    let rest = Rest {
+        pieces: encoder.pieces.into_iter().map(charged).collect(),
+        pinned,
+        memory: Arc::clone(memory),
+        slots: Arc::new(Semaphore::new(PARTS_IN_MEMORY)),
+    };
+    let parts = stream::try_unfold(rest, Rest::next_part).boxed();
+    Ok(UnaryBody::new(Bytes::new(), Some(parts)))
+}
+
+/// What has not been sent of a large response.
+struct Rest {
+    pieces: VecDeque<(Piece, Charge)>,
+    pinned: Option<PinnedRecords>,
+    memory: Arc<Account>,
+    slots: Arc<Semaphore>,
+}
+
+impl Rest {
+    /// Returns the next bytes of the response and what follows them, or `None` at its end.
+    async fn next_part(mut self) -> Result<Option<(Bytes, Self)>, Status> {
+        let record_bytes = match self.pieces.front_mut() {
+            None => return Ok(None),
+            Some((Piece::Records(records, _), _)) => records.next_bytes(),
+            Some((Piece::Encoded(bytes), _)) => {
+                let bytes = std::mem::take(bytes);
+                self.pieces.pop_front();
+                return Ok(Some((bytes.into(), self)));
+            }
+        };
+        let slot = Arc::clone(&self.slots).acquire_owned().await;
+        let slot = slot.expect("the semaphore is never closed");
+        let pinned = self.pinned.take().expect("located records are pinned");
+        let server = pinned.server.clone();
+        let memory = Arc::clone(&self.memory);
+        let read = move || {
+            let data = self.read(&pinned, self.memory.part_bytes().max(record_bytes))?;
+            self.pinned = Some(pinned);
+            Ok(Some((Bytes::from_owner(Part { data, _slot: slot }), self)))
+        };
+        run_in_turn(&server, &memory, Work::Part(record_bytes), read).await
+    }
+
+    /// Takes as many of the next pieces and records as fit into `bytes_max`.
+    fn read(&mut self, pinned: &PinnedRecords, bytes_max: usize) -> Result<Vec<u8>, Status> {
+        let mut part = Vec::new();
+        while let Some((piece, _)) = self.pieces.front_mut() {
+            let bytes_left = bytes_max - part.len();
+            match piece {
+                Piece::Encoded(bytes) if bytes.len() > bytes_left => break,
+                Piece::Encoded(bytes) => part.append(bytes),
+                Piece::Records(records, field) => {
+                    let bytes_before = records.bytes();
+                    let frames = pinned
+                        .read(records, bytes_left)
+                        .map_err(|error| read_fault(&pinned.server, error))?
+                        .ok_or_else(compacted)?
+                        .into_frames(*field);
+                    if frames.len() != bytes_before - records.bytes() {
+                        return Err(Status::data_loss(
+                            "quorate: a record differs from its size in the index",
+                        ));
+                    }
+                    if part.is_empty() {
+                        part = frames;
+                    } else {
+                        part.extend(frames);
+                    }
+                    if records.bytes() > 0 {
+                        break;
+                    }
+                }
+            }
+            self.pieces.pop_front();
+        }
+        Ok(part)
+    }
+}
+
+/// A part of a response. The HTTP library drops it when it is written to the connection.
+struct Part {
+    data: Vec<u8>,
+    _slot: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for Part {
+    fn as_ref(&self) -> &[u8] {
+        &self.data
+    }
+}
+
+fn compacted() -> Status {
+    Status::unavailable("quorate: history was compacted before the client had read the response")
+}

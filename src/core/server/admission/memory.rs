@@ -1,0 +1,281 @@
+//! The memory that clients may use, and each connection's share of it.
+//!
+//! A call needs memory in three [phases](Phase). Each has its own part of the budget, because a
+//! call must never wait for memory that only its own progress would free.
+//!
+//! ```text
+//!  Request ──── waits for a turn ───► Result ──── waits for a turn ───► Unread ──► client
+//!  the call and its message           where its records are             bytes of the response
+//! ```
+//!
+//! One rule applies to all: **a connection may take more while it holds less than its share of
+//! what is still free.** So a greedy connection stops itself, and leaves memory for the others. A
+//! connection that holds nearly nothing always gets enough for a small call.
+//!
+//! Above its share, work [waits](super::turns). Only a request cannot wait, because it is in memory
+//! already; it is refused. The client port closes connections that do not read while memory is
+//! short.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering::SeqCst},
+};
+
+use quorate_state::mvcc::RangeBudget;
+use tokio::sync::Notify;
+
+use super::turns::{ConnectionTurns, Turns};
+use crate::{config::limits, server::unavailable::Unavailable};
+
+/// The size of a small message, and of the smallest part of a response.
+pub(crate) const SMALL_BYTES: usize = 16 * 1024;
+/// A connection that holds less than this in a phase is always within its share.
+const SHARE_BYTES_MIN: usize = 64 * 1024;
+/// The largest part of a response, unless a single record is larger.
+const PART_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// A part takes what is left of its connection's share, divided by this.
+const PARTS_PER_SHARE: usize = 16;
+
+/// What a call uses memory for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Phase {
+    /// The call itself and its message.
+    Request,
+    /// What a read has found and not sent yet: mainly the locations of records.
+    Result,
+    /// Bytes that wait until the client reads them.
+    Unread,
+}
+
+/// Bytes in each [`Phase`].
+#[derive(Default)]
+struct Usage([AtomicUsize; 3]);
+
+impl Usage {
+    fn of(&self, phase: Phase) -> &AtomicUsize {
+        &self.0[phase as usize]
+    }
+}
+
+/// The memory for all clients of a member. Work that has begun may exceed it.
+pub(crate) struct MemoryBudget {
+    requests_max: usize,
+    unread_max: usize,
+    used: Usage,
+    /// Wakes the waiting work of all connections.
+    pub(super) freed: Notify,
+    pub(super) turns: Turns,
+}
+
+impl MemoryBudget {
+    /// Creates a budget with this many bytes for requests and for unread responses. Results get
+    /// half as much as the latter.
+    pub(crate) fn new(requests_max: usize, unread_max: usize) -> Arc<Self> {
+        Arc::new(Self {
+            requests_max,
+            unread_max,
+            used: Usage::default(),
+            freed: Notify::new(),
+            turns: Turns::of_member(),
+        })
+    }
+
+    /// Opens the account of a connection.
+    pub(crate) fn account(self: &Arc<Self>) -> Arc<Account> {
+        Arc::new(Account {
+            budget: Arc::clone(self),
+            held: Usage::default(),
+            read_bytes: AtomicUsize::new(0),
+            freed: Notify::new(),
+            turns: ConnectionTurns::default(),
+        })
+    }
+
+    pub(crate) fn bytes_max(&self, phase: Phase) -> usize {
+        match phase {
+            Phase::Request => self.requests_max,
+            Phase::Result => self.unread_max.div_ceil(2),
+            Phase::Unread => self.unread_max,
+        }
+    }
+
+    fn used(&self, phase: Phase) -> usize {
+        self.used.of(phase).load(SeqCst)
+    }
+
+    fn free(&self, phase: Phase) -> usize {
+        self.bytes_max(phase).saturating_sub(self.used(phase))
+    }
+
+    /// The bytes by which responses exceed a quarter of their limit. Memory is short if there are
+    /// any.
+    pub(crate) fn excess(&self) -> usize {
+        (self.used(Phase::Result) + self.used(Phase::Unread)).saturating_sub(self.unread_max / 4)
+    }
+
+    /// Lets all waiting work check its share again. Call it periodically: a share also grows when
+    /// other connections free memory, which wakes no work while some is free.
+    pub(crate) fn wake_all(&self) {
+        self.freed.notify_waiters();
+    }
+
+    /// The bytes that a scan may build in one piece. All scans that run at a time then build at
+    /// most the limit for unread responses.
+    pub(crate) fn scan_bytes(&self) -> usize {
+        self.unread_max / super::turns::SCANS_MAX
+    }
+
+    /// Limits what one write may read for its response. Writes are applied in order and cannot
+    /// wait, so they get what is free, and always a minimum.
+    pub(crate) fn range_budget_for_write(&self) -> RangeBudget {
+        RangeBudget {
+            keys_max: limits::WRITE_TXN_KEYS_MAX,
+            bytes_max: SMALL_BYTES,
+            memory_max: self.free(Phase::Result).max(SHARE_BYTES_MIN),
+        }
+    }
+}
+
+/// The memory that one connection holds.
+pub struct Account {
+    pub(crate) budget: Arc<MemoryBudget>,
+    held: Usage,
+    /// Bytes of responses that the client has read so far.
+    pub(crate) read_bytes: AtomicUsize,
+    /// Wakes the waiting work of this connection.
+    pub(super) freed: Notify,
+    pub(super) turns: ConnectionTurns,
+}
+
+impl Account {
+    pub(crate) fn held(&self, phase: Phase) -> usize {
+        self.held.of(phase).load(SeqCst)
+    }
+
+    /// Whether the connection may take `bytes` more. Its share is as much as is free, and half of
+    /// that for unread responses.
+    pub(crate) fn may_take(&self, phase: Phase, bytes: usize) -> bool {
+        let held = self.held(phase);
+        if held < SHARE_BYTES_MIN {
+            return bytes <= SMALL_BYTES || self.budget.free(phase) > 0;
+        }
+        match phase {
+            Phase::Request | Phase::Result => held < self.budget.free(phase),
+            Phase::Unread => held < self.budget.free(phase) / 2,
+        }
+    }
+
+    /// Whether a large response may continue with a part of this size. The smallest part needs no
+    /// share, because each call has at most two of them.
+    pub(super) fn may_take_part(&self, bytes: usize) -> bool {
+        bytes <= SMALL_BYTES || (self.left_for_parts() > 0 && self.may_take(Phase::Unread, bytes))
+    }
+
+    /// The size for the next part of a response. It shrinks as memory fills.
+    pub(crate) fn part_bytes(&self) -> usize {
+        (self.left_for_parts() / PARTS_PER_SHARE).clamp(SMALL_BYTES, PART_BYTES_MAX)
+    }
+
+    /// What is left of the connection's share for parts. That is smaller than its whole share:
+    /// parts leave a quarter of the memory free, and one connection takes at most a twelfth. So
+    /// they never make its events and small responses wait.
+    fn left_for_parts(&self) -> usize {
+        let free = self.budget.free(Phase::Unread);
+        let share = free.saturating_sub(self.budget.unread_max / 4) / 8;
+        share
+            .max(SHARE_BYTES_MIN)
+            .saturating_sub(self.held(Phase::Unread))
+    }
+
+    /// Charges a call or its message.
+    ///
+    /// # Errors
+    /// [`Unavailable::TooManyRequests`] if the connection's requests fill its share.
+    pub(crate) fn charge_request(self: &Arc<Self>, bytes: usize) -> Result<Charge, Unavailable> {
+        if self.may_take(Phase::Request, bytes) {
+            Ok(self.charge(Phase::Request, bytes))
+        } else {
+            Err(Unavailable::TooManyRequests)
+        }
+    }
+
+    /// Counts memory until the result is dropped, even above the share.
+    pub(crate) fn charge(self: &Arc<Self>, phase: Phase, bytes: usize) -> Charge {
+        self.held.of(phase).fetch_add(bytes, SeqCst);
+        self.budget.used.of(phase).fetch_add(bytes, SeqCst);
+        Charge {
+            account: Arc::clone(self),
+            phase,
+            bytes,
+        }
+    }
+}
+
+/// Memory that counts for a connection until this is dropped.
+pub struct Charge {
+    pub(crate) account: Arc<Account>,
+    phase: Phase,
+    bytes: usize,
+}
+
+impl Drop for Charge {
+    fn drop(&mut self) {
+        let Self {
+            account,
+            phase,
+            bytes,
+        } = &*self;
+        let budget = &account.budget;
+        let held_before = account.held.of(*phase).fetch_sub(*bytes, SeqCst);
+        let used_before = budget.used.of(*phase).fetch_sub(*bytes, SeqCst);
+        if *phase == Phase::Request {
+            // No work waits for this memory.
+            return;
+        }
+        let bytes_max = budget.bytes_max(*phase);
+        if used_before >= bytes_max && used_before - bytes < bytes_max {
+            budget.wake_all();
+        } else if held_before >= SHARE_BYTES_MIN {
+            account.freed.notify_waiters();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::iter::from_fn;
+
+    use super::*;
+
+    const MIB: usize = 1 << 20;
+
+    #[test]
+    fn greedy_connections_leave_requests_for_others() {
+        let budget = MemoryBudget::new(8 * MIB, MIB);
+        let take_all = |account: Arc<Account>| {
+            from_fn(|| account.charge_request(MIB).ok()).collect::<Vec<_>>()
+        };
+        let taken = [(); 5].map(|()| take_all(budget.account()));
+        assert_eq!(taken.each_ref().map(Vec::len), [4, 2, 1, 1, 0]);
+        assert!(budget.account().charge_request(SMALL_BYTES).is_ok());
+        drop(taken);
+        assert_eq!(take_all(budget.account()).len(), 4);
+    }
+
+    #[test]
+    fn parts_leave_memory_for_the_events_of_each_connection() {
+        let budget = MemoryBudget::new(MIB, 512 * MIB);
+        let accounts = [(); 50].map(|()| budget.account());
+        let mut parts = Vec::new();
+        for account in &accounts {
+            while account.may_take_part(MIB) {
+                parts.push(account.charge(Phase::Unread, MIB));
+            }
+        }
+        for account in &accounts {
+            assert!(account.held(Phase::Unread) > 0);
+            assert!(account.may_take(Phase::Unread, MIB));
+            assert!(account.may_take_part(account.part_bytes()));
+        }
+    }
+}

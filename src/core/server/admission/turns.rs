@@ -1,0 +1,189 @@
+//! Work that needs a thread or [memory](super::memory) waits here for its turn.
+//!
+//! Each connection has a queue for each kind of [`Work`]. Only the first in that queue competes
+//! with other connections, so a client with few requests is served soon. Work never holds a thread
+//! while it waits for memory.
+
+use std::{pin::pin, sync::Arc};
+
+use futures_util::future::select;
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
+
+use super::memory::{Account, Phase};
+
+/// Scans at a time. Each has a thread, which competes with raft and apply for the processor.
+pub(super) const SCANS_MAX: usize = 8;
+
+/// Work on a blocking thread. Each kind has its own turns, so short work never waits for long work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Work {
+    /// Decodes a large request, which may take many times its size.
+    Decode,
+    /// Visits many keys or leases.
+    Scan,
+    /// Reads the next part of a response, of this many bytes.
+    Part(usize),
+    /// Builds a large piece of JSON.
+    Json,
+}
+
+const KINDS: usize = 4;
+
+impl Work {
+    fn index(self) -> usize {
+        match self {
+            Self::Decode => 0,
+            Self::Scan => 1,
+            Self::Part(_) => 2,
+            Self::Json => 3,
+        }
+    }
+}
+
+/// How much work of each kind may run at a time, in the order of [`Work`].
+pub(super) struct Turns([Arc<Semaphore>; KINDS]);
+
+impl Turns {
+    pub(super) fn of_member() -> Self {
+        Self::new([1, SCANS_MAX, SCANS_MAX, 2])
+    }
+
+    fn new(counts: [usize; KINDS]) -> Self {
+        Self(counts.map(|count| Arc::new(Semaphore::new(count))))
+    }
+
+    async fn take(&self, work: Work) -> OwnedSemaphorePermit {
+        let turn = Arc::clone(&self.0[work.index()]).acquire_owned().await;
+        turn.expect("the semaphore is never closed")
+    }
+}
+
+/// The queues of one connection.
+pub(super) struct ConnectionTurns {
+    running: Turns,
+    /// Held by the first waiting work of each kind, and by the first waiting short read.
+    first: [Mutex<()>; KINDS],
+    first_short_read: Mutex<()>,
+}
+
+impl Default for ConnectionTurns {
+    fn default() -> Self {
+        Self {
+            running: Turns::new([1, 2, 4, 1]),
+            first: Default::default(),
+            first_short_read: Mutex::default(),
+        }
+    }
+}
+
+/// Permission for work to run, until this is dropped.
+pub(crate) struct Turn {
+    _of_connection: OwnedSemaphorePermit,
+    _of_member: OwnedSemaphorePermit,
+}
+
+impl Account {
+    /// Whether there is memory for a read of few keys, which is the normal case.
+    pub(crate) fn may_read(&self) -> bool {
+        self.may_take(Phase::Result, 0) && self.may_take(Phase::Unread, 0)
+    }
+
+    /// Waits until [`Self::may_read`]. Such a read needs no turn.
+    pub(crate) async fn wait_to_read(&self) {
+        let _first = self.turns.first_short_read.lock().await;
+        self.wait_until(|| self.may_read()).await;
+    }
+
+    /// Waits until `work` may run. The caller limits the time.
+    pub(crate) async fn turn(&self, work: Work) -> Turn {
+        let _first = self.turns.first[work.index()].lock().await;
+        let of_connection = self.turns.running.take(work).await;
+        loop {
+            self.wait_until(|| self.has_memory_for(work)).await;
+            let of_member = self.budget.turns.take(work).await;
+            // The work that ran meanwhile may have taken the memory.
+            if self.has_memory_for(work) {
+                return Turn {
+                    _of_connection: of_connection,
+                    _of_member: of_member,
+                };
+            }
+        }
+    }
+
+    fn has_memory_for(&self, work: Work) -> bool {
+        let may_take_much = |phase| self.may_take(phase, usize::MAX);
+        match work {
+            Work::Decode => true,
+            Work::Scan => may_take_much(Phase::Result) && may_take_much(Phase::Unread),
+            Work::Part(bytes) => self.may_take_part(bytes),
+            Work::Json => may_take_much(Phase::Unread),
+        }
+    }
+
+    async fn wait_until(&self, has_memory: impl Fn() -> bool) {
+        loop {
+            // These are created before the check, so that they notice memory that is freed after
+            // it.
+            let own = pin!(self.freed.notified());
+            let any = pin!(self.budget.freed.notified());
+            if has_memory() {
+                return;
+            }
+            select(own, any).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+    use crate::server::MemoryBudget;
+
+    const MIB: usize = 1 << 20;
+
+    #[test]
+    fn connections_take_turns() {
+        let budget = MemoryBudget::new(MIB, MIB);
+        let (busy, other) = (budget.account(), budget.account());
+        let running = busy.turn(Work::Decode).now_or_never().unwrap();
+        let mut waiting = [&busy, &busy, &other].map(|account| account.turn(Work::Decode).boxed());
+        let mut poll = || waiting.each_mut().map(|turn| turn.now_or_never().is_some());
+        assert_eq!(poll(), [false; 3]);
+        drop(running);
+        assert_eq!(poll(), [false, false, true]);
+    }
+
+    #[test]
+    fn scan_waits_for_results_but_their_parts_do_not() {
+        let budget = MemoryBudget::new(MIB, MIB);
+        let (busy, other) = (budget.account(), budget.account());
+        let result = busy.charge(Phase::Result, 10 * MIB);
+        let mut scan = other.turn(Work::Scan).boxed();
+        assert!((&mut scan).now_or_never().is_none());
+        assert!(other.may_read() && !busy.may_read());
+        assert!(busy.turn(Work::Part(10 * MIB)).now_or_never().is_some());
+        drop(result);
+        assert!(scan.now_or_never().is_some());
+    }
+
+    #[test]
+    fn part_waits_until_its_own_client_reads() {
+        let budget = MemoryBudget::new(MIB, 64 * MIB);
+        let account = budget.account();
+        let unread = account.charge(Phase::Unread, 8 * MIB);
+        let mut part = account.turn(Work::Part(MIB)).boxed();
+        assert!((&mut part).now_or_never().is_none());
+        assert!(
+            budget
+                .account()
+                .turn(Work::Part(MIB))
+                .now_or_never()
+                .is_some()
+        );
+        drop(unread);
+        assert!(part.now_or_never().is_some());
+    }
+}

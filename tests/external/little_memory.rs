@@ -1,0 +1,119 @@
+//! A member whose memory the kernel limits to much less than its data.
+
+use std::{fs, path::PathBuf, process};
+
+use futures_util::future::join_all;
+use quorate_proto::etcdserverpb::{
+    DefragmentRequest, DeleteRangeRequest, RangeRequest, SnapshotRequest,
+};
+
+use crate::common::{Cluster, LONG_ELECTION_TIMEOUT, ServerCommand, put, range_all};
+
+const MEMORY_BYTES: usize = 128 << 20;
+const KEYS: usize = 4_000;
+const VALUE_BYTES: usize = 100_000;
+
+/// A control group of version 1, inside the group of this process. Dropping it removes it.
+struct Group(PathBuf);
+
+impl Group {
+    /// Returns `None` if the system uses version 2, where systemd manages the groups.
+    fn create() -> Option<Self> {
+        let groups = fs::read_to_string("/proc/self/cgroup").unwrap();
+        let (_, own) = groups
+            .lines()
+            .find_map(|line| line.split_once(":memory:"))?;
+        let path = format!("/sys/fs/cgroup/memory{own}/quorate-test-{}", process::id());
+        fs::create_dir(&path).expect("run this test as root, with writable control groups");
+        let group = Self(path.into());
+        fs::write(
+            group.0.join("memory.limit_in_bytes"),
+            MEMORY_BYTES.to_string(),
+        )
+        .unwrap();
+        fs::write(group.0.join("memory.swappiness"), "0").unwrap();
+        Some(group)
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        if let Err(error) = fs::remove_dir(&self.0) {
+            eprintln!("cannot remove {}: {error}", self.0.display());
+        }
+    }
+}
+
+/// Returns the words that run a command within the limit.
+fn limited(group: Option<&Group>) -> Vec<String> {
+    let Some(Group(path)) = group else {
+        let line = format!("systemd-run --scope -p MemorySwapMax=0 -p MemoryMax={MEMORY_BYTES}");
+        return line.split(' ').map(str::to_owned).collect();
+    };
+    let script = r#"echo $$ >"$0/cgroup.procs" && exec "$@""#;
+    ["sh", "-c", script, path.to_str().unwrap()]
+        .map(str::to_owned)
+        .into()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_with_128_mib_serves_400_mb_through_lists_snapshot_and_defragmentation() {
+    let group = Group::create();
+    let command = ServerCommand::under_test().behind(limited(group.as_ref()));
+    let cluster = Cluster::start_with(&command, 1, &[LONG_ELECTION_TIMEOUT]).await;
+    let mut c = cluster.clients().await;
+    // The values overlap, but so little of one is in a dictionary that they are not compressed.
+    let mut random = vec![0u8; KEYS * 1000 + VALUE_BYTES];
+    rand::fill(&mut random[..]);
+    let value = |at: usize| &random[at * 1000..][..VALUE_BYTES];
+    for at in 0..KEYS {
+        put(&mut c, format!("k{at:04}"), value(at).to_vec()).await;
+    }
+
+    let lists = (0..KEYS / 100).map(async |hundred| {
+        let list = RangeRequest {
+            key: format!("k{hundred:02}").into(),
+            range_end: format!("k{hundred:02}~").into(),
+            ..Default::default()
+        };
+        let answer = cluster.clients().await.kv.range(list).await;
+        assert_eq!(answer.unwrap().into_inner().kvs.len(), 100);
+    });
+    join_all(lists).await;
+    let all = range_all(&mut c).await.unwrap().kvs;
+    assert!(all.into_iter().map(|kv| kv.value).eq((0..KEYS).map(value)));
+
+    let mut snapshot = c
+        .maintenance
+        .snapshot(SnapshotRequest {})
+        .await
+        .unwrap()
+        .into_inner();
+    let mut bytes = 0;
+    while let Some(chunk) = snapshot.message().await.unwrap() {
+        bytes += chunk.blob.len();
+    }
+    assert!(bytes > KEYS * VALUE_BYTES, "{bytes}");
+    c.maintenance
+        .defragment(DefragmentRequest {})
+        .await
+        .unwrap();
+
+    let delete = DeleteRangeRequest {
+        key: "k".into(),
+        range_end: "l".into(),
+        prev_kv: true,
+    };
+    let deleted =
+        c.kv.delete_range(delete)
+            .await
+            .unwrap()
+            .into_inner()
+            .prev_kvs;
+    assert!(
+        deleted
+            .into_iter()
+            .map(|kv| kv.value)
+            .eq((0..KEYS).map(value))
+    );
+}
