@@ -19,8 +19,6 @@
 //! | `QUORATE_TEST_FAULT_SECS` | duration of the faults in each fault run |
 //! | `QUORATE_TEST_FAULT_SEED` | seed that selects the faults |
 //! | `QUORATE_TEST_FAULT_KEEP` | if set, fault runs keep their directories with logs and history even when they pass |
-//! | `QUORATE_TEST_FAILOVER_KILLS` | number of leaders killed to measure the time without a leader |
-//! | `QUORATE_TEST_FAILOVER_SERVERS` | command lines of other servers to measure too, separated by `;` |
 //! | `QUORATE_TEST_CHANGES_SIZE` | largest cluster size in the fault run with membership changes |
 //! | `QUORATE_TEST_EXPENSIVE` | if set, runs the resource limit cases whose names contain its value; use a release build |
 //! | `QUORATE_TEST_NETWORK_ROUNDS` | number of times that a member loses its data |

@@ -6,13 +6,13 @@
 use quorate_proto::peer as wire;
 use raft::eraftpb::MessageType;
 
-use crate::messages::InvalidMessage;
+use crate::{LogKind, messages::InvalidMessage};
 
 /// The lowest value of [`term_max`]. It applies on a machine whose clock is not set.
 const TERM_MAX_WITHOUT_CLOCK: u64 = 1 << 40;
 /// A term that is at most this far above the member's own is accepted, even with a wrong clock.
 const TERMS_AHEAD_MIN: u64 = 16;
-/// Requests that members forward. They have no term, and all other messages have one.
+/// Requests that members forward. They have no term unless they are bound to one.
 const WITHOUT_TERM: [MessageType; 2] = [MessageType::MsgPropose, MessageType::MsgReadIndex];
 /// How far an index may be ahead of this member's log. A leader needs years to write this many
 /// entries.
@@ -35,9 +35,10 @@ pub(super) fn check(
     last_index: u64,
     unix_millis: u64,
 ) -> Result<(), InvalidMessage> {
-    let needs_term = WITHOUT_TERM
-        .iter()
-        .all(|kind| *kind as i32 != message.r#type);
+    let needs_term = is_bound_proposal(message)
+        || WITHOUT_TERM
+            .iter()
+            .all(|kind| *kind as i32 != message.r#type);
     let has_term = message.term > 0;
     let highest_term = term_max(unix_millis).max(own_term.saturating_add(TERMS_AHEAD_MIN));
     if has_term != needs_term || message.term > highest_term {
@@ -78,6 +79,14 @@ pub(super) fn check(
         }
     }
     Ok(())
+}
+
+/// Whether a message has the form that [`super::Node::forward`] gives it.
+fn is_bound_proposal(message: &wire::Message) -> bool {
+    let is_proposal = |entry: &wire::Entry| entry.r#type == LogKind::Proposal as i32;
+    message.r#type == MessageType::MsgPropose as i32
+        && message.context.len() == size_of::<u64>()
+        && message.entries.iter().all(is_proposal)
 }
 
 /// Checks that the leader's log has the entry that this member began with. `committed` is the index

@@ -169,6 +169,11 @@ impl RaftStorage {
         self.unsynced_bytes
     }
 
+    /// The part of [`Self::unsynced_bytes`] that belongs to the oldest write.
+    pub(crate) fn oldest_unsynced_bytes(&self) -> usize {
+        self.unwritten.front().map_or(0, |write| write.bytes)
+    }
+
     /// Drops durable entries from memory. Those below `needed` are applied, and all active
     /// followers have them.
     pub(crate) fn shrink_window(&mut self, needed: u64) {

@@ -1,209 +1,119 @@
-//! Measures how long a cluster has no leader after its leader is killed.
-//!
-//! After `kill -9`, a client sends a put to both survivors every 10 ms, without waiting for earlier
-//! ones. Two times are measured:
-//!
-//! - the first response to any put;
-//! - the first status of a survivor that names a new leader.
-//!
-//! Followers draw their election timeout from `[timeout, 2 * timeout)`. One follower waits for 1.5
-//! timeouts on average; the first of two waits for less.
-//!
-//! `QUORATE_TEST_FAILOVER_KILLS` sets the number of kills. `QUORATE_TEST_FAILOVER_SERVERS` adds
-//! command lines of other servers, separated by `;`, which are measured in turn with the server
-//! under test.
+//! What the clients of the other members see when members fail. `benches/failover` has the times.
 
-use std::{
-    collections::BTreeMap,
-    env,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_proto::etcdserverpb::{PutRequest, RangeRequest};
+use tonic::Code;
+use tonic_health::{
+    ServingStatus,
+    pb::{HealthCheckRequest, health_client::HealthClient},
 };
 
-use parking_lot::Mutex;
-use quorate_proto::etcdserverpb::PutRequest;
-use tokio::{
-    task::JoinSet,
-    time::{Instant, interval, sleep, timeout},
-};
+use crate::common::{Clients, Cluster, http, put, put_all, range_all, wait_until};
 
-use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, range_all, wait_for};
+const PUTS: usize = 20;
+const KILLED_DEADLINE: Duration = Duration::from_secs(15);
 
-const KILLS: usize = 2;
-const PUT_INTERVAL: Duration = Duration::from_millis(10);
-/// Pause before the next kill, so that heartbeats are regular again.
-const SETTLE: Duration = Duration::from_millis(700);
-
-/// A server with its measurements.
-struct MeasuredServer {
-    name: String,
-    cluster: Cluster,
-    puts: Vec<Duration>,
-    leaders: Vec<Duration>,
-    errors: BTreeMap<String, usize>,
+/// The election timeout of this cluster is longer than the deadline of the requests.
+#[tokio::test]
+async fn killed_leader_is_replaced_without_a_timeout() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let followers = followers_of(&cluster, 1).await;
+    cluster.members[1].kill();
+    let served = tokio::time::timeout(KILLED_DEADLINE, put_and_read(&followers)).await;
+    served.expect("the followers do not wait for their election timeout");
+    assert_applied_once(&cluster, 0).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn killed_leader_is_replaced() {
-    let kills = env::var("QUORATE_TEST_FAILOVER_KILLS")
-        .map_or(KILLS, |text| text.parse().expect("a number of kills"));
-    let mut servers = vec![server("under test".into(), ServerCommand::under_test()).await];
-    for line in env::var("QUORATE_TEST_FAILOVER_SERVERS")
-        .unwrap_or_default()
-        .split(';')
-        .filter(|line| !line.trim().is_empty())
-    {
-        servers.push(server(line.trim().to_owned(), ServerCommand::from_line(line)).await);
-    }
-    for _ in 0..kills {
-        for server in &mut servers {
-            server.kill_leader().await;
-        }
-    }
-    for server in &mut servers {
-        server.report();
-    }
+/// The old leader receives its copies of the proposals after they were proposed again.
+#[tokio::test]
+async fn requests_survive_a_frozen_leader_and_are_applied_once() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    let leader = cluster.leader().await;
+    let followers = followers_of(&cluster, leader).await;
+    cluster.members[leader].pause();
+    put_and_read(&followers).await;
+    cluster.members[leader].resume();
+    assert_applied_once(&cluster, leader).await;
 }
 
-async fn server(name: String, command: ServerCommand) -> MeasuredServer {
-    let cluster = Cluster::start_with(&command, 3, &[]).await;
-    MeasuredServer {
-        name,
-        cluster,
-        puts: Vec::new(),
-        leaders: Vec::new(),
-        errors: BTreeMap::new(),
-    }
-}
+#[tokio::test]
+async fn member_without_a_quorum_says_so_and_serves_serializable_reads() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    let endpoint = cluster.members[0].endpoint();
+    let mut clients = Clients::to(&endpoint).await;
+    put(&mut clients, "key", "before").await;
+    cluster.members[1..]
+        .iter_mut()
+        .for_each(|member| member.pause());
 
-impl MeasuredServer {
-    async fn kill_leader(&mut self) {
-        let old = self.cluster.leader().await;
-        sleep(SETTLE).await;
-        let mut survivors = Vec::new();
-        for i in (0..3).filter(|&i| i != old) {
-            survivors.push(Clients::to(&self.cluster.members[i].endpoint()).await);
-        }
-        let killed_id = survivors[0]
-            .status()
-            .await
-            .expect("a survivor answers")
-            .leader;
-        for clients in &mut survivors {
-            range_all(clients).await.expect("a survivor serves");
-        }
-        let killed_at = Instant::now();
-        self.cluster.members[old].kill();
-        let (put, leader) = tokio::join!(
-            first_put(&survivors, killed_at),
-            first_leader(&survivors, killed_id, killed_at)
-        );
-        let (put, errors) =
-            put.unwrap_or_else(|| panic!("{}: no put within {DEADLINE:?}", self.name));
-        self.puts.push(put);
-        self.leaders
-            .push(leader.unwrap_or_else(|| panic!("{}: no leader within {DEADLINE:?}", self.name)));
-        for error in errors {
-            *self.errors.entry(error).or_default() += 1;
-        }
-        self.cluster.members[old].restart().await;
-        let endpoint = self.cluster.members[old].endpoint();
-        wait_for("the killed member serves again", async || {
-            range_all(&mut Clients::try_to(&endpoint).await?).await.ok()
-        })
-        .await;
-    }
-
-    fn report(&mut self) {
-        let Self {
-            name,
-            puts,
-            leaders,
-            errors,
-            ..
-        } = self;
-        for (what, times) in [("put", puts), ("leader", leaders)] {
-            times.sort_unstable();
-            let min = times[0];
-            let median = times[times.len() / 2];
-            let max = times[times.len() - 1];
-            let mean =
-                times.iter().sum::<Duration>() / u32::try_from(times.len()).expect("few kills");
-            println!(
-                "{name}: {what} after {} kills: min {:.0} ms, median {:.0} ms, mean {:.0} ms, max {:.0} ms",
-                times.len(),
-                1e3 * min.as_secs_f64(),
-                1e3 * median.as_secs_f64(),
-                1e3 * mean.as_secs_f64(),
-                1e3 * max.as_secs_f64(),
-            );
-        }
-        println!("{name}: errors before the first successful put: {errors:?}");
-    }
-}
-
-/// Returns the time of the first successful put, and the errors before it.
-async fn first_put(survivors: &[Clients], killed_at: Instant) -> Option<(Duration, Vec<String>)> {
-    let done = Arc::new(AtomicBool::new(false));
-    let errors = Arc::new(Mutex::new(Vec::new()));
-    let (answered, mut first) = tokio::sync::mpsc::channel(1);
-    let send = async {
-        let mut ticks = interval(PUT_INTERVAL);
-        let mut sends = JoinSet::new();
-        loop {
-            ticks.tick().await;
-            for clients in survivors {
-                let mut kv = clients.kv.clone();
-                let answered = answered.clone();
-                let done = done.clone();
-                let errors = errors.clone();
-                sends.spawn(async move {
-                    let request = PutRequest {
-                        key: "failover".into(),
-                        ..Default::default()
-                    };
-                    match kv.put(request).await {
-                        // The channel has a capacity of one, so only the first is kept.
-                        Ok(_) => drop(answered.try_send(killed_at.elapsed())),
-                        Err(status) if !done.load(Ordering::Relaxed) => {
-                            errors.lock().push(status.message().to_owned());
-                        }
-                        Err(_) => {}
-                    }
-                });
-            }
-        }
+    let refused_read = range_all(&mut clients).await.unwrap_err();
+    let write = PutRequest {
+        key: "key".into(),
+        ..Default::default()
     };
-    let put = tokio::select! {
-        put = timeout(DEADLINE, first.recv()) => put.ok().flatten()?,
-        () = send => return None,
+    let refused_write = clients.kv.put(write).await.unwrap_err();
+    for status in [refused_read, refused_write] {
+        assert_eq!(status.code(), Code::Unavailable);
+        assert_eq!(status.message(), "etcdserver: no leader");
+    }
+    wait_for_health(&clients, ServingStatus::NotServing).await;
+    assert_eq!(http::get(&endpoint, "/health").await.0, 503);
+    let serializable = RangeRequest {
+        key: "key".into(),
+        serializable: true,
+        ..Default::default()
     };
-    done.store(true, Ordering::Relaxed);
-    let errors = std::mem::take(&mut *errors.lock());
-    Some((put, errors))
+    let read = clients.kv.range(serializable).await.unwrap();
+    assert_eq!(read.into_inner().count, 1);
+
+    cluster.members[1..]
+        .iter_mut()
+        .for_each(|member| member.resume());
+    wait_for_health(&clients, ServingStatus::Serving).await;
+    put(&mut clients, "later", "").await;
+    assert_eq!(
+        range_all(&mut clients).await.unwrap().kvs[0].value,
+        "before"
+    );
 }
 
-/// Returns the time when a survivor first named a new leader.
-async fn first_leader(survivors: &[Clients], killed: u64, killed_at: Instant) -> Option<Duration> {
-    let mut survivors = survivors.to_vec();
-    timeout(DEADLINE, async {
-        let mut ticks = interval(PUT_INTERVAL);
-        loop {
-            ticks.tick().await;
-            for clients in &mut survivors {
-                if clients
-                    .status()
-                    .await
-                    .is_ok_and(|status| status.leader != 0 && status.leader != killed)
-                {
-                    return killed_at.elapsed();
-                }
-            }
-        }
+async fn followers_of(cluster: &Cluster, leader: usize) -> [Clients; 2] {
+    let connect =
+        async |step| Clients::to(&cluster.members[(leader + step) % 3usize].endpoint()).await;
+    [connect(1).await, connect(2).await]
+}
+
+/// Sends puts and a linearizable read to each member, without retries.
+async fn put_and_read(members: &[Clients; 2]) {
+    join_all(
+        members
+            .iter()
+            .zip(["a", "b"])
+            .map(async |(clients, prefix)| {
+                let pairs = (0..PUTS).map(|number| (format!("{prefix}{number}"), String::new()));
+                let mut reader = clients.clone();
+                let (_, read) = tokio::join!(put_all(clients, pairs), range_all(&mut reader));
+                read.unwrap();
+            }),
+    )
+    .await;
+}
+
+async fn assert_applied_once(cluster: &Cluster, member: usize) {
+    let mut clients = Clients::to(&cluster.members[member].endpoint()).await;
+    put(&mut clients, "last", "").await;
+    let stored = range_all(&mut clients).await.unwrap().kvs;
+    let versions: Vec<i64> = stored.iter().map(|kv| kv.version).collect();
+    assert_eq!(versions, [1; 2 * PUTS + 1]);
+}
+
+async fn wait_for_health(clients: &Clients, expected: ServingStatus) {
+    let mut health = HealthClient::new(clients.channel.clone());
+    wait_until("the health service follows", async || {
+        let response = health.check(HealthCheckRequest::default()).await.unwrap();
+        response.into_inner().status == expected as i32
     })
-    .await
-    .ok()
+    .await;
 }

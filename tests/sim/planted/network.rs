@@ -15,6 +15,7 @@ pub(crate) fn change_message(bug: Option<Bug>, members: &[Member], message: &mut
         (Some(Bug::VoteForAll), message_type::REQUEST_VOTE_RESPONSE) => message.reject = false,
         (Some(Bug::ProposedTwice | Bug::RetriedWithoutTerm), message_type::PROPOSE) => {
             message.context.clear();
+            message.term = 0;
         }
         (Some(Bug::ReceiptCounted), message_type::HEARTBEAT_RESPONSE) if message.index > 0 => {
             message.r#type = message_type::APPEND_RESPONSE;

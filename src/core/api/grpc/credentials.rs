@@ -288,7 +288,7 @@ pub(crate) fn check_metadata(server: &ServerHandle, headers: &HeaderMap) -> Resu
     {
         return Err(ApiError::InvalidClientApiVersion);
     }
-    if requires_leader(headers) && server.node.status().leader == 0 {
+    if requires_leader(headers) && server.node.status().is_cut_off {
         return Err(ApiError::NoLeader);
     }
     Ok(())

@@ -49,7 +49,7 @@ impl WatchService {
             return Err(Status::unimplemented(""));
         }
         let incoming = Requests::new(&head.headers, body, self.server.limits.message_bytes_max())?;
-        if requires_leader(&head.headers) && self.server.node.status().leader == 0 {
+        if requires_leader(&head.headers) && self.server.node.status().is_cut_off {
             return Err(ApiError::NoLeader.into());
         }
         let credentials = RequestCredentials::of_stream(&head.headers, &head.extensions);

@@ -26,8 +26,13 @@ impl Node {
 
     /// Whether this member cannot serve. A starting member waits for its first leader instead.
     pub(super) fn is_cut_off(&self) -> bool {
-        if self.raw.raft.leader_id != 0 {
-            return self.is_blocked_by_disk();
+        if self.is_blocked_by_disk() {
+            return true;
+        }
+        // A learner never gives up its leader, so the id alone does not show that there is one.
+        let leader = self.raw.raft.leader_id;
+        if self.is_leader() || self.last_contact.is_within(leader, 1) {
+            return false;
         }
         let Some(ticks) = self.ticks_without_leader else {
             return false;

@@ -12,7 +12,9 @@ impl Node {
     /// proposals that it forwards; the caller passes them to [`Self::propose`] in this order.
     /// Those from [`Self::forward`] must be dropped once this member no longer leads in this term.
     pub fn step(&mut self, message: wire::Message) -> Vec<Bytes> {
-        if self.raw.raft.prs().get(message.from).is_some() {
+        let raft = &self.raw.raft;
+        let is_from_leader = message.from != 0 && message.from == raft.leader_id;
+        if is_from_leader || raft.prs().get(message.from).is_some() {
             self.last_contact.record(message.from);
         }
         match self.check_and_convert(message) {
@@ -64,6 +66,7 @@ impl Node {
     /// Whether this member cannot act on such a message in its present state.
     fn must_ignore(&self, kind: MessageType) -> bool {
         match kind {
+            _ if self.is_out_of_backlog() => true,
             // These would make a removed leader commit entries or serve reads.
             MessageType::MsgAppendResponse | MessageType::MsgReadIndex => self.is_removed_leader(),
             // Only a leader has a leadership to transfer.

@@ -100,6 +100,7 @@ impl Node {
     fn take_ready(&mut self) {
         let mut ready = self.raw.ready();
         let number = ready.number();
+        self.disk.last_ready = number;
         let hard_state = self.current_hard_state();
         self.hard_state.assert_allows(hard_state);
         let term_or_vote_changed =
@@ -211,8 +212,13 @@ impl Node {
         } else {
             self.out.committed.extend(committed);
         }
-        self.held_messages
-            .extend(messages.into_iter().map(|message| (last_write, message)));
+        for message in messages {
+            // Each read at the leader makes a stalled follower repeat its last acknowledgement.
+            let held = (last_write, message);
+            if self.held_messages.back() != Some(&held) {
+                self.held_messages.push_back(held);
+            }
+        }
     }
 
     /// Converts committed entries, and remembers their membership changes until they are applied.

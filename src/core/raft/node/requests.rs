@@ -32,7 +32,6 @@ impl Node {
     pub fn forward(&mut self, proposals: impl Iterator<Item = (u64, Bytes)>) {
         let raft = &self.raw.raft;
         let entries = proposals.map(|(number, data)| wire::Entry {
-            term: raft.term,
             index: number,
             data,
             ..Default::default()
@@ -41,6 +40,7 @@ impl Node {
             r#type: MessageType::MsgPropose as i32,
             from: self.options.id,
             to: raft.leader_id,
+            term: raft.term,
             context: Bytes::copy_from_slice(&self.options.start_nonce.to_be_bytes()),
             entries: entries.collect(),
             ..Default::default()
@@ -51,11 +51,11 @@ impl Node {
     pub(super) fn take_forwarded(&mut self, mut message: Message) -> Vec<Bytes> {
         let mut entries = message.take_entries().into_vec();
         if let Ok(nonce) = message.context[..].try_into().map(u64::from_be_bytes) {
-            let leading_term = self.is_leader().then_some(self.raw.raft.term);
+            if !self.is_leader() || message.term != self.raw.raft.term {
+                return Vec::new();
+            }
             let numbers = &mut self.forwarded_proposals;
-            entries.retain(|entry| {
-                Some(entry.term) == leading_term && numbers.accept(message.from, nonce, entry.index)
-            });
+            entries.retain(|entry| numbers.accept(message.from, nonce, entry.index));
         }
         entries.into_iter().map(|entry| entry.data).collect()
     }

@@ -54,7 +54,7 @@ impl Node {
             let oldest_kept = self.log_growth.index_within(LOG_KEPT_BYTES_MAX);
             cut = cut.min(slowest.max(oldest_kept));
         }
-        cut = cut.min(raft.raft_log.applied);
+        cut = cut.min(raft.raft_log.applied).min(self.returned);
 
         let start = self.raw.store().start().index;
         let is_too_large = cut_for_size > start;

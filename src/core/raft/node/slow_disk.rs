@@ -18,10 +18,16 @@ use crate::{LogPoint, convert};
 
 /// A follower accepts no further entries while it has this many bytes that are not synced.
 const UNSYNCED_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// A working disk writes at least this many bytes in a tick.
+const BYTES_PER_TICK_MIN: usize = 1024 * 1024;
 /// A disk is slow when it has lagged for this many election timeouts.
 const SLOW_AFTER_ELECTIONS: usize = 2;
 /// A member transfers its leadership for a slow disk at most once in this many election timeouts.
 const TRANSFER_PAUSE_ELECTIONS: usize = 60;
+/// With a disk that syncs nothing, it tries again after this many.
+const STALLED_TRANSFER_PAUSE_ELECTIONS: usize = 2;
+/// What the `raft` crate keeps of each batch of its output until all earlier writes are synced.
+const BYTES_PER_READY: usize = 64;
 
 /// How this member's disk compares with those of a quorum.
 #[derive(Default)]
@@ -34,7 +40,10 @@ pub(super) struct DiskLag {
     pub stalled_ticks: usize,
     /// Set when `lagging_ticks` reaches its limit, and cleared when it is 0 again.
     pub is_slow: bool,
-    transfer_pause_ticks: usize,
+    /// `None` before the first attempt to transfer leadership.
+    ticks_since_transfer: Option<usize>,
+    /// The number of the last batch of output of the `raft` crate.
+    pub last_ready: u64,
     /// The index of the last change of membership that was committed before its sync.
     unsynced_change: u64,
     /// The index of the last receipt, and the term in which it was sent.
@@ -51,13 +60,27 @@ impl DiskLag {
 impl Node {
     /// Whether so many entries wait for the disk that the caller must drop further appends.
     pub fn is_log_backlog_full(&self) -> bool {
-        self.raw.store().unsynced_bytes() >= UNSYNCED_BYTES_MAX
+        let Some(oldest) = self.unsynced.front() else {
+            return false;
+        };
+        let readies = (self.disk.last_ready - oldest) as usize;
+        self.raw.store().unsynced_bytes() + readies * BYTES_PER_READY >= UNSYNCED_BYTES_MAX
+    }
+
+    /// Whether a follower must ignore all messages, because each answer would take more memory.
+    pub(super) fn is_out_of_backlog(&self) -> bool {
+        self.has_disk_stalled() && self.is_log_backlog_full() && !self.is_leader()
     }
 
     /// Whether the disk has stalled, and this member cannot apply further entries without it.
     pub(super) fn is_blocked_by_disk(&self) -> bool {
-        let has_stalled = self.disk.stalled_ticks >= self.slow_after_ticks();
-        has_stalled && (self.is_log_backlog_full() || self.change_awaits_sync())
+        self.has_disk_stalled() && (self.is_log_backlog_full() || self.change_awaits_sync())
+    }
+
+    /// Whether no sync has ended for two election timeouts, beyond the time that the bytes need.
+    fn has_disk_stalled(&self) -> bool {
+        let ticks_to_write = self.raw.store().oldest_unsynced_bytes() / BYTES_PER_TICK_MIN;
+        self.disk.stalled_ticks >= self.slow_after_ticks() + ticks_to_write
     }
 
     /// Whether a committed change of membership waits for the disk, and all later entries with it.
@@ -83,7 +106,7 @@ impl Node {
         } else {
             0
         };
-        disk.transfer_pause_ticks = disk.transfer_pause_ticks.saturating_sub(1);
+        disk.ticks_since_transfer = disk.ticks_since_transfer.map(|ticks| ticks + 1);
         disk.lagging_ticks = if lags {
             slow_after.min(disk.lagging_ticks + 1)
         } else {
@@ -97,12 +120,25 @@ impl Node {
             disk.is_slow = false;
             tracing::info!("the disk of the raft log has caught up");
         }
-        if lags && disk.is_slow && disk.transfer_pause_ticks == 0 {
+        if (lags && disk.is_slow) || self.is_blocked_by_disk() {
             self.transfer_to_faster_disk();
         }
     }
 
     fn transfer_to_faster_disk(&mut self) {
+        let elections = if self.has_disk_stalled() {
+            STALLED_TRANSFER_PAUSE_ELECTIONS
+        } else {
+            TRANSFER_PAUSE_ELECTIONS
+        };
+        let pause = elections * self.options.election_ticks;
+        if self
+            .disk
+            .ticks_since_transfer
+            .is_some_and(|ticks| ticks < pause)
+        {
+            return;
+        }
         let Some(target) = self.transfer_target() else {
             return;
         };
@@ -110,7 +146,7 @@ impl Node {
             target = %format!("{target:x}"),
             "the disk of the raft log is slow; transferring leadership"
         );
-        self.disk.transfer_pause_ticks = TRANSFER_PAUSE_ELECTIONS * self.options.election_ticks;
+        self.disk.ticks_since_transfer = Some(0);
         self.transfer_leader(target);
     }
 

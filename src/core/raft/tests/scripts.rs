@@ -260,6 +260,7 @@ impl Cluster {
                 role,
                 committed,
                 last_index,
+                is_cut_off,
                 ..
             } = member.node.status();
             let Configuration {
@@ -267,7 +268,8 @@ impl Cluster {
             } = member.node.configuration();
             format!(
                 "{id}: {role:?} term {term} leader {leader} commit {committed} last {last_index} \
-                 voters {voters:?} learners {learners:?}"
+                 voters {voters:?} learners {learners:?}{}",
+                if is_cut_off { " cut off" } else { "" }
             )
         };
         let lines: Vec<String> = self.members.iter().map(describe).collect();

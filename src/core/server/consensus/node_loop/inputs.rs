@@ -90,7 +90,7 @@ impl NodeLoop {
                 Some(snapshot) if message.r#type == message_type::SNAPSHOT => Some(snapshot.index),
                 _ => None,
             };
-            let is_bound = !message.context.is_empty();
+            let is_bound = message.term != 0;
             let proposals = self.node.step(message);
             if !proposals.is_empty() {
                 self.queue_forwarded(proposals, is_bound, now);
