@@ -39,6 +39,17 @@ async fn five_members_survive_all_faults() {
     run_with_go_client(5).await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_with_tls_and_users_survive_all_faults() {
+    for size in [3, 5] {
+        run(RunConfig {
+            is_secured: true,
+            ..RunConfig::new(size, ALL_FAULTS)
+        })
+        .await;
+    }
+}
+
 async fn run_with_go_client(size: usize) {
     let porcupine = Some(programs::go_program("registers").await);
     run(RunConfig {

@@ -79,9 +79,9 @@ async fn members_are_replaced_under_load_in_every_order_and_go_back() {
                 etcd: etcd(release).await,
                 before: orders[there].into(),
                 after: orders[back].into(),
-                is_secured: there == 0,
             };
             run(RunConfig {
+                is_secured: there == 0,
                 mixed: Some(mixed),
                 ..RunConfig::new(3, &[])
             })
@@ -97,11 +97,11 @@ async fn mixed_clusters_survive_faults() {
         for before in [vec![0], vec![0, 1, 2, 0]] {
             let mixed = Mixed {
                 etcd: etcd(release).await,
-                is_secured: before.len() == 1,
                 before,
                 after: Vec::new(),
             };
             run(RunConfig {
+                is_secured: mixed.before.len() == 1,
                 mixed: Some(mixed),
                 ..RunConfig::new(3, FAULTS)
             })

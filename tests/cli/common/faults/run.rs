@@ -56,6 +56,8 @@ pub struct RunConfig {
     pub porcupine: Option<PathBuf>,
     /// Whether to check that the checkers detect changes to the history.
     pub proves_checkers: bool,
+    /// Whether all ports have mutual TLS, and authentication is on.
+    pub is_secured: bool,
     pub mixed: Option<Mixed>,
 }
 
@@ -65,8 +67,6 @@ pub struct Mixed {
     /// The members to swap before the faults, and after them. Each then leads for a while.
     pub before: Vec<usize>,
     pub after: Vec<usize>,
-    /// Whether all ports have mutual TLS, and authentication is on.
-    pub is_secured: bool,
 }
 
 impl RunConfig {
@@ -81,6 +81,7 @@ impl RunConfig {
             seed,
             porcupine: None,
             proves_checkers: false,
+            is_secured: false,
             mixed: None,
         }
     }
@@ -119,6 +120,7 @@ async fn run_all(config: RunConfig) {
         seed,
         porcupine,
         proves_checkers,
+        is_secured,
         mixed,
     } = config;
     let is_full_disk = classes.contains(&Class::FullDisk);
@@ -130,10 +132,7 @@ async fn run_all(config: RunConfig) {
     };
     let mut cluster =
         Cluster::prepare_with_proxies(&command, size, &flags, Some(network.peer_proxy_ports()));
-    let kit = mixed
-        .as_ref()
-        .filter(|mixed| mixed.is_secured)
-        .map(|_| secure(&mut cluster, &network));
+    let kit = is_secured.then(|| secure(&mut cluster, &network));
     let disks = is_full_disk.then(|| mount_small_disks(&mut cluster));
     network.open(
         &cluster
