@@ -207,7 +207,7 @@ fn request_limits(options: &MemberOptions) -> RequestLimits {
         calls_bytes_max: usize::MAX,
         quota_bytes: options.quota_bytes,
         lease_ttl_secs_min: 2,
-        lease_checkpoints: None,
+        lease_checkpoints: false,
         request_timeout: REQUEST_TIMEOUT,
         election_timeout: ELECTION,
         strict_reconfig: options.strict_reconfig,

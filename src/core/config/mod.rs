@@ -191,9 +191,8 @@ pub struct ServerConfig {
     pub socket_reuse_port: bool,
     pub strict_reconfig_check: bool,
     pub max_learners: usize,
-    /// Whether the leader replicates the remaining time of leases. `None` turns that on, except in
-    /// etcd mode.
-    pub lease_checkpoint: Option<bool>,
+    /// Whether the leader replicates the remaining time of leases.
+    pub lease_checkpoint: bool,
     /// Compare the data with the other members before serving clients.
     pub initial_corrupt_check: bool,
     /// The time within which recent changes are compared with other members. `None` turns that off,
@@ -405,7 +404,7 @@ impl Default for ServerConfig {
             auto_repair: false,
             auto_disarm_nospace: true,
             compression: true,
-            lease_checkpoint: None,
+            lease_checkpoint: false,
             metrics_extensive: false,
             tracing: None,
             auth: AuthConfig::default(),

@@ -12,7 +12,7 @@
 //!
 //! On the leader:
 //! - expire leases ([`leases::expiry`](super::leases::expiry)), every 250 ms;
-//! - replicate the remaining time of long leases, every 5 minutes;
+//! - replicate the remaining time of long leases, every 5 minutes if that is turned on;
 //! - decide the cluster version, and raise the format.
 
 use std::time::Duration;

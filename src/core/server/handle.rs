@@ -67,9 +67,8 @@ pub struct RequestLimits {
     pub quota_bytes: i64,
     /// Shortest TTL in seconds. Shorter ones are raised to it.
     pub lease_ttl_secs_min: i64,
-    /// Whether the remaining time of long leases is replicated every 5 minutes. Without a setting
-    /// it is, except in etcd mode.
-    pub lease_checkpoints: Option<bool>,
+    /// Whether the remaining time of long leases is replicated every 5 minutes.
+    pub lease_checkpoints: bool,
     /// How long a request may wait for its verdict.
     pub request_timeout: Duration,
     pub election_timeout: Duration,

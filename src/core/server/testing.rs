@@ -90,7 +90,7 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
             calls_bytes_max: 1 << 20,
             quota_bytes: -1,
             lease_ttl_secs_min: 1,
-            lease_checkpoints: None,
+            lease_checkpoints: false,
             request_timeout: timeout,
             election_timeout: timeout,
             strict_reconfig: true,

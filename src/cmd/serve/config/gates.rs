@@ -24,9 +24,8 @@ const GATES: [&str; 11] = [
 /// The gates with an effect here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Gates {
-    /// Whether the leader replicates the remaining time of leases. `None` leaves that to the
-    /// server.
-    pub lease_checkpoint: Option<bool>,
+    /// Whether the leader replicates the remaining time of leases.
+    pub lease_checkpoint: bool,
     /// Whether a member compares its data with that of the other members before it serves clients.
     pub initial_corrupt_check: bool,
     /// Whether the cheap corruption checks run. The default is on, unlike in etcd.
@@ -61,12 +60,9 @@ pub(crate) fn parse(text: &str) -> Result<Gates, ConfigError> {
         return Err(ConfigError::CheckpointPersistAlone);
     }
     let all_alpha = is_on("AllAlpha", false);
-    let lease_checkpoint = match given.get("LeaseCheckpoint") {
-        None if all_alpha => Some(true),
-        explicit => explicit.copied(),
-    };
+    let is_implied = all_alpha || is_on("LeaseCheckpointPersist", false);
     Ok(Gates {
-        lease_checkpoint,
+        lease_checkpoint: is_on("LeaseCheckpoint", is_implied),
         initial_corrupt_check: is_on("InitialCorruptCheck", all_alpha),
         compact_hash_check: is_on("CompactHashCheck", true),
         set_member_local_addr: is_on("SetMemberLocalAddr", all_alpha),
@@ -78,18 +74,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lease_checkpoints_are_left_to_the_server_unless_given() {
-        assert_eq!(parse("").unwrap().lease_checkpoint, None);
-        assert_eq!(
-            parse("LeaseCheckpoint=true,LeaseCheckpointPersist=true")
-                .unwrap()
-                .lease_checkpoint,
-            Some(true)
-        );
-        assert_eq!(
-            parse(" LeaseCheckpoint=false ").unwrap().lease_checkpoint,
-            Some(false)
-        );
+    fn lease_checkpoints_are_off_unless_given() {
+        let is_on = |gates| parse(gates).unwrap().lease_checkpoint;
+        assert!(is_on("LeaseCheckpoint=true,LeaseCheckpointPersist=true"));
+        assert!(!is_on("") && !is_on(" LeaseCheckpoint=false "));
         assert_eq!(
             parse("LeaseCheckpoint=false,LeaseCheckpointPersist=1"),
             Err(ConfigError::CheckpointPersistAlone)

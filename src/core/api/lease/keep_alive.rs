@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{FutureExt, Stream, StreamExt, stream, stream::BoxStream};
+use futures_util::{FutureExt, Stream, StreamExt, future::join_all, stream, stream::BoxStream};
 use http::Request;
 use prost::Message;
 use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
@@ -28,6 +28,8 @@ use crate::{
 const ANSWERS_AHEAD: usize = 128;
 /// Requests of a stream that are renewed together, with one confirmation of leadership.
 const RENEWALS_AT_ONCE: usize = 1000;
+/// Requests of a stream that are read while a batch waits. Later ones stay in the connection.
+const READ_AHEAD_MAX: usize = 32 * RENEWALS_AT_ONCE;
 /// A request waits this long behind unanswered ones before its lease is renewed ahead of its turn.
 const OVERTAKE_AFTER: Duration = Duration::from_millis(250);
 
@@ -87,7 +89,7 @@ impl Renewals {
     async fn next(&mut self) -> Result<Option<LeaseKeepAliveResponse>, Status> {
         if self.responses.is_empty() {
             self.queue.requests.end_long_turn().await;
-            self.queue.read_requests().await;
+            self.queue.read_requests(RENEWALS_AT_ONCE).await;
             if self.queue.ids.is_empty() {
                 return match self.queue.end.take() {
                     Some(Err(status)) => Err(status),
@@ -108,7 +110,8 @@ impl Renewals {
             queue,
             ..
         } = self;
-        let batch = std::mem::take(&mut queue.ids);
+        let later = queue.ids.split_off(queue.ids.len().min(RENEWALS_AT_ONCE));
+        let batch = std::mem::replace(&mut queue.ids, later);
         let responses = tokio::select! {
             biased;
             responses = service.keep_alive(credentials, &batch) => responses?,
@@ -129,22 +132,23 @@ impl RequestQueue {
         service: &LeaseService,
         credentials: &RequestCredentials,
     ) -> Infallible {
-        self.read_requests().await;
+        self.read_requests(RENEWALS_AT_ONCE).await;
         if self.ids.is_empty() {
             return std::future::pending().await;
         }
         let clock = &service.server.clock;
         loop {
             clock.sleep(OVERTAKE_AFTER).await;
-            self.read_requests().await;
-            let renewal = Box::pin(service.keep_alive(credentials, &self.ids));
-            drop(clock.timeout(OVERTAKE_AFTER, renewal).await);
+            self.read_requests(READ_AHEAD_MAX).await;
+            let batches = self.ids.chunks(RENEWALS_AT_ONCE);
+            let renewals = join_all(batches.map(|ids| service.keep_alive(credentials, ids)));
+            drop(clock.timeout(OVERTAKE_AFTER, renewals).await);
         }
     }
 
     /// Waits until there is a lease to renew, and adds all further requests that have arrived.
-    async fn read_requests(&mut self) {
-        while self.end.is_none() && self.ids.len() < RENEWALS_AT_ONCE {
+    async fn read_requests(&mut self, limit: usize) {
+        while self.end.is_none() && self.ids.len() < limit {
             let next = self.requests.next();
             let request = if self.ids.is_empty() {
                 next.await

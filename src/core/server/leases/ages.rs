@@ -148,7 +148,7 @@ async fn copy_from_leader(server: &ServerHandle, link: &dyn LeaderLink) -> Resul
     }
 }
 
-/// Asks `member` for the ages of `ids` until it answers, for at most two election timeouts.
+/// Asks `member` for the ages of `ids` until it answers, for at most the request timeout.
 async fn ask(
     server: &ServerHandle,
     link: &dyn LeaderLink,
@@ -163,7 +163,7 @@ async fn ask(
             }
         }
     };
-    let limit = server.limits.election_timeout * 2;
+    let limit = server.limits.request_timeout;
     server
         .clock
         .timeout(limit, attempts)

@@ -1,11 +1,7 @@
 //! Lease checkpoints: the leader replicates the remaining time of long leases every 5 minutes.
 //!
-//! Without them, each new leader would begin with the full time to live. A renewal clears the
-//! checkpoint of its lease.
-//!
-//! Without its gate `LeaseCheckpoint`, etcd clears no checkpoint, and renews a lease only for that
-//! time ever after. So in etcd mode, checkpoints need the gate. Source: etcd 3.7, `Renew` in
-//! `server/lease/lessor.go`.
+//! As in etcd, they need the feature gate `LeaseCheckpoint`. They limit how much a restart of all
+//! members prolongs a lease. A renewal clears the checkpoint of its lease, and waits for that entry.
 
 use std::time::Duration;
 
@@ -33,11 +29,7 @@ pub(crate) async fn run_lease_checkpoints(server: &ServerHandle) {
 
 /// Writes the remaining times in slices, since there may be a million leases.
 async fn write_checkpoints(server: &ServerHandle) {
-    let is_enabled = match server.limits.lease_checkpoints {
-        Some(setting) => setting,
-        None => !server.state.is_etcd_mode(),
-    };
-    if !is_enabled {
+    if !server.limits.lease_checkpoints {
         return;
     }
     let mut last = None;
@@ -99,7 +91,7 @@ pub(crate) async fn clear_outdated_checkpoints(server: &ServerHandle) {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
-    use quorate_state::{apply::Proposal, membership::Membership};
+    use quorate_state::apply::Proposal;
     use quorate_storage::backend::Generation;
 
     use super::*;
@@ -113,38 +105,25 @@ mod tests {
 
     /// Regression: after this member had led, etcd renewed a lease of 700 s for only 400 s.
     #[test]
-    fn checkpoints_in_etcd_mode_need_the_gate() {
-        for (gate, is_etcd_mode, is_written) in [
-            (None, true, false),
-            (Some(true), true, true),
-            (Some(false), false, false),
-        ] {
-            let mut parts = isolated_parts(Duration::from_secs(60), Clock::System);
-            parts.limits.lease_checkpoints = gate;
-            let server = ServerHandle::new(parts);
-            if is_etcd_mode {
-                server.state.enter_etcd_mode(&Membership::default());
-            }
-            assert!(
-                server
-                    .state
-                    .lessor
-                    .write()
-                    .grant(1, 700, &Generation::default())
-            );
-            server.leases.leadership(1, true);
-            server.leases.applied(1, &[], Clock::System.now());
-            let waits_for_proposal = write_checkpoints(&server).now_or_never().is_none();
-            assert_eq!(
-                waits_for_proposal, is_written,
-                "gate {gate:?}, etcd mode {is_etcd_mode}"
-            );
-        }
+    fn checkpoints_need_the_gate() {
+        let server = isolated_server();
+        assert!(
+            server
+                .state
+                .lessor
+                .write()
+                .grant(1, 700, &Generation::default())
+        );
+        server.leases.leadership(1, true);
+        server.leases.applied(1, &[], Clock::System.now());
+        assert!(write_checkpoints(&server).now_or_never().is_some());
     }
 
     #[test]
     fn only_long_leases_get_a_checkpoint() {
-        let server = isolated_server();
+        let mut parts = isolated_parts(Duration::from_secs(60), Clock::System);
+        parts.limits.lease_checkpoints = true;
+        let server = ServerHandle::new(parts);
         for (id, ttl_secs) in [(-5, 600), (1, 60), (2, 900)] {
             assert!(
                 server

@@ -19,9 +19,8 @@ const OUTAGE_ELECTIONS: u32 = 5;
 /// The state behind the heartbeats of one member.
 #[derive(Default)]
 pub(super) struct Heartbeats {
-    /// The leases of each call in progress, by the number of the call.
-    announced: BTreeMap<u64, Vec<i64>>,
-    calls: u64,
+    /// The leases that are being renewed, each with the number of its calls.
+    announced: BTreeMap<i64, usize>,
     /// When the last heartbeat was sent or received.
     last: Option<Instant>,
 }
@@ -30,11 +29,18 @@ impl LeaseClock {
     /// Attaches `ids` to all heartbeats until the result is dropped.
     pub(super) fn announce(&self, ids: Vec<i64>) -> impl Send {
         let mut heartbeats = self.heartbeats.lock();
-        heartbeats.calls += 1;
-        let call = heartbeats.calls;
-        heartbeats.announced.insert(call, ids);
-        scopeguard::guard(call, |call| {
-            self.heartbeats.lock().announced.remove(&call);
+        for id in &ids {
+            *heartbeats.announced.entry(*id).or_default() += 1;
+        }
+        scopeguard::guard(ids, |ids| {
+            let announced = &mut self.heartbeats.lock().announced;
+            for id in ids {
+                let calls = announced.get_mut(&id).expect("it was counted above");
+                *calls -= 1;
+                if *calls == 0 {
+                    announced.remove(&id);
+                }
+            }
         })
     }
 
@@ -43,12 +49,10 @@ impl LeaseClock {
         for message in messages.iter_mut().filter(|sent| sent.r#type == HEARTBEAT) {
             self.note_heartbeat(now());
             let heartbeats = self.heartbeats.lock();
-            let announced = heartbeats.announced.values().flatten();
-            let ids: Vec<_> = announced.take(IDS_MAX + 1).copied().collect();
-            if ids.len() > IDS_MAX {
+            if heartbeats.announced.len() > IDS_MAX {
                 message.renews_all_leases = true;
             } else {
-                message.renewed_leases = ids;
+                message.renewed_leases = heartbeats.announced.keys().copied().collect();
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Renewals and remaining times of leases, answered by the leader.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use quorate_proto::{
     etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest},
@@ -27,84 +27,122 @@ pub(crate) async fn renew_leases_here(
     server: &ServerHandle,
     ids: &[i64],
 ) -> Result<Option<Vec<i64>>, Unavailable> {
-    let Some(renewals) = renew_until_decided(server, ids).await? else {
+    let Some(mut renewals) = renew_until_decided(server, ids).await? else {
         return Ok(None);
     };
-
-    let mut ttls = vec![0; ids.len()];
-    let mut checkpoints = Vec::new();
-    for ((ttl, &id), renewal) in ttls.iter_mut().zip(ids).zip(renewals) {
-        if let Renewal::Renewed {
-            ttl_secs,
-            was_checkpointed,
-        } = renewal
-        {
-            server.metrics.lease_renewed.inc();
-            *ttl = ttl_secs;
-            if was_checkpointed {
-                checkpoints.push(LeaseCheckpoint {
-                    id,
-                    remaining_ttl: 0,
-                });
-            }
-        }
-    }
     // A checkpoint from before the renewal would shorten the lease at the next leader.
+    let checkpoints: Vec<_> = ids
+        .iter()
+        .zip(&renewals)
+        .filter(|(_, renewal)| {
+            matches!(
+                renewal,
+                Renewal::Renewed {
+                    was_checkpointed: true,
+                    ..
+                }
+            )
+        })
+        .map(|(&id, _)| LeaseCheckpoint {
+            id,
+            remaining_ttl: 0,
+        })
+        .collect();
     if !checkpoints.is_empty() {
-        let command = Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints });
-        let outcome = Box::pin(server.propose(command)).await?;
-        if outcome.is_err() {
-            return Ok(None);
+        match Box::pin(clear_and_renew(server, ids, checkpoints)).await? {
+            Some(again) => renewals = again,
+            None => return Ok(None),
         }
     }
-    Ok(Some(ttls))
+    let ttl_of = |renewal| match renewal {
+        Renewal::Renewed { ttl_secs, .. } => {
+            server.metrics.lease_renewed.inc();
+            ttl_secs
+        }
+        Renewal::Gone | Renewal::Expired => 0,
+    };
+    Ok(Some(renewals.into_iter().map(ttl_of).collect()))
+}
+
+/// Proposes `checkpoints`, and keeps renewing the leases until that entry is applied.
+async fn clear_and_renew(
+    server: &ServerHandle,
+    ids: &[i64],
+    checkpoints: Vec<LeaseCheckpoint>,
+) -> Result<Option<Vec<Renewal>>, Unavailable> {
+    let command = Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints });
+    let mut clearing = pin!(server.propose(command));
+    loop {
+        let cleared = server.clock.timeout(RENEW_AGAIN_AFTER, &mut clearing).await;
+        let renewals = renew_until_decided(server, ids).await?;
+        match cleared {
+            Ok(outcome) => return Ok(outcome?.ok().and(renewals)),
+            Err(_) if renewals.is_none() => return Ok(None),
+            Err(_) => {}
+        }
+    }
 }
 
 /// Repeats the renewals until each lease is either renewed or certainly gone. An expired lease is
 /// gone once it is revoked. Returns `None` if this member no longer leads.
+///
+/// A client counts the TTL from the response. So each pass renews and confirms all leases again.
 async fn renew_until_decided(
     server: &ServerHandle,
     ids: &[i64],
 ) -> Result<Option<Vec<Renewal>>, Unavailable> {
     let clock = &server.clock;
     let leases = &server.leases;
-    let arrived = clock.now();
     let term = server.node.status().term;
-    let committed = if server.decides_alone() {
-        leases.unapplied.lock().last_index
-    } else {
-        if leases.renew(term, ids, arrived).is_none() {
-            return Ok(None);
-        }
-        let _announced = leases.announce(ids.to_vec());
-        match server.confirmed_commit_index().await {
-            // In a later term, another leader may have answered the round.
-            _ if server.node.status().term != term => return Ok(None),
-            index => index?,
-        }
-    };
-    loop {
+    let mut now = clock.now();
+    let deadline = now + server.limits.request_timeout;
+    let mut committed_at_arrival = None;
+    while now < deadline {
         let applied = server.progress.index();
-        let is_behind = leases.unapplied.lock().may_change(ids, applied, committed);
-        // A client counts the TTL from the response. So each pass renews all leases again.
-        let now = clock.now();
         let Some(renewals) = leases.renew(term, ids, now) else {
             return Ok(None);
         };
-        if !is_behind && !renewals.contains(&Renewal::Expired) {
-            return Ok(Some(renewals));
-        }
-        if now >= arrived + server.limits.request_timeout {
-            return Err(Unavailable::Timeout);
-        }
-        let _announced = leases.announce(ids.to_vec());
+        let Some(committed) = confirm_renewals(server, term, ids, &renewals).await? else {
+            return Ok(None);
+        };
+        let committed = *committed_at_arrival.get_or_insert(committed);
+        let is_behind = leases.unapplied.lock().may_change(ids, applied, committed);
         if is_behind {
             let caught_up = server.progress.reached(committed);
             // After a timeout, the next pass is due as well.
             let _ = Box::pin(clock.timeout(RENEW_AGAIN_AFTER, caught_up)).await;
-        } else {
+        } else if renewals.contains(&Renewal::Expired) {
             Box::pin(leases.wait_for_revocation(clock)).await;
+        } else if server.decides_alone()
+            || leases.renew(term, ids, clock.now()).as_ref() == Some(&renewals)
+        {
+            // No lease was granted or revoked during the round.
+            return Ok(Some(renewals));
         }
+        now = clock.now();
+    }
+    Err(Unavailable::Timeout)
+}
+
+/// Lets a quorum know of the renewed leases. Returns the commit index, or `None` after `term`.
+async fn confirm_renewals(
+    server: &ServerHandle,
+    term: u64,
+    ids: &[i64],
+    renewals: &[Renewal],
+) -> Result<Option<u64>, Unavailable> {
+    if server.decides_alone() {
+        return Ok(Some(server.leases.unapplied.lock().last_index));
+    }
+    let renewed = ids
+        .iter()
+        .zip(renewals)
+        .filter(|(_, renewal)| matches!(renewal, Renewal::Renewed { .. }));
+    let _announced = server.leases.announce(renewed.map(|(id, _)| *id).collect());
+    match server.confirmed_commit_index().await {
+        // In a later term, another leader may have answered the round.
+        _ if server.node.status().term != term => Ok(None),
+        index => index.map(Some),
     }
 }
 

@@ -469,11 +469,8 @@ impl Metrics {
         for (name, is_on) in [
             ("CompactHashCheck", config.hash_check_interval.is_some()),
             ("InitialCorruptCheck", config.initial_corrupt_check),
-            ("LeaseCheckpoint", config.lease_checkpoint.unwrap_or(true)),
-            (
-                "LeaseCheckpointPersist",
-                config.lease_checkpoint.unwrap_or(true),
-            ),
+            ("LeaseCheckpoint", config.lease_checkpoint),
+            ("LeaseCheckpointPersist", config.lease_checkpoint),
             ("PriorityRequest", true),
         ] {
             self.feature_enabled

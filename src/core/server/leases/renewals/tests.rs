@@ -112,6 +112,11 @@ fn answer_waits_for_a_committed_entry_about_its_lease() {
         answer_read(&server, 1);
         assert!(renewal.as_mut().now_or_never().is_none());
         apply(&server, effect);
+        assert!(
+            renewal.as_mut().now_or_never().is_none(),
+            "it may be deposed by now"
+        );
+        answer_read(&server, 1);
         assert_eq!(renewal.now_or_never(), Some(Ok(Some(ttls.to_vec()))));
     }
 }
@@ -157,6 +162,8 @@ async fn lease_has_its_full_ttl_after_a_wait_for_an_expired_one() {
     );
     pass(10);
     apply(&server, Effect::LeaseRevoked { id: 8 });
+    assert!(renewal.as_mut().now_or_never().is_none());
+    answer_read(&server, 1);
     assert_eq!(renewal.await, Ok(Some(vec![600, 0])));
     assert_eq!(
         server.leases.time_left(7, server.clock.now()),
