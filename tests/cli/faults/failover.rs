@@ -81,7 +81,7 @@ async fn member_without_a_quorum_says_so_and_serves_serializable_reads() {
 
 async fn followers_of(cluster: &Cluster, leader: usize) -> [Clients; 2] {
     let connect =
-        async |step| Clients::to(&cluster.members[(leader + step) % 3usize].endpoint()).await;
+        async |step: usize| Clients::to(&cluster.members[(leader + step) % 3].endpoint()).await;
     [connect(1).await, connect(2).await]
 }
 
