@@ -134,10 +134,12 @@ impl SweepProgress {
         sweep.pins_from = sweep.pins_from.max(revision);
     }
 
-    /// Ends all pins. Must be called before a received snapshot replaces the state, which may lack
-    /// the pinned revisions.
+    /// Ends all pins, also those that begin before [`Self::reset`]. Must be called before a
+    /// received snapshot replaces the state, which may lack the pinned revisions.
     pub(crate) fn end_pins(&self) {
-        self.sweep.lock().replaced += 1;
+        let mut sweep = self.sweep.lock();
+        sweep.replaced += 1;
+        sweep.pins_from = i64::MAX;
     }
 
     /// Starts again with the revisions of a received snapshot that replaced the state.
@@ -318,6 +320,17 @@ mod tests {
         assert!(!of_old_state.holds());
         progress.reset(150, 30);
         assert!(!of_old_state.holds() && progress.pin(150).holds());
+    }
+
+    /// Its read may have located records in the old state. Their absence is no damage.
+    #[test]
+    fn pin_that_begins_during_an_installation_does_not_hold() {
+        let progress = Arc::new(SweepProgress::new(-1, -1));
+        progress.end_pins();
+        let pin = progress.pin(10);
+        assert!(!pin.holds());
+        progress.reset(150, 30);
+        assert!(!pin.holds());
     }
 
     #[test]
