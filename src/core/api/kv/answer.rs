@@ -132,6 +132,11 @@ impl Rest {
                     if records.bytes() > 0 {
                         break;
                     }
+                    if records.is_keys_only() {
+                        // Many such lists fit into a part, and each may read large values.
+                        self.pieces.pop_front();
+                        break;
+                    }
                 }
             }
             self.pieces.pop_front();

@@ -95,6 +95,32 @@ mod tests {
         assert_eq!(pinned.read(&mut records, 100).unwrap().unwrap().len(), 1);
     }
 
+    #[test]
+    fn keys_of_large_values_are_read_in_several_parts() {
+        let server = isolated_server();
+        let mut disk = WriterDisk::default();
+        let mut txn = WriteTxn::begin(&server.state.store, &mut disk);
+        let value = vec![7; 2 << 20];
+        for key in ["a", "b", "c"] {
+            txn.put(&key.into(), &value, 0, None);
+        }
+        let mut budget = RangeBudget {
+            bytes_max: 0,
+            ..RangeBudget::UNLIMITED
+        };
+        let options = RangeOptions {
+            keys_only: true,
+            ..RangeOptions::all(KeyRange::Between("a".into(), "d".into()))
+        };
+        let view = txn.view();
+        let found = run_range_within(&view, &options, &mut budget);
+        txn.end();
+        let mut keys = found.unwrap().unwrap().kvs.located.unwrap();
+        assert_eq!(keys.read(&view, 1000).unwrap().len(), 2);
+        assert_eq!(keys.read(&view, 1000).unwrap().len(), 1);
+        assert_eq!(keys.bytes(), 0);
+    }
+
     /// Regression: a member that installed a snapshot took the missing records for damage, and
     /// stopped.
     #[test]

@@ -17,6 +17,10 @@ use super::{
     view::View,
 };
 
+/// A read of keys without their values ends after this many bytes of records. Its result is small,
+/// so the size of that does not limit the work.
+const RECORD_BYTES_FOR_KEYS: usize = 4 << 20;
+
 /// What a reply shows of each version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Shown {
@@ -90,29 +94,33 @@ impl Located {
         size_of::<Self>() + self.locations.len() * size_of::<Location>()
     }
 
-    /// Removes and reads as many records as fit into `bytes_max`. The revision of `view` does not
-    /// matter.
+    /// Whether the reply leaves out the values. They must be read nevertheless.
+    pub fn is_keys_only(&self) -> bool {
+        self.shown != Shown::Record
+    }
+
+    /// Removes and reads as many records as fit into `bytes_max`, or fewer if it leaves out large
+    /// values. The revision of `view` does not matter.
     ///
     /// # Errors
     /// [`Missing`](quorate_storage::backend::BackendError::Missing) if a sweep has deleted one of
     /// them, and those of the disk.
     pub fn read(&mut self, view: &View, mut bytes_max: usize) -> Result<KvList> {
-        let mut records = Vec::new();
-        while let Some(&Location { main, sub, bytes }) = self.locations.front()
-            && bytes as usize <= bytes_max
-        {
-            self.locations.pop_front();
-            self.bytes -= bytes as usize;
-            bytes_max -= bytes as usize;
-            records.push((Revision::new(main, sub), None));
-        }
         let mut list = KvList::default();
         let Shown::Key { with_lease } = self.shown else {
+            let mut records = Vec::new();
+            while let Some(revision) = self.take_next(&mut bytes_max) {
+                records.push((revision, None));
+            }
             view.copy_records(&records, &mut list)?;
             return Ok(list);
         };
-        for (revision, _) in records {
+        let mut record_bytes = 0;
+        while record_bytes < RECORD_BYTES_FOR_KEYS
+            && let Some(revision) = self.take_next(&mut bytes_max)
+        {
             let record = view.record_at(revision, false)?.into_owned();
+            record_bytes += record.len();
             let mut kv = decode_record(record.into(), revision)?;
             kv.value = Bytes::new();
             if !with_lease {
@@ -121,5 +129,14 @@ impl Located {
             list.push(&kv.encode_to_vec());
         }
         Ok(list)
+    }
+
+    /// Removes the next location if its record fits into `bytes_left`, and subtracts its size.
+    fn take_next(&mut self, bytes_left: &mut usize) -> Option<Revision> {
+        let Location { main, sub, bytes } = *self.locations.front()?;
+        *bytes_left = bytes_left.checked_sub(bytes as usize)?;
+        self.locations.pop_front();
+        self.bytes -= bytes as usize;
+        Some(Revision::new(main, sub))
     }
 }
