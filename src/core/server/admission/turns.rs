@@ -9,7 +9,7 @@ use std::{pin::pin, sync::Arc};
 use futures_util::future::select;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
-use super::memory::{Account, Phase};
+use super::memory::{Account, Phase, SMALL_BYTES};
 
 /// Scans at a time. Each has a thread, which competes with raft and apply for the processor.
 pub(super) const SCANS_MAX: usize = 8;
@@ -64,6 +64,8 @@ pub(super) struct ConnectionTurns {
     /// Held by the first waiting work of each kind, and by the first waiting short read.
     first: [Mutex<()>; KINDS],
     first_short_read: Mutex<()>,
+    /// Small parts need no memory, so they do not queue behind a large part that waits for it.
+    first_small_part: Mutex<()>,
 }
 
 impl Default for ConnectionTurns {
@@ -72,6 +74,7 @@ impl Default for ConnectionTurns {
             running: Turns::new([1, 2, 4, 1]),
             first: Default::default(),
             first_short_read: Mutex::default(),
+            first_small_part: Mutex::default(),
         }
     }
 }
@@ -96,7 +99,11 @@ impl Account {
 
     /// Waits until `work` may run. The caller limits the time.
     pub(crate) async fn turn(&self, work: Work) -> Turn {
-        let _first = self.turns.first[work.index()].lock().await;
+        let queue = match work {
+            Work::Part(bytes) if bytes <= SMALL_BYTES => &self.turns.first_small_part,
+            _ => &self.turns.first[work.index()],
+        };
+        let _first = queue.lock().await;
         let of_connection = self.turns.running.take(work).await;
         loop {
             self.wait_until(|| self.has_memory_for(work)).await;
@@ -167,6 +174,15 @@ mod tests {
         assert!(busy.turn(Work::Part(10 * MIB)).now_or_never().is_some());
         drop(result);
         assert!(scan.now_or_never().is_some());
+    }
+
+    #[test]
+    fn small_part_passes_a_part_that_waits_for_memory() {
+        let account = MemoryBudget::new(MIB, 64 * MIB).account();
+        let _unread = account.charge(Phase::Unread, 8 * MIB);
+        let mut large = account.turn(Work::Part(MIB)).boxed();
+        assert!((&mut large).now_or_never().is_none());
+        assert!(account.turn(Work::Part(100)).now_or_never().is_some());
     }
 
     #[test]
