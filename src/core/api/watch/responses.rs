@@ -72,6 +72,8 @@ impl Stream for ResponseStream {
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         if self.pieces.is_empty() {
+            // A response that waits here counts for no limit, so it stays in its queue if possible.
+            ready!(self.poll_memory(0, cx));
             let delivery = ready!(self.responses.poll_next(cx))?;
             let may_fragment = delivery.may_fragment;
             let message = WatchMessage::new(self.server.header(), delivery);
