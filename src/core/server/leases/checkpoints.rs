@@ -121,7 +121,7 @@ mod tests {
 
     #[test]
     fn only_long_leases_get_a_checkpoint() {
-        let mut parts = isolated_parts(Duration::from_secs(60), Clock::System);
+        let mut parts = isolated_parts(Duration::from_secs(1), Clock::System);
         parts.limits.lease_checkpoints = true;
         let server = ServerHandle::new(parts);
         for (id, ttl_secs) in [(-5, 600), (1, 60), (2, 900)] {

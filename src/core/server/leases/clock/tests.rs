@@ -256,7 +256,7 @@ fn id_that_is_granted_again_does_not_inherit_an_age() {
 #[test]
 fn member_that_may_have_missed_renewals_counts_all_leases_as_renewed() {
     let causes: [fn(&World); 3] = [
-        |world| world.hear(&vec![9; IDS_MAX + 1], 20.0),
+        |world| world.hear(&(9..).take(IDS_MAX + 1).collect::<Vec<_>>(), 20.0),
         |world| {
             world
                 .clock
