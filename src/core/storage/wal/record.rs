@@ -120,6 +120,9 @@ impl Message for RawEntry {
 
     /// The engine calls this. The default would go through the library's stream, which is slower.
     fn write_to_vec(&self, out: &mut Vec<u8>) -> ProtobufResult<()> {
+        // The engine appends an index and a checksum. That must not move a large entry.
+        let bytes = self.compute_size() as usize;
+        out.reserve(bytes + bytes / 16);
         for part in [&self.head[..], &self.context, &self.data] {
             out.extend_from_slice(part);
         }

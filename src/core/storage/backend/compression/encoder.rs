@@ -4,7 +4,10 @@ use std::io;
 
 use zstd::{bulk, zstd_safe::CParameter};
 
-use super::limits::{HEADER_BYTES, LEVEL, RATIO_MAX, RECORD_BYTES_MIN, TRAILER_BYTES};
+use super::limits::{
+    HEADER_BYTES, LEVEL, PROBED_BYTES_MIN, PROBES, RATIO_MAX, RECORD_BYTES_MIN, SAMPLE_BYTES,
+    TRAILER_BYTES,
+};
 use crate::backend::{Batch, Result, Table};
 
 /// Compresses records with one dictionary.
@@ -32,7 +35,7 @@ impl Encoder {
 
     /// Returns the compressed record, or `None` if it is to stay plain.
     pub(super) fn pack(&mut self, record: &[u8]) -> Option<Vec<u8>> {
-        if record.len() < RECORD_BYTES_MIN {
+        if record.len() < RECORD_BYTES_MIN || self.looks_random(record) {
             return None;
         }
         let frame = self
@@ -52,6 +55,20 @@ impl Encoder {
         }
         packed.extend(crc32c::crc32c(record).to_le_bytes());
         Some(packed)
+    }
+
+    /// Whether a record is large, and samples from all its parts shrink by less than a tenth.
+    pub(super) fn looks_random(&mut self, record: &[u8]) -> bool {
+        if record.len() < PROBED_BYTES_MIN {
+            return false;
+        }
+        let parts = record.chunks_exact(record.len() / PROBES);
+        let samples = parts
+            .map(|part| &part[..SAMPLE_BYTES])
+            .collect::<Vec<_>>()
+            .concat();
+        let frame = self.context.compress(&samples);
+        frame.is_ok_and(|frame| frame.len() > samples.len() / 10 * 9)
     }
 
     pub(super) fn stored_bytes(&mut self, records: &[Vec<u8>]) -> usize {

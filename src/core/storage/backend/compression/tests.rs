@@ -5,7 +5,8 @@ use std::sync::Arc;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{
-    limits::{RATIO_MAX, SAMPLE_INTERVAL_MAX},
+    encoder::Encoder,
+    limits::{BLANK_DICTIONARY, PROBED_BYTES_MIN, RATIO_MAX, SAMPLE_INTERVAL_MAX},
     training::Compressor,
     unpack::{append_record_crc, unpack_record, unpacked_len},
 };
@@ -39,6 +40,16 @@ fn large_record_is_compressed_among_many_random_ones() {
             &records
         ) < 10_000
     );
+}
+
+#[test]
+fn large_record_is_skipped_only_if_all_its_parts_are_random() {
+    let mut encoder = Encoder::new(0, BLANK_DICTIONARY.to_vec()).unwrap();
+    let mut record = vec![0; PROBED_BYTES_MIN];
+    StdRng::seed_from_u64(1).fill(&mut record[..]);
+    assert!(encoder.looks_random(&record));
+    record[PROBED_BYTES_MIN / 2..].fill(0);
+    assert!(encoder.pack(&record).is_some());
 }
 
 /// Appends the records, checks that they read back, and returns the stored size of the last

@@ -1,5 +1,7 @@
 //! The writes of one commit.
 
+use std::io::Write;
+
 use heed::{PutFlags, RwTxn};
 
 use super::{
@@ -10,6 +12,9 @@ use super::{
     records::RecordTrees,
     rows::checksum,
 };
+
+/// A larger value is copied directly into its pages, without a buffer.
+const BUFFERED_BYTES_MAX: usize = 64 * 1024;
 
 pub(crate) struct LmdbBatch<'a, 't> {
     txn: &'a mut RwTxn<'t>,
@@ -87,11 +92,23 @@ impl<'a, 't> LmdbBatch<'a, 't> {
         if table == Table::Record {
             self.etcd_bytes += etcd_record_bytes(key, value).cast_signed();
         }
-        self.row.clear();
-        self.row.extend_from_slice(value);
-        self.row.extend_from_slice(&checksum(table, key, value));
-        tree.put_with_flags(self.txn, flags, key, &self.row)
-            .map_err(fault(&self.file.place, "write"))
+        let sum = checksum(table, key, value);
+        let written = if value.len() <= BUFFERED_BYTES_MAX {
+            self.row.clear();
+            self.row.extend_from_slice(value);
+            self.row.extend_from_slice(&sum);
+            tree.put_with_flags(self.txn, flags, key, &self.row)
+        } else {
+            // `put_reserved` takes no flags. So it replaces a row of the size of a page number.
+            tree.put_with_flags(self.txn, flags, key, &[0; 8])
+                .and_then(|()| {
+                    tree.put_reserved(self.txn, key, value.len() + sum.len(), |row| {
+                        row.write_all(value)?;
+                        row.write_all(&sum)
+                    })
+                })
+        };
+        written.map_err(fault(&self.file.place, "write"))
     }
 }
 
