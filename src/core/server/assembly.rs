@@ -192,7 +192,7 @@ impl Assembly {
             transport: Arc::clone(&transport),
             auth,
             memory: Arc::clone(&memory),
-            write_queue: WriteQueue::new(limits.waiting_bytes_max()),
+            write_queue: WriteQueue::new(limits.calls_bytes_max),
             overdue_index: 0.into(),
             shared_reads: SharedReads::default(),
             shared_renewals: SharedReads::default(),

@@ -84,11 +84,6 @@ impl RequestLimits {
         self.request_bytes_max + limits::GRPC_OVERHEAD_BYTES
     }
 
-    /// Returns the memory for writes that wait for their turn, in bytes.
-    pub(crate) fn waiting_bytes_max(&self) -> usize {
-        self.unread_bytes_max
-    }
-
     /// Returns the space quota in bytes, or `u64::MAX` if there is none.
     pub(crate) fn space_quota(&self) -> u64 {
         self.quota_bytes.try_into().unwrap_or(u64::MAX)

@@ -66,6 +66,9 @@ pub struct WritePermit {
 
 impl WriteQueue {
     /// Creates a queue whose waiting writes take about `waiting_bytes_max` of memory.
+    ///
+    /// Most writes are in the [budget](super::memory) for requests, which has the same size. This
+    /// limit also covers the others, such as audited writes whose client has disconnected.
     pub(crate) fn new(waiting_bytes_max: usize) -> Self {
         Self {
             state: Arc::default(),
