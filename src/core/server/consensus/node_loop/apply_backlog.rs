@@ -28,8 +28,10 @@ impl Backlog {
         }
     }
 
+    /// The batch that is being applied does not count, so one large entry never fills the backlog.
     pub(super) fn is_full(&self) -> bool {
-        self.bytes > APPLY_BACKLOG_BYTES_MAX
+        let in_progress = self.batches.front().map_or(0, |&(_, bytes)| bytes);
+        self.bytes - in_progress > APPLY_BACKLOG_BYTES_MAX
     }
 }
 
@@ -40,7 +42,9 @@ mod tests {
     #[test]
     fn backlog_holds_what_is_not_applied() {
         let mut backlog = Backlog::default();
+        backlog.push(9, 2 * APPLY_BACKLOG_BYTES_MAX);
         backlog.push(10, APPLY_BACKLOG_BYTES_MAX);
+        assert!(!backlog.is_full());
         backlog.push(12, 1);
         assert!(backlog.is_full());
         backlog.applied(11);

@@ -82,8 +82,13 @@ impl NodeLoop {
         self.node.unix_millis = self.wiring.clock.unix_millis();
         for message in inbox.messages.drain(..) {
             // The leader sends dropped entries again. By then apply or the disk may have caught up.
-            let has_entries = message.r#type == message_type::APPEND && !message.entries.is_empty();
-            if has_entries && (self.backlog.is_full() || self.node.is_log_backlog_full()) {
+            // An empty append behind them is dropped too. Its rejection would bring a probe too
+            // early, and a dropped probe is repeated only after an election timeout.
+            let is_full = self.backlog.is_full() || self.node.is_log_backlog_full();
+            if is_full
+                && message.r#type == message_type::APPEND
+                && (!message.entries.is_empty() || message.index > self.node.status().last_index)
+            {
                 continue;
             }
             let snapshot_index = match &message.snapshot {
