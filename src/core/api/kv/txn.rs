@@ -189,15 +189,17 @@ fn oldest_read(request: &TxnRequest) -> Option<i64> {
 }
 
 /// Refuses a transaction whose puts with `ignore_value` write too many bytes again. Every member
-/// builds them in memory. The limit is the most that a transaction without nested ones can write.
+/// builds them in memory. The limit is the most that a transaction without nested ones can write,
+/// or the memory for requests if that is less. A single value is always allowed.
 async fn check_kept_values(server: &ServerHandle, request: &TxnRequest) -> Result<(), Status> {
     let mut keys = Vec::new();
     collect_kept_keys(request, &mut keys);
-    let ops_max = server.limits.txn_ops_max;
-    if keys.len() <= ops_max {
+    let value_bytes_max = server.limits.request_bytes_max;
+    let allowed_by_flags = value_bytes_max.saturating_mul(server.limits.txn_ops_max);
+    let bytes_max = allowed_by_flags.min(server.limits.calls_bytes_max);
+    if keys.len() <= 1 || keys.len().saturating_mul(value_bytes_max) <= bytes_max {
         return Ok(());
     }
-    let bytes_max = ops_max.saturating_mul(server.limits.request_bytes_max);
     let on_thread = server.clone();
     let fits = move || -> Result<bool, Status> {
         let read = read_at(&on_thread, 0, |view| {
@@ -249,11 +251,17 @@ fn reads_only(request: &TxnRequest) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use futures_util::FutureExt;
-    use quorate_state::auth::Author;
+    use quorate_proto::etcdserverpb::PutRequest;
+    use quorate_state::{
+        auth::Author,
+        mvcc::{WriteTxn, WriterDisk},
+    };
 
     use super::*;
-    use crate::server::testing::isolated_server_with_users;
+    use crate::server::testing::{isolated_parts, isolated_server_with_users};
 
     /// Regression: with users, it blocked all connections of its thread until the write had ended.
     #[tokio::test]
@@ -270,5 +278,31 @@ mod tests {
             TxnRequest::default(),
         );
         assert!(matches!(read.now_or_never(), Some(Ok(_))));
+    }
+
+    #[tokio::test]
+    async fn kept_values_must_fit_the_memory() {
+        let mut parts = isolated_parts(Duration::from_secs(1), clock::Clock::System);
+        parts.limits.txn_ops_max = 128;
+        parts.limits.calls_bytes_max = 2500;
+        let server = ServerHandle::new(parts);
+        let mut disk = WriterDisk::default();
+        let mut write = WriteTxn::begin(&server.state.store, &mut disk);
+        write.put(&"k".into(), &[0; 700], 0, None);
+        write.end();
+        let keep = RequestOp {
+            request: Some(OpRequest::RequestPut(PutRequest {
+                key: "k".into(),
+                ignore_value: true,
+                ..Default::default()
+            })),
+        };
+        for (count, fits) in [(3, true), (4, false)] {
+            let request = TxnRequest {
+                success: vec![keep.clone(); count],
+                ..Default::default()
+            };
+            assert_eq!(check_kept_values(&server, &request).await.is_ok(), fits);
+        }
     }
 }
