@@ -6,7 +6,8 @@
 //! cost instead.
 
 use quorate_proto::etcdserverpb::{
-    DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, request_op::Request,
+    DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, compare::CompareTarget,
+    request_op::Request,
 };
 use quorate_state::{
     apply::{Command, range_options},
@@ -25,8 +26,10 @@ pub(super) const WORK_PER_BYTE: Work = 6;
 /// An entry counts as one more operation, so 4,000 small puts fill the capacity.
 const WORK_PER_OPERATION: Work = CAPACITY / 8000;
 const WORK_PER_SCANNED_KEY: Work = 250;
-/// At most 16 writes with a long scan are in progress, however cheap the last ones were.
+/// About 16 long scans are in progress at most, however cheap the last ones were.
 const WORK_OF_LONG_SCAN: Work = CAPACITY / 16;
+/// The work for a value whose size is not known. About 128 of them are in progress at most.
+const WORK_OF_UNKNOWN_VALUE: Work = CAPACITY / 128;
 /// The trial run ends here, and the scan counts as long.
 const TRIAL: RangeBudget = RangeBudget {
     keys_max: 1024,
@@ -58,6 +61,7 @@ impl Deposit {
         let mut trial = Trial {
             store,
             left: Some(TRIAL),
+            unknown_work: 0,
         };
         let operations = match command {
             Command::Put(put) => trial.put(put),
@@ -69,7 +73,7 @@ impl Deposit {
             Command::LeaseGrant(_) => 1,
             Command::Tree(write) if write.action() != Action::Expire => {
                 if write.refresh {
-                    trial.scan(&RangeOptions::all(KeyRange::One(write.path.clone())));
+                    trial.keep_value(KeyRange::One(write.path.clone()));
                 }
                 1 + path::parents(&write.path).count()
             }
@@ -83,7 +87,7 @@ impl Deposit {
                 + (TRIAL.bytes_max - left.bytes_max) as Work * WORK_PER_BYTE
         });
         Some(Self {
-            work: own_work + scan_work,
+            work: own_work + scan_work.max(trial.unknown_work).min(CAPACITY),
             bytes,
             has_long_scan: trial.left.is_none(),
         })
@@ -96,12 +100,14 @@ struct Trial<'a> {
     store: &'a MvccStore,
     /// `None` if [`TRIAL`] was not enough.
     left: Option<RangeBudget>,
+    /// The work for the ranges and values that the trial could not measure.
+    unknown_work: Work,
 }
 
 impl Trial<'_> {
     fn txn(&mut self, txn: &TxnRequest) -> usize {
         for compare in &txn.compare {
-            if !compare.range_end.is_empty() {
+            if !compare.range_end.is_empty() || compare.target() == CompareTarget::Value {
                 let range = KeyRange::new(&compare.key, &compare.range_end);
                 self.scan(&RangeOptions::all(range));
             }
@@ -128,7 +134,7 @@ impl Trial<'_> {
 
     fn put(&mut self, put: &PutRequest) -> usize {
         if put.ignore_value {
-            self.scan(&RangeOptions::all(KeyRange::One(put.key.clone())));
+            self.keep_value(KeyRange::One(put.key.clone()));
         }
         1
     }
@@ -143,6 +149,14 @@ impl Trial<'_> {
         1
     }
 
+    /// Reads a value that is stored again. It may grow before the write is applied.
+    fn keep_value(&mut self, key: KeyRange) {
+        self.scan(&RangeOptions::all(key));
+        if self.left.is_some() {
+            self.unknown_work += WORK_OF_UNKNOWN_VALUE;
+        }
+    }
+
     fn scan(&mut self, options: &RangeOptions) {
         self.left = self.left.and_then(|mut left| {
             // An empty range takes a step too.
@@ -152,6 +166,13 @@ impl Trial<'_> {
             let result = run_range_within(&view, options, &mut left).ok()?;
             result.map(|_| left)
         });
+        if self.left.is_none() {
+            self.unknown_work += if matches!(options.range, KeyRange::One(_)) {
+                WORK_OF_UNKNOWN_VALUE
+            } else {
+                WORK_OF_LONG_SCAN
+            };
+        }
     }
 }
 
@@ -204,5 +225,37 @@ mod tests {
         };
         assert_eq!(["k0003", "l"].map(compare).map(is_long), [false, true]);
         assert!(deposit(Command::LeaseRevoke(LeaseRevokeRequest { id: 1 })).is_none());
+    }
+
+    #[test]
+    fn deposit_grows_with_the_work_that_the_trial_cannot_measure() {
+        let server = isolated_server();
+        let mut disk = WriterDisk::default();
+        let mut txn = WriteTxn::begin(&server.state.store, &mut disk);
+        txn.put(&"k".into(), &vec![0; 1 << 20], 0, None);
+        txn.end();
+        let work = |command| Deposit::of(&command, &server.state.store).unwrap().work;
+        let compares = |count, target: CompareTarget, end: &'static str| {
+            let compare = Compare {
+                key: "k".into(),
+                range_end: end.into(),
+                target: target.into(),
+                ..Default::default()
+            };
+            work(Command::Txn(TxnRequest {
+                compare: vec![compare; count],
+                ..Default::default()
+            }))
+        };
+        assert!(compares(1, CompareTarget::Mod, "") < CAPACITY / 1000);
+        assert!(compares(1, CompareTarget::Value, "l") < CAPACITY / 15);
+        assert!(compares(16, CompareTarget::Value, "l") >= CAPACITY);
+        assert!(compares(128, CompareTarget::Value, "") >= CAPACITY);
+        let keep = PutRequest {
+            key: "not written yet".into(),
+            ignore_value: true,
+            ..Default::default()
+        };
+        assert!(work(Command::Put(keep)) >= WORK_OF_UNKNOWN_VALUE);
     }
 }
