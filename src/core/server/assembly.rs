@@ -196,6 +196,7 @@ impl Assembly {
             overdue_index: 0.into(),
             shared_reads: SharedReads::default(),
             shared_renewals: SharedReads::default(),
+            reserved_space: 0.into(),
             on_fault,
         });
         let inbound = Arc::new(PeerHandler {

@@ -121,6 +121,8 @@ pub struct ServerParts {
     pub shared_reads: SharedReads,
     /// The groups of renewals, which wait for a read index but not for its entries.
     pub shared_renewals: SharedReads<Result<u64, Unavailable>>,
+    /// Bytes of the writes that have passed the check for space, and are not applied yet.
+    pub reserved_space: AtomicU64,
     /// Set when the other members have removed this one. It stops then.
     pub removed: Arc<AtomicBool>,
     /// Stops this member, with the reason for the log.

@@ -116,6 +116,7 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
         overdue_index: 0.into(),
         shared_reads: Default::default(),
         shared_renewals: Default::default(),
+        reserved_space: 0.into(),
         metrics: Arc::new(Metrics::new(&[], false)),
         clock,
     }

@@ -1,6 +1,9 @@
 //! Checks that a write fits the space quota and the disk, and raises the NOSPACE alarm.
 
-use std::time::Duration;
+use std::{
+    sync::atomic::{AtomicU64, Ordering},
+    time::Duration,
+};
 
 use quorate_proto::etcdserverpb::{
     AlarmRequest, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction,
@@ -24,57 +27,83 @@ const DISK_BYTES_PER_BYTE: u64 = 3;
 /// third full.
 const QUOTA_BYTES_PER_BYTE: u64 = 3;
 
-/// Checks that there is space for `cost` bytes. If the space quota is full, it raises the NOSPACE
-/// alarm for this member.
+/// Space for a write that is not applied yet. Dropping it releases the space.
+pub(crate) struct ReservedSpace<'a> {
+    total: &'a AtomicU64,
+    bytes: u64,
+}
+
+impl Drop for ReservedSpace<'_> {
+    fn drop(&mut self) {
+        self.total.fetch_sub(self.bytes, Ordering::AcqRel);
+    }
+}
+
+/// Checks that there is space for `cost` bytes, and reserves it. If the space quota is full, it
+/// raises the NOSPACE alarm for this member.
+///
+/// Space that other writes have reserved only makes this one wait, because they may store less.
 ///
 /// # Errors
 /// [`ApiError::NoSpace`], or [`Unavailable::Timeout`] if flushes are too slow to find out.
-pub(crate) async fn check_space(server: &ServerHandle, cost: usize) -> Result<(), Status> {
-    if space_for(server, cost, 0) == Space::Enough {
-        return Ok(());
+pub(crate) async fn check_space(
+    server: &ServerHandle,
+    cost: usize,
+) -> Result<ReservedSpace<'_>, Status> {
+    if let Ok(reserved) = reserve(server, cost, 0) {
+        return Ok(reserved);
     }
     // The future of this rare case is boxed, so that it does not enlarge the future of every write.
     Box::pin(check_short_space(server, cost)).await
 }
 
-/// Whether there is space for a write.
+/// The reason why a write gets no space now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Space {
-    Enough,
-    /// It depends on the size that the changes in memory will have on disk.
+enum Shortage {
+    /// It depends on the size that reserved writes and the changes in memory will have on disk.
     UnknownUntilFlush,
     QuotaFull,
     DiskFull,
 }
 
-/// Checks the space for a write of this size. `uncounted` bytes in use do not count for the space
+/// Reserves space for a write of this size. `uncounted` bytes in use do not count for the space
 /// quota.
-fn space_for(server: &ServerHandle, cost: usize, uncounted: usize) -> Space {
-    if cost == 0 {
-        return Space::Enough;
-    }
+fn reserve(
+    server: &ServerHandle,
+    cost: usize,
+    uncounted: usize,
+) -> Result<ReservedSpace<'_>, Shortage> {
     let cost = cost as u64;
+    let total = &server.reserved_space;
+    let of_others = total.fetch_add(cost, Ordering::AcqRel);
+    let reserved = ReservedSpace { total, bytes: cost };
+    if cost == 0 {
+        return Ok(reserved);
+    }
     let in_memory = server.state.store.backend().unflushed_bytes() as u64;
     let charged = server.flush.disk_sizes().charged;
     let quota_used = charged.saturating_sub(uncounted as u64);
     let quota_left = server.limits.space_quota().saturating_sub(quota_used);
     let disk_left = server.flush.usable_bytes() / DISK_BYTES_PER_BYTE;
-    let flush_may_fill_quota = cost + in_memory * QUOTA_BYTES_PER_BYTE >= quota_left;
-    let flush_may_fill_disk = cost + in_memory >= disk_left;
+    let flush_may_fill_quota = cost + of_others + in_memory * QUOTA_BYTES_PER_BYTE >= quota_left;
+    let flush_may_fill_disk = cost + of_others + in_memory >= disk_left;
 
     if cost >= quota_left {
-        Space::QuotaFull
+        Err(Shortage::QuotaFull)
     } else if cost >= disk_left {
-        Space::DiskFull
+        Err(Shortage::DiskFull)
     } else if flush_may_fill_quota || flush_may_fill_disk {
-        Space::UnknownUntilFlush
+        Err(Shortage::UnknownUntilFlush)
     } else {
-        Space::Enough
+        Ok(reserved)
     }
 }
 
 /// Decides about a write that may not fit, after a flush if the changes in memory matter.
-async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Status> {
+async fn check_short_space(
+    server: &ServerHandle,
+    cost: usize,
+) -> Result<ReservedSpace<'_>, Status> {
     let uncounted = uncounted_bytes(server)
         .await
         .map_err(|error| read_fault(server, error))?;
@@ -82,14 +111,14 @@ async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Sta
     let deadline = server.clock.now() + server.limits.request_timeout;
     let mut has_swept = false;
     while server.clock.now() < deadline {
-        match space_for(server, cost, uncounted) {
-            Space::Enough => return Ok(()),
-            Space::UnknownUntilFlush => {
+        match reserve(server, cost, uncounted) {
+            Ok(reserved) => return Ok(reserved),
+            Err(Shortage::UnknownUntilFlush) => {
                 // The changes may belong to a batch that is still being applied.
                 server.clock.sleep(FLUSH_PAUSE).await;
                 server.flush_applied().await?;
             }
-            Space::DiskFull => {
+            Err(Shortage::DiskFull) => {
                 // Old log entries may be what fills the disk. The log is cut only when an entry is
                 // added, so this proposes a command without effect.
                 server
@@ -98,7 +127,7 @@ async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Sta
                     .map_err(ApiError::from)?;
                 return Err(ApiError::NoSpace.into());
             }
-            Space::QuotaFull if !has_swept => {
+            Err(Shortage::QuotaFull) if !has_swept => {
                 // Slow readers must not fill the quota with compacted history. If the sweep takes
                 // too long, the next check decides with what it has freed.
                 let compacted = server.state.store.compact_revision();
@@ -110,7 +139,7 @@ async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Sta
                     .await;
                 has_swept = true;
             }
-            Space::QuotaFull => {
+            Err(Shortage::QuotaFull) => {
                 if !server.state.alarms.read().has(AlarmKind::NoSpace, own) {
                     server
                         .set_alarm(AlarmKind::NoSpace, AlarmAction::Activate, own)
@@ -141,4 +170,24 @@ pub(crate) fn txn_cost(request: &TxnRequest) -> usize {
             .sum::<usize>()
     };
     cost(&request.success).max(cost(&request.failure))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{runtime::clock::Clock, server::testing::isolated_parts};
+
+    #[test]
+    fn reserved_space_delays_other_writes_without_an_alarm() {
+        let mut parts = isolated_parts(Duration::from_secs(1), Clock::System);
+        parts.limits.quota_bytes = 1_000_000;
+        let server = ServerHandle::new(parts);
+        let first = reserve(&server, 600_000, 0).unwrap();
+        assert_eq!(
+            reserve(&server, 600_000, 0).err(),
+            Some(Shortage::UnknownUntilFlush)
+        );
+        drop(first);
+        assert_eq!(reserve(&server, 600_000, 0).err(), None);
+    }
 }

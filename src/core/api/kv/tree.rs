@@ -179,7 +179,7 @@ async fn propose_write(
         .iter()
         .filter(|entry| entry.action() != Action::Remove);
     let entries_cost: usize = stored.map(|entry| PUT_COST_BYTES + entry.key.len()).sum();
-    check_space(&server, txn_cost(txn) + entries_cost).await?;
+    let _space = check_space(&server, txn_cost(txn) + entries_cost).await?;
 
     let caller = credentials.caller(&server).await?;
     match propose(

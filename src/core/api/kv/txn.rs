@@ -68,7 +68,7 @@ async fn write_txn(
     server.metrics.activity.txn(credentials.address(), &request);
     validate::txn(&request, server.limits.txn_ops_max)?;
     let _charge = charge_decoded(credentials.memory(&server), &request)?;
-    check_space(&server, txn_cost(&request)).await?;
+    let _space = check_space(&server, txn_cost(&request)).await?;
     check_kept_values(&server, &request).await?;
     admit_short_read(&server, &credentials).await?;
     let pinned = pin_records(&server, &request);

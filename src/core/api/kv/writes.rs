@@ -45,7 +45,7 @@ pub(crate) async fn put(
         .activity
         .write(credentials.address(), &request.key, request.value.len());
     validate::put(&request)?;
-    check_space(&server, put_cost(&request)).await?;
+    let _space = check_space(&server, put_cost(&request)).await?;
     let mut pinned = None;
     if request.prev_kv {
         admit_short_read(&server, &credentials).await?;

@@ -25,7 +25,7 @@ use crate::{
         credentials::RequestCredentials,
         error::{ApiError, read_result, unexpected_reply},
         reads::{admit_short_read, run_in_turn},
-        space_quota::{PUT_COST_BYTES, check_space},
+        space_quota::{PUT_COST_BYTES, ReservedSpace, check_space},
     },
     security::{audit::Change, users::Caller},
     server::{Account, ServerHandle, Work},
@@ -115,7 +115,7 @@ async fn propose(
         .activity
         .write(credentials.address(), &write.path, write.encoded_len());
     let change = || Change::of_command(&Command::Tree(Box::new(write.clone())));
-    let caller = audited::check(
+    let (caller, _space) = audited::check(
         server,
         credentials,
         change,
@@ -128,20 +128,20 @@ async fn propose(
     }
 }
 
-/// Checks permission, space and memory for a write, and returns its caller.
-async fn check_write(
-    server: &ServerHandle,
+/// Checks permission, space and memory for a write, and returns its caller and its space.
+async fn check_write<'a>(
+    server: &'a ServerHandle,
     credentials: &RequestCredentials,
     write: &TreeWrite,
-) -> Result<Caller, Status> {
+) -> Result<(Caller, ReservedSpace<'a>), Status> {
     // The apply thread checks this again. Here it keeps clients without permission from filling the
     // log.
     let caller = credentials
         .authorize(server, |auth, author| write.scope(auth, author).map(drop))
         .await?;
-    check_space(server, cost(write)).await?;
+    let space = check_space(server, cost(write)).await?;
     admit_short_read(server, credentials).await?;
-    Ok(caller)
+    Ok((caller, space))
 }
 
 /// Returns the cost for the space quota: the node, its two records, and a record for each parent.
