@@ -12,7 +12,8 @@
 //! 2. It holds a [`Deposit`] until it is applied, because its cost is not known before.
 //! 3. Its connection is then charged what it did cost: the time to apply it, and its bytes.
 //! 4. The next turn goes to the connection that was charged least. This is weighted fair queueing
-//!    (Demers, Keshav and Shenker, 1989).
+//!    (Demers, Keshav and Shenker, 1989). Smaller writes pass a large one only until their deposits
+//!    add up to its own.
 //!
 //! A write waits until its deadline. It is refused earlier only if there is no memory for it.
 
@@ -169,6 +170,10 @@ struct State {
     recent_long: Option<Work>,
     lanes: BTreeMap<AccountId, Lane>,
     order: BTreeSet<Rank>,
+    /// The lanes by their charge without their first write.
+    order_by_charge: BTreeSet<Rank>,
+    /// The deposits of the writes that began since the least charged lane last had a turn.
+    passed: Work,
     next_ticket: Ticket,
     waiting_bytes: usize,
 }
@@ -177,6 +182,7 @@ struct State {
 struct Lane {
     account: WriteAccount,
     rank: Rank,
+    rank_by_charge: Rank,
     writes: BTreeMap<Ticket, WaitingWrite>,
     bytes: usize,
 }
@@ -210,6 +216,7 @@ impl State {
         let lane = self.lanes.entry(account.id()).or_insert_with(|| Lane {
             account: account.clone(),
             rank: Rank::default(),
+            rank_by_charge: Rank::default(),
             writes: BTreeMap::new(),
             bytes: 0,
         });
@@ -238,12 +245,30 @@ impl State {
             return;
         };
         self.order.remove(&lane.rank);
+        self.order_by_charge.remove(&lane.rank_by_charge);
         if let Some((&ticket, first)) = lane.writes.first_key_value() {
-            let charge = lane.account.0.load(Relaxed) + first.deposit.work;
-            lane.rank = (charge, ticket, id);
+            let charge = lane.account.0.load(Relaxed);
+            lane.rank = (charge + first.deposit.work, ticket, id);
+            lane.rank_by_charge = (charge, ticket, id);
             self.order.insert(lane.rank);
+            self.order_by_charge.insert(lane.rank_by_charge);
         } else {
             self.lanes.remove(&id);
+        }
+    }
+
+    /// Chooses the lane with the lowest rank, unless the least charged one was passed long enough.
+    fn choose_next(&mut self) -> Option<Rank> {
+        let work_of = |(_, ticket, id): Rank| self.lanes[&id].writes[&ticket].deposit.work;
+        let lowest = *self.order.first()?;
+        let least_charged = *self.order_by_charge.first()?;
+        let passed = self.passed + work_of(lowest);
+        if passed < work_of(least_charged) {
+            self.passed = passed;
+            Some(lowest)
+        } else {
+            self.passed = 0;
+            Some(least_charged)
         }
     }
 
@@ -252,7 +277,7 @@ impl State {
         &mut self,
         shared: &Arc<Mutex<Self>>,
     ) -> Option<(oneshot::Sender<WritePermit>, WritePermit)> {
-        let &(_, ticket, id) = self.order.first()?;
+        let (_, ticket, id) = self.choose_next()?;
         let lane = &self.lanes[&id];
         let permit = self.begin(shared, lane.account.clone(), lane.writes[&ticket].deposit);
         let write = self.remove(id, ticket).expect("it was found above");

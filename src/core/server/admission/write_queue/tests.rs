@@ -116,6 +116,22 @@ fn small_write_passes_the_large_ones_of_many_connections() {
 }
 
 #[test]
+fn large_write_is_not_passed_for_ever() {
+    let fixture = Fixture::new();
+    let full = fixture.block();
+    let small = Deposit {
+        work: CAPACITY / 4,
+        ..Deposit::WHOLE
+    };
+    let mut writes = vec![fixture.write(1, Deposit::WHOLE, None)];
+    writes.extend((2..50).map(|account| fixture.write(account, small, None)));
+    assert!(begun(&mut writes).is_empty());
+    drop(full);
+    let positions: Vec<_> = begun(&mut writes).iter().map(|(at, _)| *at).collect();
+    assert_eq!(positions, [0, 1, 2, 3]);
+}
+
+#[test]
 fn long_scans_begin_together_once_they_have_proved_cheap() {
     let scan = Deposit {
         work: CAPACITY / 16,
