@@ -12,7 +12,7 @@ use tonic::Status;
 use super::{
     cache::{Keys, Lookup, Name},
     proxy::Proxy,
-    wire::{Call, decode, decode_txn, encode},
+    wire::{Call, decode, decode_txn, encode, encode_txn},
 };
 
 /// The field that all responses begin with.
@@ -84,7 +84,7 @@ pub(crate) async fn write(proxy: &Proxy, call: &Call, mut request: Bytes) -> Res
         && let Operation::RequestTxn(txn) = &mut operation
     {
         make_linearizable(txn);
-        request = encode(txn);
+        request = encode_txn(txn);
     }
     // A write that fails or is cancelled may also have taken effect.
     scopeguard::defer!(invalidate(proxy, &operation));

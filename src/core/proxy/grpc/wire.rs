@@ -56,3 +56,10 @@ pub(crate) fn decode<M: Message + Default>(message: &Bytes) -> Result<M, Status>
 pub(crate) fn decode_txn(message: &Bytes) -> Result<TxnRequest, Status> {
     nested_txn::decode_txn(message.clone()).map_err(|error| Status::internal(error.to_string()))
 }
+
+/// Like [`encode`], in a time that does not depend on the depth of the transaction.
+pub(crate) fn encode_txn(txn: &TxnRequest) -> Bytes {
+    let mut out = Vec::with_capacity(txn.encoded_len());
+    nested_txn::encode_txn(txn, &mut out);
+    out.into()
+}

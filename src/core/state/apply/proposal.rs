@@ -8,7 +8,7 @@ use prost::{
         encoded_len_varint, key_len, skip_field,
     },
 };
-use quorate_proto::etcdserverpb::RequestHeader;
+use quorate_proto::{etcdserverpb::RequestHeader, nested_txn::encode_txn};
 
 use super::{command::Command, v2_request::V2Request};
 use crate::auth::Author;
@@ -44,15 +44,17 @@ impl Proposal {
             auth_revision: author.revision,
         };
         // The buffer begins with space for the longest header. The real one is later written to the
-        // end
-        // of that space, and the rest is cut off.
+        // end of that space, and the rest is cut off.
         let header_max = framed(TAG_HEADER, Message::encoded_len(&header));
         let body_len = command.body_len();
         let mut out = Vec::with_capacity(header_max + framed(command.tag(), body_len));
         out.resize(header_max, 0);
         encode_key(command.tag(), WireType::LengthDelimited, &mut out);
         encode_varint(body_len as u64, &mut out);
-        command.body().encode_to(&mut out);
+        match command {
+            Command::Txn(txn) => encode_txn(txn, &mut out),
+            _ => command.body().encode_to(&mut out),
+        }
         move |id| {
             header.id = id;
             let unused = header_max - framed(TAG_HEADER, Message::encoded_len(&header));
