@@ -8,7 +8,10 @@ use prost::{
     encoding::{WireType, encode_key, encode_varint, encoded_len_varint, message},
 };
 
-use crate::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op::Request};
+use crate::etcdserverpb::{
+    Compare, RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse, request_op::Request,
+    response_op::Response,
+};
 
 /// The levels of a transaction that a member accepts. Each takes space on the stack. The decoder
 /// reads 50 more, so a member can add a level to a request before it is replicated.
@@ -22,6 +25,11 @@ pub fn decode_txn(body: Bytes) -> Result<TxnRequest, DecodeError> {
     TxnRequest::decode(body.clone()).or_else(|_| decode_deep_txn(body, TXN_LEVELS_MAX))
 }
 
+/// Like [`decode_txn`], for the response.
+pub fn decode_txn_response(body: Bytes) -> Result<TxnResponse, DecodeError> {
+    TxnResponse::decode(body.clone()).or_else(|_| decode_deep_response(body, TXN_LEVELS_MAX))
+}
+
 /// Appends the same bytes as prost, in linear time. prost measures an operation again for each
 /// level above it.
 pub fn encode_txn(txn: &TxnRequest, out: &mut Vec<u8>) {
@@ -30,6 +38,13 @@ pub fn encode_txn(txn: &TxnRequest, out: &mut Vec<u8>) {
         measure(nested, &mut lengths);
     }
     encode_measured(txn, &mut lengths.into_iter(), out);
+}
+
+/// An operation or its response, with a nested transaction left encoded.
+#[derive(Message)]
+struct Op {
+    #[prost(bytes = "bytes", optional, tag = "4")]
+    txn: Option<Bytes>,
 }
 
 /// Decodes the outer `levels` of a transaction one at a time.
@@ -42,11 +57,6 @@ fn decode_deep_txn(body: Bytes, levels: usize) -> Result<TxnRequest, DecodeError
         success: Vec<Bytes>,
         #[prost(bytes = "bytes", repeated, tag = "3")]
         failure: Vec<Bytes>,
-    }
-    #[derive(Message)]
-    struct Op {
-        #[prost(bytes = "bytes", optional, tag = "4")]
-        txn: Option<Bytes>,
     }
     let decode = |op: Bytes| match Op::decode(op.clone())?.txn {
         Some(nested) if levels > 0 => Ok(RequestOp {
@@ -64,6 +74,35 @@ fn decode_deep_txn(body: Bytes, levels: usize) -> Result<TxnRequest, DecodeError
         compare,
         success: decode_branch(success)?,
         failure: decode_branch(failure)?,
+    })
+}
+
+/// Decodes the outer `levels` of a response one at a time.
+fn decode_deep_response(body: Bytes, levels: usize) -> Result<TxnResponse, DecodeError> {
+    #[derive(Message)]
+    struct Txn {
+        #[prost(message, optional, tag = "1")]
+        header: Option<ResponseHeader>,
+        #[prost(bool, tag = "2")]
+        succeeded: bool,
+        #[prost(bytes = "bytes", repeated, tag = "3")]
+        responses: Vec<Bytes>,
+    }
+    let decode = |op: Bytes| match Op::decode(op.clone())?.txn {
+        Some(nested) if levels > 0 => Ok(ResponseOp {
+            response: Some(Response::ResponseTxn(decode_deep_response(
+                nested,
+                levels - 1,
+            )?)),
+        }),
+        _ => ResponseOp::decode(op),
+    };
+    let txn = Txn::decode(body)?;
+    let responses = txn.responses.into_iter().map(decode);
+    Ok(TxnResponse {
+        header: txn.header,
+        succeeded: txn.succeeded,
+        responses: responses.collect::<Result<_, _>>()?,
     })
 }
 

@@ -113,7 +113,13 @@ async fn member_above_a_lowered_quota_serves_reads_and_deletes() {
 #[tokio::test]
 async fn deep_transactions_are_served_also_through_the_proxy() {
     let cluster = Cluster::start(1, &["--max-txn-ops=1000"]).await;
-    let proxy = Proxy::start(&mut proxy::command("grpc-proxy", &cluster.endpoints(), &[])).await;
+    let flags = ["--namespace=app/"];
+    let proxy = Proxy::start(&mut proxy::command(
+        "grpc-proxy",
+        &cluster.endpoints(),
+        &flags,
+    ))
+    .await;
     for clients in [cluster.clients().await, proxy.clients().await] {
         put_nested(&clients, TXN_LEVELS_MAX).await.unwrap();
         let refused = put_nested(&clients, TXN_LEVELS_MAX + 1).await.unwrap_err();
@@ -123,7 +129,11 @@ async fn deep_transactions_are_served_also_through_the_proxy() {
         );
     }
     let all = range_all(&mut cluster.clients().await).await.unwrap();
-    assert_eq!(all.kvs[0].version, 2);
+    assert_eq!(all.kvs.len(), 2);
+    for (pair, key) in all.kvs.iter().zip(["app/deep", "deep"]) {
+        assert_eq!(pair.key, key);
+        assert_eq!(pair.version, 1);
+    }
 }
 
 /// Sends a put within `levels` of transactions. The response is too deep for prost to decode.

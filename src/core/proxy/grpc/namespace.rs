@@ -22,7 +22,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::wire::{decode, encode};
+use super::wire::{decode, decode_txn, decode_txn_response, encode, encode_txn};
 
 /// The prefix. An empty one changes nothing.
 #[derive(Clone)]
@@ -42,7 +42,11 @@ impl Namespace {
             "DeleteRange" => edit(&message, |delete: &mut DeleteRangeRequest| {
                 self.add_if_given(&mut delete.key, &mut delete.range_end);
             }),
-            "Txn" => edit(&message, |txn| self.add_to_txn(txn)),
+            "Txn" => {
+                let mut txn = decode_txn(&message)?;
+                self.add_to_txn(&mut txn);
+                Ok(encode_txn(&txn))
+            }
             "ReadTree" => edit(&message, |read: &mut ReadTreeRequest| {
                 self.add(&mut read.prefix);
                 for key in &mut read.keys {
@@ -104,7 +108,11 @@ impl Namespace {
             "DeleteRange" => edit(&message, |delete: &mut DeleteRangeResponse| {
                 self.remove_from(&mut delete.prev_kvs);
             }),
-            "Txn" | "WriteTree" => edit(&message, |txn| self.remove_from_txn(txn)),
+            "Txn" | "WriteTree" => {
+                let mut txn = decode_txn_response(&message)?;
+                self.remove_from_txn(&mut txn);
+                Ok(encode(&txn))
+            }
             "ReadTree" => edit(&message, |read: &mut ReadTreeResponse| {
                 self.remove_from_entries(&mut read.entries);
             }),

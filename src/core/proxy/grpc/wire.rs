@@ -3,7 +3,10 @@
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use prost::Message;
-use quorate_proto::{etcdserverpb::TxnRequest, nested_txn};
+use quorate_proto::{
+    etcdserverpb::{TxnRequest, TxnResponse},
+    nested_txn,
+};
 use tonic::{Status, metadata::MetadataMap};
 
 pub(crate) const RANGE: &str = "/etcdserverpb.KV/Range";
@@ -62,4 +65,10 @@ pub(crate) fn encode_txn(txn: &TxnRequest) -> Bytes {
     let mut out = Vec::with_capacity(txn.encoded_len());
     nested_txn::encode_txn(txn, &mut out);
     out.into()
+}
+
+/// Like [`decode_txn`], for the response.
+pub(crate) fn decode_txn_response(message: &Bytes) -> Result<TxnResponse, Status> {
+    nested_txn::decode_txn_response(message.clone())
+        .map_err(|error| Status::internal(error.to_string()))
 }
