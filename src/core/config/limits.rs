@@ -65,8 +65,6 @@ pub(crate) const UNREAD_BYTES_DEFAULT: usize = 512 * 1024 * 1024;
 /// Keys that the ranges of a write transaction may visit together. They block all writes for about
 /// 0.1 s.
 pub(crate) const WRITE_TXN_KEYS_MAX: usize = 1_000_000;
-/// Keys that the ranges of a read-only transaction may visit together. It runs on its own thread.
-pub(crate) const READ_TXN_KEYS_MAX: usize = 50_000_000;
 
 /// etcd version that this server reports and is compatible with.
 pub const SERVER_VERSION: &str = "3.7.5";

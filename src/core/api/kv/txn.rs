@@ -29,7 +29,6 @@ use crate::{
         space_quota::{check_space, txn_cost},
         unary::UNCHARGED_BYTES_MAX,
     },
-    config::limits,
     runtime::clock,
     security::audit::Change,
     server::{Account, Charge, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Work},
@@ -137,7 +136,7 @@ async fn run_within_limits(
         }
     }
     let budget = RangeBudget {
-        keys_max: limits::READ_TXN_KEYS_MAX,
+        keys_max: usize::MAX,
         bytes_max: SMALL_BYTES,
         memory_max: memory.budget.scan_bytes(),
     };
