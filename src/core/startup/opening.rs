@@ -215,6 +215,10 @@ fn check_same_member(
     stored: &StoredIdentity,
     members: &Membership,
 ) -> Result<(), DataDirError> {
+    // A replacement that is still catching up may know only its predecessor, which had its flags.
+    if config.join.is_some() && stored.name == config.name {
+        return Ok(());
+    }
     let is_given = |member: &&Member| {
         member.name == config.name
             && member
@@ -239,13 +243,27 @@ fn check_same_member(
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use quorate_storage::backend::Generation;
 
     use super::*;
+    use crate::config::{JoinConfig, JoinList, Secret};
 
     /// Checks the directory of member 7, "a", in a cluster with "b" at `http://b:1`.
     fn check(name: &str, url: &str) -> Result<(), String> {
+        check_as(7, None, name, url)
+    }
+
+    /// Like [`check`], for a directory of "a" that has this id.
+    fn check_as(
+        member_id: u64,
+        join: Option<JoinConfig>,
+        name: &str,
+        url: &str,
+    ) -> Result<(), String> {
         let config = ServerConfig {
+            join,
             name: name.into(),
             initial_advertise_peer_urls: vec![url.into()],
             ..ServerConfig::default()
@@ -263,7 +281,7 @@ mod tests {
         let stored = StoredIdentity {
             layout: 1,
             cluster_id: 5,
-            member_id: 7,
+            member_id,
             name: "a".into(),
         };
         check_same_member(&config, &stored, &members).map_err(|error| error.to_string())
@@ -309,6 +327,17 @@ mod tests {
             "the two have exchanged their addresses"
         );
         assert_eq!(check("renamed", "http://a:1"), Ok(()));
+    }
+
+    #[test]
+    fn replacement_restarts_while_its_state_lists_its_predecessor() {
+        let join = Some(JoinConfig {
+            list: JoinList::Fixed(Vec::new()),
+            secret: Secret::default(),
+            stop_wait: Duration::ZERO,
+        });
+        assert_eq!(check_as(9, join.clone(), "a", "http://a:1"), Ok(()));
+        assert!(check_as(9, join, "b", "http://b:1").is_err());
     }
 
     #[test]
