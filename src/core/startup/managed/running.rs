@@ -109,6 +109,10 @@ impl Managed {
             let text = match diagnosis {
                 None => continue,
                 Some(Diagnosis::Outdated(reason)) => return Restart::AsNewcomer(reason),
+                Some(Diagnosis::NoData) => String::from(
+                    "no member with data answers; start one. If all are lost, move all data \
+                     directories away and start with --initial-restore",
+                ),
                 Some(Diagnosis::OtherCluster(urls)) => format!(
                     "this member has no leader, and another cluster answers at {}; correct the \
                      list, or move {} away to join that cluster",

@@ -15,11 +15,14 @@ pub enum Diagnosis {
     Outdated(String),
     /// An unrelated cluster answers at these URLs.
     OtherCluster(Vec<String>),
+    /// This member was added, but neither it nor any answering member has received data.
+    NoData,
     /// Too few voters answer.
     NoQuorum {
         /// The id and the name of the answering member with the most complete log.
         best: (u64, String),
-        /// The names of the members at whose URLs no process answers. They may have newer data.
+        /// The names of the members at whose URLs no process answers, and further listed URLs
+        /// without an answer. They may have newer data.
         silent: Vec<String>,
     },
 }
@@ -43,15 +46,27 @@ pub(crate) fn diagnose(survey: &Survey) -> Option<Diagnosis> {
     let (best, cluster) = survey
         .peers()
         .max_by_key(|(report, peer)| (peer.log_end, report.id))?;
+    if cluster.log_end == (0, 0) {
+        return Some(Diagnosis::NoData);
+    }
     let answering = cluster.voters().filter(|it| survey.is_alive(it.id));
     if answering.count() >= quorum(cluster.voters().count()) {
         return None;
     }
     let is_silent = |member: &&KnownMember| !survey.has_answer_at(member);
     let silent = cluster.members.iter().filter(is_silent);
+    let mut silent: Vec<String> = silent.map(|member| member.name.clone()).collect();
+    // A survivor that is far behind does not know all members.
+    for url in &survey.own.listed {
+        let is_known = cluster.members.iter().any(|it| it.peer_urls.contains(url));
+        let has_answered = survey.answers.get(url).is_some_and(Result::is_ok);
+        if !is_known && !has_answered {
+            silent.push(url.clone());
+        }
+    }
     Some(Diagnosis::NoQuorum {
         best: (best.id, best.name.clone()),
-        silent: silent.map(|member| member.name.clone()).collect(),
+        silent,
     })
 }
 

@@ -166,3 +166,21 @@ fn best_survivor_has_the_highest_term_in_its_log() {
     let reports = [survivor(2, (2, 90)), survivor(1, (3, 10))];
     assert_eq!(diagnose(&survey(&reports)), Some(expected));
 }
+
+#[test]
+fn learner_that_is_cut_off_does_not_take_the_others_for_lost() {
+    let alone = |log_end: (u64, u64)| {
+        let learner = member(1, |it| {
+            it.leader = 0;
+            it.log_end = log_end;
+            it.members.clear();
+        });
+        diagnose(&survey(&[learner]))
+    };
+    assert_eq!(alone((0, 0)), Some(Diagnosis::NoData));
+    let expected = Diagnosis::NoQuorum {
+        best: (1, "m1".into()),
+        silent: vec![url(2), url(3)],
+    };
+    assert_eq!(alone((1, 1)), Some(expected));
+}
