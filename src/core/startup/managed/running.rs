@@ -34,7 +34,7 @@ impl Restart {
                 DataDirError::Identity { .. }
                     | DataDirError::StateLost { .. }
                     | DataDirError::LogLost { .. }
-            )
+            ) | ServeError::NotRepaired { .. }
         );
         is_unusable.then(|| Self::AsNewcomer(error.to_string()))
     }
