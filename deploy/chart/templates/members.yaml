@@ -108,6 +108,13 @@ spec:
           lifecycle:
             # The Service stops sending new clients before the member closes its port.
             preStop: {sleep: {seconds: 2}}
+          {{- if contains "--auto-repair" (join " " .Values.extraArgs) }}
+          # It allows an hour, because a member does not answer during a repair in place.
+          startupProbe:
+            httpGet: {path: /livez, port: metrics}
+            periodSeconds: 1
+            failureThreshold: 3600
+          {{- end }}
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             timeoutSeconds: 10
