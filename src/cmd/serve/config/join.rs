@@ -80,8 +80,13 @@ pub(super) fn initial_users(settings: &Settings) -> Result<Vec<InitialUser>, Con
     };
     let unusable = |why: &dyn fmt::Display| unusable(flags::INITIAL_USERS_FILE, &path, why);
     let text = fs::read_to_string(&path).map_err(|error| unusable(&error))?;
-    let users: BTreeMap<String, User> =
-        serde_norway::from_str(&text).map_err(|error| unusable(&error))?;
+    let users: BTreeMap<String, User> = serde_norway::from_str(&text).map_err(|error| {
+        // The parser's message may quote a password.
+        let line = error.location().map_or(1, |at| at.line());
+        unusable(&format!(
+            "line {line} is not of the form NAME: {{password: TEXT, read: [..], write: [..]}}"
+        ))
+    })?;
     if !users.contains_key("root") {
         return Err(unusable(&"it must have the user root"));
     }
