@@ -4,7 +4,7 @@
 //!   calls without tonic, and share [`framing`]. [`response_body`] encodes unary responses.
 //! - Before the work, [`credentials`] checks the metadata and identifies the user, and
 //!   [`space_quota`] checks that a write fits.
-//! - Around the work, [`audited`] writes the audit log, [`reads`] limits the memory of responses,
+//! - Around the work, [`audited`] writes the audit log, [`reads`] waits for memory and turns,
 //!   [`blocking`] moves long work to another thread, and [`leader_loss`] ends streams when there is
 //!   no leader.
 //! - For the response, [`error`] maps errors to etcd's codes and texts, and [`older_versions`] has

@@ -120,9 +120,7 @@ impl Rest {
                         .ok_or_else(compacted)?
                         .into_frames(*field);
                     if frames.len() != bytes_before - records.bytes() {
-                        return Err(Status::data_loss(
-                            "quorate: a record differs from its size in the index",
-                        ));
+                        return Err(wrong_size());
                     }
                     if part.is_empty() {
                         part = frames;
@@ -155,6 +153,13 @@ impl AsRef<[u8]> for Part {
     fn as_ref(&self) -> &[u8] {
         &self.data
     }
+}
+
+/// Logs the error too, because its client sees only that the stream is reset.
+fn wrong_size() -> Status {
+    let text = "a record differs from its size in the index";
+    tracing::error!("a response was interrupted: {text}");
+    Status::data_loss(format!("quorate: {text}"))
 }
 
 fn compacted() -> Status {

@@ -28,6 +28,8 @@ const IDLE_CHECKS_MIN: u32 = 10;
 /// A client is slow if it would need more checks than this to read all that it has not read:
 /// 5 minutes.
 const READ_WITHIN_CHECKS: usize = 600;
+/// The same while the memory is used up, so that other clients wait for it: 30 seconds.
+const READ_WITHIN_CHECKS_USED_UP: usize = 60;
 /// Checks in a row that must find a client slow before its connection is closed. A second lies
 /// between the first and the last one.
 const SLOW_CHECKS_MIN: u32 = 3;
@@ -73,11 +75,11 @@ struct OpenConnection {
 impl OpenConnection {
     /// Updates the counts of idle and slow checks. A client counts as slow only while the memory
     /// for responses is short.
-    fn check(&mut self, is_memory_short: bool) {
+    fn check(&mut self, is_memory_short: bool, read_within_checks: usize) {
         let before = self.read_bytes;
         self.read_bytes = self.usage.memory.read_bytes.load(Ordering::Relaxed);
         let is_idle = !self.usage.has_calls() && self.read_bytes == before;
-        let readable_in_time = (self.read_bytes - before) * READ_WITHIN_CHECKS;
+        let readable_in_time = (self.read_bytes - before) * read_within_checks;
         let has_unread = self.usage.memory.held(Phase::Unread) > 0;
         let is_slow = is_memory_short && has_unread && readable_in_time < self.usage.unread_bytes();
         self.idle_checks = if is_idle { self.idle_checks + 1 } else { 0 };
@@ -145,8 +147,13 @@ impl Connections {
         open.retain(|connection| !connection.close.is_closed());
         self.budget.wake_all();
         let mut excess = self.budget.excess();
+        let read_within_checks = if self.budget.is_used_up() {
+            READ_WITHIN_CHECKS_USED_UP
+        } else {
+            READ_WITHIN_CHECKS
+        };
         for connection in open.iter_mut() {
-            connection.check(excess > 0);
+            connection.check(excess > 0, read_within_checks);
         }
         if excess == 0 {
             return;
@@ -283,6 +290,20 @@ mod tests {
             [Some(CloseReason::Idle), None, None],
             "the last one has a call in progress"
         );
+    }
+
+    #[test]
+    fn trickling_reader_is_closed_only_if_the_memory_is_used_up() {
+        for (unread_max, expected) in [(2_000_000, None), (1_000_000, Some(CloseReason::Unread))] {
+            let connections = Connections::new(MemoryBudget::new(1 << 30, unread_max));
+            let mut added = [connections.add()];
+            let mut unread = added[0].0.count_unread(vec![7; 1_000_000].into());
+            for _ in 0..SLOW_CHECKS_MIN {
+                unread.advance(5_000);
+                check(&connections, 1);
+            }
+            assert_eq!(close_reasons(&mut added), [expected]);
+        }
     }
 
     #[test]

@@ -113,6 +113,11 @@ impl MemoryBudget {
         (self.used(Phase::Result) + self.used(Phase::Unread)).saturating_sub(self.unread_max / 4)
     }
 
+    /// Whether even a connection that holds nothing must wait for a scan or a large record.
+    pub(crate) fn is_used_up(&self) -> bool {
+        self.free(Phase::Result) == 0 || self.free(Phase::Unread) == 0
+    }
+
     /// Lets all waiting work check its share again. Call it periodically: a share also grows when
     /// other connections free memory, which wakes no work while some is free.
     pub(crate) fn wake_all(&self) {
