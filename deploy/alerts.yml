@@ -38,6 +38,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no connection to member {{ $labels.Remote }}."
 
+      - alert: QuorateLinkCut
+        expr: quorate_peer_detour{job=~".*quorate.*"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reaches member {{ $labels.To }} only through member {{ $labels.Via }}."
+
       - alert: QuorateFrequentElections
         expr: increase(etcd_server_leader_changes_seen_total{job=~".*quorate.*"}[15m]) >= 4
         for: 5m

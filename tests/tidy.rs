@@ -100,6 +100,7 @@ const CRATES: &[&str] = &[
 /// outputs. [`IMPURE_FILES`] are exceptions: they access the disk for their folder.
 const PURE: &[&str] = &[
     "src/core/config/limits.rs",
+    "src/core/peer/routing/routes.rs",
     "src/core/raft/",
     "src/core/server/join/rules/",
     "src/core/state/",

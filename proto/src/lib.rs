@@ -72,6 +72,11 @@ pub mod metadata {
     pub const ETCD_MODE: &str = "quorate-etcd-mode";
     /// Present in every `Status` response of Quorate, which otherwise reports etcd's version.
     pub const QUORATE: &str = "quorate-server";
+    /// In a `Status` response, one value for each cut link of the member that is routed around:
+    /// `TO via RELAY`, with hexadecimal ids.
+    pub const DETOUR: &str = "quorate-detour";
+    /// Present in a `Status` response while the member works around its slow disk.
+    pub const SLOW_DISK: &str = "quorate-slow-disk";
     /// The beginning of the error with which `EndEtcdMode` is refused until all members run
     /// Quorate.
     pub const NOT_ALL_QUORATE: &str = "quorate: etcd mode continues, because ";

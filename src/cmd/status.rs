@@ -132,9 +132,13 @@ fn print_page(
     if output.has_layout() {
         return output.rows(&rows);
     }
-    let problems = members
-        .iter()
-        .filter_map(|member| Some(format!("{}: {}", member.title(), view.problem(member)?)));
+    let problems = members.iter().flat_map(|member| {
+        let all = view
+            .problem(member)
+            .into_iter()
+            .chain(view.hidden_faults(member));
+        all.map(|problem| format!("{}: {problem}", member.title()))
+    });
     let alarms = overview::alarms(view)
         .into_iter()
         .map(|(kind, member)| format!("alarm {kind} of member {member}"));
@@ -195,6 +199,7 @@ fn member_row(view: &View, member: &MemberView, with_details: bool) -> Row<'stat
             "errors" => status.map(|status| status.errors.clone()),
             "runs" => status.map(MemberStatus::program),
             "etcd_mode" => status.map(|status| status.etcd_mode.is_some()),
+            "hidden_faults" => view.hidden_faults(member),
             "problem" => view.problem(member),
         ]);
     }

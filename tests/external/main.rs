@@ -15,7 +15,7 @@
 //! | `image` | root, `unshare` of util-linux, and curl |
 //! | `little_memory` | root, and control groups of version 1 or systemd |
 //! | `loads` | Go for etcd, and strace |
-//! | `networks` | root, iproute2 and `/dev/net/tun` |
+//! | `networks` | root, iproute2, `/dev/net/tun` and Prometheus |
 //! | `prometheus` | Prometheus, or apt to download it |
 //! | `terminal` | `script` of util-linux |
 //! | `tls` | curl and openssl |

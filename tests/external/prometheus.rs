@@ -26,7 +26,8 @@ impl Prometheus {
         Self::scrape(cluster.dir(), "quorate", &cluster.endpoints(), rules).await
     }
 
-    async fn scrape(dir: &Path, job: &str, targets: &[String], rules: &str) -> Self {
+    /// Like [`Self::start`], for any targets.
+    pub async fn scrape(dir: &Path, job: &str, targets: &[String], rules: &str) -> Self {
         let program = programs::prometheus().await;
         fs::write(dir.join("alerts.yml"), rules).unwrap();
         let config = json!({
@@ -84,14 +85,19 @@ impl Prometheus {
     }
 }
 
+/// Returns the rules of `deploy/alerts.yml`, changed so that they fire at once.
+pub fn immediate_rules() -> String {
+    let rules = include_str!("../../deploy/alerts.yml");
+    Regex::new(r"for: \w+")
+        .unwrap()
+        .replace_all(rules, "for: 0s")
+        .into_owned()
+}
+
 #[tokio::test]
 async fn real_prometheus_alerts_when_members_are_killed() {
     let mut cluster = Cluster::start(3, &["--metrics=extensive"]).await;
-    // The same rules, but they fire at once.
-    let rules = Regex::new(r"for: \w+")
-        .unwrap()
-        .replace_all(include_str!("../../deploy/alerts.yml"), "for: 0s");
-    let prometheus = Prometheus::start(&cluster, &rules).await;
+    let prometheus = Prometheus::start(&cluster, &immediate_rules()).await;
     let mut clients = cluster.clients().await;
     let dashboard = include_str!("../../deploy/dashboard.json")
         .replace("$job", "quorate")

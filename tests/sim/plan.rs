@@ -119,6 +119,8 @@ pub(crate) struct Plan {
     pub isolates_new_leaders: bool,
     /// Whether a single fault happens, and the time of each request is checked.
     pub checks_pauses: bool,
+    /// Whether members use relays. Most partitions cut a single link then.
+    pub routes_around_cuts: bool,
     /// Number of users, and of roles. With 0 authentication stays off.
     pub users: usize,
     pub administrators: usize,
@@ -214,6 +216,7 @@ impl Plan {
             strict_reconfig: true,
             learners_max: 1,
             loses_quorum: false,
+            routes_around_cuts: false,
             begins_in_etcd_mode: false,
             isolates_new_leaders: false,
             checks_pauses: false,

@@ -48,6 +48,8 @@ pub enum Scenario {
     ManyLeaders,
     /// Not an etcd bug: members restart while several of them are candidates.
     SplitVotes,
+    /// Not an etcd bug: links are cut and routed around, so requests are lost and repeated.
+    CutLinks,
     /// Not an etcd bug: machines are suspended with their clocks while others lead.
     SleepingLeaders,
     /// Not an etcd bug: members join and leave all the time.
@@ -77,7 +79,7 @@ pub enum Scenario {
 }
 
 impl Scenario {
-    pub(crate) const ALL: [Self; 26] = [
+    pub(crate) const ALL: [Self; 27] = [
         Self::Issue13766,
         Self::Issue14370,
         Self::Issue14685,
@@ -94,6 +96,7 @@ impl Scenario {
         Self::Issue20418,
         Self::ManyLeaders,
         Self::SplitVotes,
+        Self::CutLinks,
         Self::SleepingLeaders,
         Self::Members,
         Self::LostQuorum,
@@ -125,6 +128,7 @@ impl Scenario {
             Self::Issue20418 => "etcd-20418",
             Self::ManyLeaders => "many-leaders",
             Self::SplitVotes => "split-votes",
+            Self::CutLinks => "cut-links",
             Self::SleepingLeaders => "sleeping-leaders",
             Self::Members => "members",
             Self::LostQuorum => "lost-quorum",
@@ -154,6 +158,7 @@ impl Scenario {
             Self::Issue18667 => &["transaction reads compacted"],
             Self::Issue20221 => &["watch from the future"],
             Self::Issue20418 | Self::SleepingLeaders => &["request soon after a pause"],
+            Self::CutLinks => &["route changed"],
             Self::ManyLeaders => &["new leader isolated"],
             Self::Members => &["disk lost", "stops because it was removed"],
             Self::LostQuorum => &["lost member returned"],
@@ -177,6 +182,11 @@ impl Scenario {
                 plan.weights = vec![(3, Kind::Crash), (1, Kind::CrashAll)];
                 plan.flush = MILLIS..200 * MILLIS;
                 plan.flush_pause = MILLIS..50 * MILLIS;
+            }
+            Self::CutLinks => {
+                plan.members = plan.members.max(3);
+                plan.routes_around_cuts = true;
+                plan.weights = vec![(8, Kind::Partition), (1, Kind::Crash), (1, Kind::Transfer)];
             }
             Self::PrefixQuotas => {
                 plan.weights = vec![

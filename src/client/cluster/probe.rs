@@ -4,7 +4,7 @@ use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_proto::{
     CANNOT_COMMIT,
     etcdserverpb::{Member, RangeRequest, StatusRequest},
-    metadata::{ETCD_MODE, QUORATE},
+    metadata::{DETOUR, ETCD_MODE, QUORATE, SLOW_DISK},
 };
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Response};
@@ -99,6 +99,11 @@ pub(super) async fn probe_endpoint(
         .map_err(|error| format!("{url}: {}", reason(&error)))?;
     let is_quorate = response.metadata().contains_key(QUORATE);
     let is_etcd_mode = response.metadata().contains_key(ETCD_MODE);
+    let has_slow_disk = response.metadata().contains_key(SLOW_DISK);
+    let detours = response.metadata().get_all(DETOUR).into_iter();
+    let detours = detours
+        .filter_map(|text| parse_detour(text.to_str().ok()?))
+        .collect();
     let status = response.into_inner();
     let header = status.header.unwrap_or_default();
 
@@ -127,8 +132,17 @@ pub(super) async fn probe_endpoint(
             is_quorate,
             etcd_mode: is_etcd_mode.then_some(status.storage_version),
             read_error,
+            detours,
+            has_slow_disk,
         },
     })
+}
+
+/// Reads a value of [`DETOUR`].
+fn parse_detour(text: &str) -> Option<(u64, u64)> {
+    let (to, via) = text.split_once(" via ")?;
+    let id = |text| u64::from_str_radix(text, 16).ok();
+    id(to).zip(id(via))
 }
 
 /// Tries a linearizable read of any key. Returns the reason of a failure.

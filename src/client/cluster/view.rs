@@ -64,6 +64,10 @@ pub struct MemberStatus {
     pub etcd_mode: Option<String>,
     /// Why it cannot serve linearizable reads, or writes.
     pub read_error: Option<String>,
+    /// The members to which its link is cut, each with the member that relays its calls.
+    pub detours: BTreeMap<u64, u64>,
+    /// Whether it works around its own disk, which is slow or stalled.
+    pub has_slow_disk: bool,
 }
 
 impl MemberStatus {
@@ -212,6 +216,30 @@ impl View {
             )),
             Answer::Status(_) => None,
         }
+    }
+
+    /// Describes each cut link of a member that is routed around.
+    pub fn detours(&self, member: &MemberView) -> Vec<String> {
+        let title = |id| {
+            self.get(id)
+                .map_or_else(|| format!("{id:x}"), MemberView::title)
+        };
+        let describe =
+            |(&to, &via)| format!("its link to {} is cut; {} relays", title(to), title(via));
+        let status = member.status().into_iter();
+        status
+            .flat_map(|status| &status.detours)
+            .map(describe)
+            .collect()
+    }
+
+    /// Describes the faults that a member hides from clients. They do not make it unhealthy.
+    pub fn hidden_faults(&self, member: &MemberView) -> Vec<String> {
+        let mut faults = self.detours(member);
+        if member.status().is_some_and(|status| status.has_slow_disk) {
+            faults.push("its disk is slow or stalled".to_owned());
+        }
+        faults
     }
 
     /// The votes of the present members.

@@ -40,6 +40,7 @@ pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
     );
     if !members.is_empty() {
         findings.push(links.of("links", None));
+        findings.extend(view.members.iter().flat_map(|member| detours(view, member)));
         findings.push(versions(members).of("versions", None));
         findings.push(lag(view, members).of("lag", None));
         if let Some(verdict) = hashes::compare(view, members) {
@@ -175,6 +176,16 @@ fn unhealthy_member(view: &View, member: &MemberView) -> Option<Finding> {
         member.title()
     };
     Some(verdict.of("member", Some(&name)))
+}
+
+/// Reports each cut link of `member` that is routed around.
+fn detours(view: &View, member: &MemberView) -> impl Iterator<Item = Finding> {
+    let remedy = "Repair the network between the two members. Do not stop the relay until then.";
+    view.detours(member).into_iter().map(move |detour| {
+        Verdict::ok(detour)
+            .warning(remedy)
+            .of("detour", Some(&member.name))
+    })
 }
 
 /// Rates the links between the voters that answer. It also returns the pairs whose link is down.

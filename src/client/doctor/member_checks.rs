@@ -133,13 +133,20 @@ fn disk(member: &Facts) -> Option<Verdict> {
             .value(&format!("{SYNC}_bucket{{le=\"0.128\"}}"))
             .unwrap_or(count);
     let remedy = "Put the data directory or --wal-dir on an SSD that no other busy program uses.";
+    // A sync that has not ended is in no metric yet.
+    let is_slow_now = member.status.has_slow_disk;
+    let state = if is_slow_now {
+        "slow or stalled now; "
+    } else {
+        ""
+    };
     let verdict = Verdict::ok(format!(
-        "sync {} {when}; {stalls} of {count} took over 128 ms",
+        "{state}sync {} {when}; {stalls} of {count} took over 128 ms",
         millis(sync)
     ))
     // The count covers all the time since the start, so its cause may be long gone.
     .note_if(stalls >= 5.0 && stalls > count / 100.0, remedy)
-    .warning_if(sync > SYNC_WARNING, remedy)
+    .warning_if(is_slow_now || sync > SYNC_WARNING, remedy)
     .critical_if(sync > SYNC_CRITICAL, remedy);
     Some(verdict)
 }

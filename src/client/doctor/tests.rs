@@ -151,6 +151,26 @@ fn voters_that_hold_the_quorum_together_are_named() {
 }
 
 #[test]
+fn link_that_is_routed_around_counts_as_cut() {
+    let mut members = quorate(3);
+    members[1].status.detours.insert(3, 1);
+    assert_eq!(problems_of(&members), [("detour", Warning)]);
+    members[2].status.detours.insert(2, 1);
+    assert_eq!(
+        problems_of(&members),
+        ["quorum", "links", "detour", "detour"].map(|check| (check, Warning))
+    );
+}
+
+#[test]
+fn stalled_disk_is_reported_before_its_sync_ends() {
+    assert_eq!(
+        problems(|member| member.status.has_slow_disk = true),
+        [("disk", Warning)]
+    );
+}
+
+#[test]
 fn link_works_if_one_side_can_connect() {
     assert_eq!(problems(|member| disconnect(member, 2)), []);
 }

@@ -20,7 +20,7 @@ pub use crate::{
     },
     offline::recovery::force_new_cluster,
     peer::{
-        EtcdMode, Inbound, LeaderFuture, LeaderLink, SnapshotReceiver, SnapshotSender,
+Detour, Routes,        EtcdMode, Inbound, LeaderFuture, LeaderLink, SnapshotReceiver, SnapshotSender,
         StreamDecoder, StreamKind, Transport,
         join::{KnownMember, MemberReport, NewcomerReport, Query, Report, Standing, Stopping},
         message_type,

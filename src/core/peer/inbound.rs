@@ -32,8 +32,12 @@ pub trait Inbound: Send + Sync + 'static {
     /// Called when a connection to `member` was made and the data directory ids were compared.
     /// After a mismatch, no messages are exchanged.
     fn directories_compared(&self, member: u64, verdict: Result<(), &DirectoryMismatch>);
-    /// Called when a message to `member` could not be delivered.
+    /// Called when a message to `member` could not be delivered. Also called when either side has
+    /// begun to use a new route, because messages on the old one may be lost.
     fn unreachable(&self, member: u64);
+    /// Called when the connection to `member` has closed, and its machine refuses a new one. Its
+    /// process has ended, unless a firewall rejects the connections.
+    fn stopped(&self, member: u64);
     /// Called when sending a snapshot to `member` has ended.
     fn snapshot_sent(&self, member: u64, ok: bool);
     /// Called when a snapshot transfer to or from `member` begins or ends.

@@ -15,6 +15,8 @@ use tonic::{
 const CLUSTER_ID: &str = "quorate-cluster-id";
 const FROM: &str = "quorate-from";
 const TO: &str = "quorate-to";
+/// The member that passes the call on. A direct call has none.
+const VIA: &str = "quorate-via";
 /// The URL at which the caller expects the called member. It is only used for the log.
 const URL: &str = "quorate-url";
 /// The newest format of the cluster that the caller knows.
@@ -36,6 +38,7 @@ pub(crate) struct Introduction {
     cluster_id: MetadataValue<Ascii>,
     from: MetadataValue<Ascii>,
     to: MetadataValue<Ascii>,
+    via: Option<MetadataValue<Ascii>>,
     url: Option<MetadataValue<Ascii>>,
 }
 
@@ -45,7 +48,16 @@ impl Introduction {
             cluster_id: ids.cluster_id.into(),
             from: ids.member_id.into(),
             to: to.into(),
+            via: None,
             url: None,
+        }
+    }
+
+    /// Asks the member `relay` to pass the calls on.
+    pub(crate) fn via(self, relay: u64) -> Self {
+        Self {
+            via: Some(relay.into()),
+            ..self
         }
     }
 
@@ -64,6 +76,9 @@ impl Interceptor for Introduction {
         metadata.insert(CLUSTER_ID, self.cluster_id.clone());
         metadata.insert(FROM, self.from.clone());
         metadata.insert(TO, self.to.clone());
+        if let Some(via) = &self.via {
+            metadata.insert(VIA, via.clone());
+        }
         if let Some(url) = &self.url {
             metadata.insert(URL, url.clone());
         }
@@ -90,6 +105,32 @@ pub(crate) fn is_call_for(headers: &http::HeaderMap, ids: Ids) -> bool {
 /// Returns whether a request comes from a member of any cluster, of either program.
 pub(super) fn is_call_of_member(headers: &http::HeaderMap) -> bool {
     headers.contains_key(CLUSTER_ID) || headers.contains_key("x-etcd-cluster-id")
+}
+
+/// A call between two other members that this member is asked to pass on.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RelayedCall {
+    pub from: u64,
+    pub to: u64,
+}
+
+impl RelayedCall {
+    /// Returns `None` unless the call names this member of this cluster as its relay.
+    pub(crate) fn of(headers: &http::HeaderMap, ids: Ids) -> Option<Self> {
+        let read = |name: &str| headers.get(name)?.to_str().ok()?.parse::<u64>().ok();
+        if read(VIA)? != ids.member_id || read(CLUSTER_ID)? != ids.cluster_id {
+            return None;
+        }
+        Some(Self {
+            from: read(FROM)?,
+            to: read(TO)?,
+        })
+    }
+}
+
+/// Returns the relay through which a call has come.
+pub(crate) fn relay_of(metadata: &MetadataMap) -> Option<u64> {
+    metadata.get(VIA)?.to_str().ok()?.parse().ok()
 }
 
 /// Refuses a member that knows only formats up to `known`, if those are too old. It would apply

@@ -20,8 +20,8 @@ pub(crate) struct AcceptLimits {
     /// Timeout of each step of a half-open connection: the TLS handshake, the check of the names in
     /// the certificate, and the HTTP/2 preface.
     pub half_open_timeout: Duration,
-    /// Established connections from members. Each peer needs two, and a third for a snapshot.
-    /// Further connections are closed.
+    /// Established connections from members. Each peer needs three, one for a snapshot, and two for
+    /// each of its cut links. Further connections are closed.
     pub connections_max: usize,
 }
 
@@ -85,9 +85,14 @@ pub(crate) const SNAPSHOT_CANCEL_TIMEOUT: Duration = Duration::from_secs(10);
 /// trips with TLS, and the TCP handshake may take a quarter of it. A longer election timeout
 /// replaces it.
 pub(crate) const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(4);
-/// Pause after the first failed attempt. It doubles up to [`RETRY_PAUSE_MAX`]. Attempts are never
-/// closer together than this.
+/// Pause after the first failed attempt. It doubles up to [`RETRY_PAUSE_MAX`]. Only the attempts
+/// of [`QUICK_RETRY_PAUSES_MS`] are closer together.
 pub(crate) const RETRY_PAUSE_MIN: Duration = Duration::from_millis(50);
+/// Pauses before the first attempts after a link was lost, in milliseconds. They find out quickly
+/// whether the peer has stopped. A process that is ending may still accept a connection.
+pub(crate) const QUICK_RETRY_PAUSES_MS: [u64; 5] = [0, 2, 5, 10, 20];
+/// A link that was up for less than this gets no quick attempts, so that they cannot form a loop.
+pub(crate) const QUICK_RETRY_AFTER: Duration = Duration::from_millis(200);
 /// Longest pause between two attempts.
 pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Longest pause while the peer cannot be reached, as in etcd. A member that starts without its

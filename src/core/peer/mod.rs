@@ -23,6 +23,7 @@
 //!   messages to [`Inbound`].
 //! - Each member connects to every other member. If only one of two members can connect, messages
 //!   flow in both directions over its connections.
+//! - [`routing`] notices a cut link, and connects its two members through a third one.
 //! - Before the first message, both sides compare the ids of their data directories:
 //!   [`Directories`].
 //! - [`ask_cluster`] asks a peer URL about its cluster. A new member needs this before it has ids.
@@ -47,6 +48,7 @@ mod links;
 mod message_stream;
 pub mod message_type;
 mod pages;
+mod routing;
 mod service;
 #[cfg(test)]
 mod tests;
@@ -66,6 +68,7 @@ pub(crate) use introduction::{Ids, is_call_for};
 pub(crate) use link_limits::{AcceptLimits, RETRY_PAUSE_UNREACHABLE};
 pub(crate) use links::outbox::Outbox;
 pub(crate) use pages::version_page;
+pub use routing::routes::{Detour, Routes};
 pub(crate) use service::serve;
 pub use snapshot::{receiver::SnapshotReceiver, sender::SnapshotSender};
 pub(crate) use snapshot::{

@@ -10,14 +10,18 @@ use http::{HeaderValue, Method, Request, Response, StatusCode, Version, header};
 use tonic::body::Body;
 use tower_service::Service;
 
-use super::etcd::{
-    client::CLUSTER_ID,
-    serve::{EtcdService, members_page},
+use super::{
+    etcd::{
+        client::CLUSTER_ID,
+        serve::{EtcdService, members_page},
+    },
+    introduction::RelayedCall,
+    routing::relay::relay,
 };
 use crate::config::limits::{CLUSTER_VERSION, SERVER_VERSION};
 
 /// Serves the pages. Other requests go to the gRPC service in HTTP/2, and else to that for members
-/// of etcd.
+/// of etcd. Calls between two other members are relayed.
 #[derive(Clone)]
 pub(super) struct WithPages<S> {
     pub grpc: S,
@@ -54,6 +58,12 @@ impl<S: Service<Request<Body>, Response = Response<Body>>> Service<Request<Body>
         if request.version() == Version::HTTP_2
             && !matches!(request.uri().path(), "/version" | "/members")
         {
+            if let Some(call) = RelayedCall::of(request.headers(), self.etcd.ids)
+                && let Some(outbox) = self.etcd.outbox.clone()
+            {
+                let relaying = async move { Ok(relay(&outbox, call, request).await) };
+                return Either::Right(Box::pin(relaying));
+            }
             return Either::Left(self.grpc.call(request));
         }
         let etcd = self.etcd.clone();

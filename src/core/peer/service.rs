@@ -5,6 +5,7 @@
 
 use std::{io, sync::Arc};
 
+use futures_util::{StreamExt, TryStreamExt, stream::BoxStream};
 use quorate_net::{accept::Listener, http_limits, log_limiter::LogLimiter};
 use quorate_proto::{
     peer as wire,
@@ -27,13 +28,13 @@ use super::{
     directories::CompareError,
     etcd::serve::EtcdService,
     inbound::Inbound,
-    introduction::{Ids, Mismatch, check, dialled_url},
+    introduction::{Ids, Mismatch, check, dialled_url, relay_of},
     keep_alive::PING_TIMEOUT,
     link_limits::{
         AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, RECEIVE_BYTES_MAX, SNAPSHOT_REPORTS_QUEUED_MAX,
         SNAPSHOT_RESUME_TIMEOUT, STOP_TIMEOUT,
     },
-    links::outbox::Outbox,
+    links::{connectivity::Side, outbox::Outbox},
     message_stream::{MessageStream, removed_status},
     message_type::Route,
     pages::WithPages,
@@ -170,6 +171,14 @@ impl PeerService {
         let from = self.admit(request.metadata())?;
         self.call_back(from);
         let outbox = self.outbox.clone();
+        // Responses to this member's requests may have been lost on the caller's old route.
+        if let Some(peer) = outbox.as_ref().and_then(|outbox| outbox.peer(from))
+            && peer
+                .connectivity
+                .set_route(expected, Side::Peer, relay_of(request.metadata()))
+        {
+            self.inbound.unreachable(from);
+        }
         Ok(Response::new(MessageStream::new(
             self.ids,
             from,
@@ -188,16 +197,18 @@ impl PeerService {
         from: u64,
         directories: &[wire::Directory],
     ) -> Result<&Arc<Outbox>, Status> {
-        let outbox = self
-            .outbox
-            .as_ref()
-            .ok_or_else(|| Status::unavailable("this member has no links"))?;
+        let outbox = self.outbox()?;
         outbox
             .directories()
             .compare(from, directories)
             .await
             .map_err(|error| Status::failed_precondition(error.to_string()))?;
         Ok(outbox)
+    }
+
+    fn outbox(&self) -> Result<&Arc<Outbox>, Status> {
+        let outbox = self.outbox.as_ref();
+        outbox.ok_or_else(|| Status::unavailable("this member has no links"))
     }
 
     /// Connects to a caller at once, because its call shows that it runs.
@@ -213,6 +224,7 @@ impl Peer for PeerService {
     type ReplicateStream = MessageStream;
     type FetchSnapshotStream = ReceiverStream<Result<wire::SnapshotChunk, Status>>;
     type ControlStream = MessageStream;
+    type ProbeStream = BoxStream<'static, Result<wire::Pong, Status>>;
     type SnapshotStream = ReceiverStream<Result<wire::SnapshotAnswer, Status>>;
 
     async fn replicate(
@@ -227,6 +239,19 @@ impl Peer for PeerService {
         request: Request<Streaming<wire::Batch>>,
     ) -> Result<Response<MessageStream>, Status> {
         self.accept_stream(request, Route::Control)
+    }
+
+    async fn probe(
+        &self,
+        request: Request<Streaming<wire::Ping>>,
+    ) -> Result<Response<Self::ProbeStream>, Status> {
+        self.admit(request.metadata())?;
+        let router = Arc::clone(&self.outbox()?.router);
+        let pings = request
+            .into_inner()
+            .take_until(stopped(self.stopping.clone()));
+        let pongs = pings.map_ok(move |ping| router.respond(ping));
+        Ok(Response::new(pongs.boxed()))
     }
 
     async fn snapshot(

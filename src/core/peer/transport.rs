@@ -4,6 +4,8 @@ use std::{sync::Arc, time::Instant};
 
 use quorate_proto::peer as wire;
 
+use super::routing::routes::Detour;
+
 /// Sends messages to other members. Implemented by `Outbox`. No method blocks.
 pub trait Transport: Send + Sync + 'static {
     /// Sends each message to the member in its `to` field. If a queue is full, the message is
@@ -20,6 +22,11 @@ pub trait Transport: Send + Sync + 'static {
     /// Returns whether a member ran etcd when it last answered.
     fn runs_etcd(&self, _member: u64) -> bool {
         false
+    }
+
+    /// Returns the cut links of this member that are being routed around.
+    fn detours(&self) -> Vec<Detour> {
+        Vec::new()
     }
 }
 

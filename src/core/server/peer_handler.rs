@@ -99,6 +99,10 @@ impl Inbound for PeerHandler {
         self.server.node.unreachable(member);
     }
 
+    fn stopped(&self, member: u64) {
+        self.server.node.unreachable(member);
+    }
+
     fn link_event(&self, member: u64, event: LinkEvent) {
         // A caller can claim any id. Only those of members become labels.
         if self.server.state.members.read().get(member).is_some() {

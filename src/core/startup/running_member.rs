@@ -27,7 +27,7 @@ use super::{
 };
 use crate::{
     config::{ServerConfig, limits},
-    peer::{Ids, Outbox, Transport},
+    peer::{Detour, Ids, Outbox, Transport},
     runtime::clock::{Clock, unix_millis},
     security::users::Authenticator,
     server::{
@@ -89,6 +89,12 @@ impl LateOutbox {
 impl Transport for LateOutbox {
     fn runs_etcd(&self, member: u64) -> bool {
         self.outbox().is_some_and(|outbox| outbox.runs_etcd(member))
+    }
+
+    fn detours(&self) -> Vec<Detour> {
+        self.outbox()
+            .map(|outbox| outbox.detours())
+            .unwrap_or_default()
     }
 
     fn send(&self, messages: Vec<wire::Message>) {
@@ -237,6 +243,7 @@ impl RunningMember {
             own_urls,
         )
         .with_source_address(config.peer_source_address)
+        .with_heartbeat_interval(config.heartbeat_interval)
         .with_election_timeout(config.election_timeout);
         let origin = if state.is_etcd_mode() {
             state.members.read().origin()

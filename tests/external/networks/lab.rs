@@ -301,20 +301,25 @@ impl Drop for TestNetwork {
 /// Sets a member's listen and advertised URLs, and the initial cluster from the host of each
 /// member.
 pub fn set_addresses(member: &mut Member, i: usize, moves: u8, hosts: &[String]) {
+    set_urls(member, i, moves, hosts, "http");
+}
+
+/// Like [`set_addresses`], with this scheme in the peer URLs.
+pub fn set_urls(member: &mut Member, i: usize, moves: u8, hosts: &[String], scheme: &str) {
     let list: Vec<_> = hosts
         .iter()
         .enumerate()
-        .map(|(i, host)| format!("m{}=http://{host}:{PEER_PORT}", i + 1))
+        .map(|(i, host)| format!("m{}={scheme}://{host}:{PEER_PORT}", i + 1))
         .collect();
     member.add_flags(&[
         &format!("--listen-client-urls=http://{}", endpoint(i)),
         &format!("--advertise-client-urls=http://{}", endpoint(i)),
         &format!(
-            "--listen-peer-urls=http://{}:{PEER_PORT}",
+            "--listen-peer-urls={scheme}://{}:{PEER_PORT}",
             address(i, moves)
         ),
         &format!(
-            "--initial-advertise-peer-urls=http://{}:{PEER_PORT}",
+            "--initial-advertise-peer-urls={scheme}://{}:{PEER_PORT}",
             hosts[i]
         ),
         &format!("--initial-cluster={}", list.join(",")),

@@ -3,6 +3,7 @@
 //! | file | condition |
 //! |---|---|
 //! | `links` | slow links, lost packets, one-way firewalls, partitions |
+//! | `detours` | cut links that are routed around |
 //! | `addresses` | changed addresses |
 //! | `names` | changed DNS answers, name servers that do not respond |
 //! | `mixed` | all of these, in clusters in which some members run etcd |
@@ -11,6 +12,7 @@
 //! `/dev/net/tun` and iproute2. `QUORATE_TEST_NETWORK_SECS` sets how long each step lasts.
 
 mod addresses;
+mod detours;
 mod lab;
 mod links;
 mod mixed;

@@ -14,7 +14,7 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
-use super::lab::{TestNetwork, address, endpoint, set_addresses};
+use super::lab::{TestNetwork, address, endpoint, set_urls};
 use crate::common::{
     Clients, Cluster, DEADLINE, ServerCommand, env_number,
     faults::{
@@ -48,9 +48,19 @@ impl<'a> Scenario<'a> {
     /// Starts a cluster whose members know each other by `hosts`, and its clients. In a mixed
     /// cluster, the first member leads.
     pub async fn start(network: &'a TestNetwork, flags: &[&str], hosts: &[String]) -> Self {
+        Self::start_with_scheme(network, flags, hosts, "http").await
+    }
+
+    /// Like [`Scenario::start`], with this scheme in the peer URLs.
+    pub async fn start_with_scheme(
+        network: &'a TestNetwork,
+        flags: &[&str],
+        hosts: &[String],
+        scheme: &str,
+    ) -> Self {
         let mut cluster = network.cluster(flags);
         for (i, member) in cluster.members.iter_mut().enumerate() {
-            set_addresses(member, i, 0, hosts);
+            set_urls(member, i, 0, hosts, scheme);
             member.start();
         }
         cluster

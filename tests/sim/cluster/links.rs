@@ -3,7 +3,7 @@
 use std::{cell::RefCell, rc::Rc, sync::Arc};
 
 use quorate_core::parts::{
-    BackendSnapshotSource, Inbound, SnapshotReceiver, SnapshotSender, message_type,
+    BackendSnapshotSource, Inbound, Routes, SnapshotReceiver, SnapshotSender, message_type,
 };
 use quorate_proto::peer::{self as wire, snapshot_chunk::Part};
 
@@ -46,6 +46,8 @@ pub(super) enum LinkEvent {
         call: LeaderCall,
     },
     NotifyRemovedMembers,
+    /// The members ping each other. The event carries the routes of each member.
+    Pings(Vec<Routes>),
     /// The result of a request to the leader arrives where it was made.
     Reply {
         to: usize,
@@ -158,6 +160,7 @@ impl Cluster {
     pub(super) fn link_event(&mut self, event: LinkEvent) {
         match event {
             LinkEvent::NotifyRemovedMembers => self.notify_removed_members(),
+            LinkEvent::Pings(routes) => self.exchange_pings(routes),
             LinkEvent::Message { from, to, message } => {
                 let event = Event::Link(LinkEvent::Message { from, to, message });
                 let Some(Event::Link(LinkEvent::Message { message, .. })) =

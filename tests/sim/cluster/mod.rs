@@ -15,6 +15,7 @@
 //! | `ending` | repair of all faults, and the final checks |
 
 mod clients;
+mod detours;
 mod ending;
 mod etcd_mode;
 mod leader_isolation;
@@ -298,6 +299,9 @@ impl Cluster {
         self.schedule_ending();
         if !self.operators.is_empty() || self.plan.loses_quorum {
             self.notify_removed_members();
+        }
+        if self.plan.routes_around_cuts {
+            self.start_routing();
         }
     }
 

@@ -287,6 +287,14 @@ impl Cluster {
         let member = at + 1;
         let lasts = self.network_lasts();
         let text = match self.fault_random.below(6) {
+            0..=3 if self.plan.routes_around_cuts => {
+                let other = self.fault_random.pick(&others);
+                self.network.cut(at, other);
+                format!(
+                    "the link from member {member} to {} is cut for {lasts} ms",
+                    other + 1
+                )
+            }
             0 | 1 => {
                 self.network.separate(&[at], &others);
                 format!("member {member} is cut off for {lasts} ms")

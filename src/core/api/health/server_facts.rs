@@ -176,6 +176,7 @@ impl ServerHealth {
             )
         });
         metrics.set_peers(server.identity.member_id, peers);
+        metrics.set_detours(&server.transport.detours());
         let status = server.node.status();
         metrics.has_leader.set(i64::from(status.leader != 0));
         metrics.is_leader.set(i64::from(server.is_leader()));

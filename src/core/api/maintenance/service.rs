@@ -171,6 +171,13 @@ impl maintenance_server::Maintenance for MaintenanceService {
             quorate_proto::metadata::QUORATE,
             MetadataValue::from_static("1"),
         );
+        for detour in self.server.transport.detours() {
+            let text = format!("{:x} via {:x}", detour.to, detour.via);
+            response.metadata_mut().append(
+                quorate_proto::metadata::DETOUR,
+                text.parse().expect("the text is ASCII"),
+            );
+        }
         let members = self.server.state.members.read();
         if members.is_etcd_mode() {
             let version = members.cluster_version().unwrap_or_default();

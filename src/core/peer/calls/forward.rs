@@ -26,8 +26,7 @@ impl LeaderLink for Outbox {
         if let Some(etcd) = self.etcd(leader) {
             return Box::pin(async move { bounded(etcd.renew(&ids).map_ok(Response::new)).await });
         }
-        let client = self.client(leader);
-        Box::pin(async move {
+        self.call_until_route_changes(leader, |client| async move {
             let Some((&id, others)) = ids.split_first() else {
                 return Ok(Vec::new());
             };
@@ -56,8 +55,7 @@ impl LeaderLink for Outbox {
                 bounded(etcd.time_to_live(id, keys).map_ok(Response::new)).await
             });
         }
-        let client = self.client(leader);
-        Box::pin(async move {
+        self.call_until_route_changes(leader, |client| async move {
             bounded(client?.lease_time_to_live(wire::LeaseTimeToLiveQuery { id, keys })).await
         })
     }
@@ -137,10 +135,34 @@ impl Outbox {
             .load_full()
     }
 
+    /// Makes a call that its caller may repeat. It fails with `Unavailable` as soon as the link
+    /// moves to another route, because the response would probably never arrive on the old one.
+    fn call_until_route_changes<T, F>(
+        &self,
+        leader: u64,
+        call: impl FnOnce(Result<Client, Status>) -> F,
+    ) -> LeaderFuture<T>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, Status>> + Send + 'static,
+    {
+        let changes = self.peer(leader).map(|peer| peer.client.subscribe());
+        let response = call(self.client(leader));
+        let Some(mut changes) = changes else {
+            return Box::pin(response);
+        };
+        Box::pin(async move {
+            tokio::select! {
+                biased;
+                response = response => response,
+                _ = changes.changed() => Err(Status::unavailable("the link to the leader changed")),
+            }
+        })
+    }
+
     fn client(&self, leader: u64) -> Result<Client, Status> {
-        let client = self.peer(leader).and_then(|peer| peer.client.load_full());
-        client
-            .map(|client| Client::clone(&client))
+        self.peer(leader)
+            .and_then(|peer| peer.client())
             .ok_or_else(|| Status::unavailable(format!("no connection to member {leader:x}")))
     }
 }

@@ -68,7 +68,7 @@ pub(in crate::peer) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, D
             }
         };
         let client = HttpPeer::new(connector);
-        last = match timeout(dialer.attempt_timeout, client.etcd_versions()).await {
+        let error = match timeout(dialer.attempt_timeout, client.etcd_versions()).await {
             Ok(Ok(Some(versions))) if let Err(refusal) = check_etcd_release(&versions.server) => {
                 DialError::Refused {
                     url,
@@ -87,6 +87,7 @@ pub(in crate::peer) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, D
             Ok(Err(reason)) => DialError::Connect { url, reason },
             Err(_) => DialError::TimedOut { url },
         };
+        last = last.or_next(error);
     }
     Err(last)
 }

@@ -30,11 +30,19 @@ struct State {
     is_outage_logged: bool,
 }
 
-/// Since when the stream of one route has been up, for the connection that each side made.
+/// The streams of one kind, by the side that made the connection.
 #[derive(Default)]
 struct Sides {
-    own: Option<Instant>,
-    peer: Option<Instant>,
+    own: Slot,
+    peer: Slot,
+}
+
+#[derive(Default)]
+struct Slot {
+    /// Since when the stream has been up. A stream that replaces an open one keeps this time.
+    since: Option<Instant>,
+    /// The relay of the newest stream.
+    via: Option<u64>,
 }
 
 impl Connectivity {
@@ -47,7 +55,10 @@ impl Connectivity {
     pub(crate) fn link_up(&self, stream: Route, made_by: Side) -> bool {
         let mut state = self.state.lock();
         let was_active = state.active_since().is_some();
-        *state.slot(stream, made_by) = Some(clock::now());
+        state
+            .slot(stream, made_by)
+            .since
+            .get_or_insert_with(clock::now);
         let is_active = state.active_since().is_some();
         if is_active {
             state.is_outage_logged = false;
@@ -59,8 +70,13 @@ impl Connectivity {
     pub(crate) fn link_down(&self, stream: Route, made_by: Side) -> bool {
         let mut state = self.state.lock();
         let was_active = state.active_since().is_some();
-        *state.slot(stream, made_by) = None;
+        state.slot(stream, made_by).since = None;
         was_active && state.active_since().is_none()
+    }
+
+    /// Records the relay of a new stream. Returns whether the stream before it had another route.
+    pub(crate) fn set_route(&self, stream: Route, made_by: Side, via: Option<u64>) -> bool {
+        std::mem::replace(&mut self.state.lock().slot(stream, made_by).via, via) != via
     }
 
     /// Returns whether this is the first failed attempt since the peer was last connected.
@@ -71,11 +87,11 @@ impl Connectivity {
 
 impl State {
     fn active_since(&self) -> Option<Instant> {
-        let since = |sides: &Sides| sides.own.into_iter().chain(sides.peer).min();
+        let since = |sides: &Sides| sides.own.since.into_iter().chain(sides.peer.since).min();
         Some(since(&self.replicate)?.max(since(&self.control)?))
     }
 
-    fn slot(&mut self, stream: Route, made_by: Side) -> &mut Option<Instant> {
+    fn slot(&mut self, stream: Route, made_by: Side) -> &mut Slot {
         let sides = if stream == Route::Replicate {
             &mut self.replicate
         } else {

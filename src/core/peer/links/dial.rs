@@ -98,6 +98,28 @@ impl DialError {
         )
     }
 
+    /// Returns whether one side does not accept the identity or the certificate of the other.
+    pub(crate) fn is_rejection(&self) -> bool {
+        self.is_permanent() || matches!(self, Self::Tls { .. })
+    }
+
+    /// Returns whether the peer's machine answers, but no process listens at the port.
+    pub(crate) fn is_port_closed(&self) -> bool {
+        let refused = io::Error::from(rustix::io::Errno::CONNREFUSED).to_string();
+        matches!(self, Self::Connect { reason, .. } if reason.contains(&refused))
+    }
+
+    /// Chooses between this error and that of the peer's next URL. The first permanent error is
+    /// kept. A closed port is the result only if the ports of all URLs are closed.
+    pub(crate) fn or_next(self, next: Self) -> Self {
+        let is_first = matches!(self, Self::NoUrl);
+        if self.is_permanent() || (next.is_port_closed() && !is_first) {
+            self
+        } else {
+            next
+        }
+    }
+
     /// Converts the status of a failed call to `url`.
     pub(crate) fn from_status(url: &str, status: &Status) -> Self {
         let url = url.to_owned();
@@ -158,6 +180,10 @@ impl Removal {
 #[derive(Debug)]
 pub(crate) struct Dialled {
     pub client: Client,
+    /// The connection of the client, for calls that have their own metadata.
+    pub channel: Channel,
+    /// The relay, unless the connection is direct.
+    pub via: Option<u64>,
     /// The URL that was used.
     pub url: String,
     /// The server version of the peer.
@@ -170,25 +196,35 @@ pub(crate) struct Dialled {
 /// `keep_alive_timeout`.
 ///
 /// # Errors
-/// The first permanent error, or else the error of the last URL.
+/// That of one of the URLs: see [`DialError::or_next`].
 pub(crate) async fn dial(
     urls: &[String],
     dialer: &Dialer,
     to: u64,
     keep_alive_timeout: Duration,
 ) -> Result<Dialled, DialError> {
+    dial_via(urls, dialer, to, None, keep_alive_timeout).await
+}
+
+/// Like [`dial`]. With a relay `via`, the URLs are those of the relay.
+pub(crate) async fn dial_via(
+    urls: &[String],
+    dialer: &Dialer,
+    to: u64,
+    via: Option<u64>,
+    keep_alive_timeout: Duration,
+) -> Result<Dialled, DialError> {
     let mut last = DialError::NoUrl;
     for url in urls {
         match tokio::time::timeout(
             dialer.attempt_timeout,
-            dial_one(url, dialer, to, keep_alive_timeout),
+            dial_one(url, dialer, to, via, keep_alive_timeout),
         )
         .await
         {
             Ok(Ok(dialled)) => return Ok(dialled),
-            Ok(Err(error)) if !last.is_permanent() => last = error,
-            Err(_) if !last.is_permanent() => last = DialError::TimedOut { url: url.clone() },
-            Ok(Err(_)) | Err(_) => {}
+            Ok(Err(error)) => last = last.or_next(error),
+            Err(_) => last = last.or_next(DialError::TimedOut { url: url.clone() }),
         }
     }
     Err(last)
@@ -200,6 +236,7 @@ async fn dial_one(
     url: &str,
     dialer: &Dialer,
     to: u64,
+    via: Option<u64>,
     keep_alive_timeout: Duration,
 ) -> Result<Dialled, DialError> {
     let ids = dialer.ids;
@@ -215,7 +252,11 @@ async fn dial_one(
         })
         .await
         .map_err(|error| DialError::unreached(url.to_owned(), &error))?;
-    let mut client = PeerClient::with_interceptor(channel, Introduction::new(ids, to).at(url))
+    let metadata = match via {
+        Some(relay) => Introduction::new(ids, to).via(relay),
+        None => Introduction::new(ids, to).at(url),
+    };
+    let mut client = PeerClient::with_interceptor(channel.clone(), metadata)
         .max_decoding_message_size(RECEIVE_BYTES_MAX);
 
     let introduction = wire::Introduction {
@@ -257,6 +298,8 @@ async fn dial_one(
         })?;
     Ok(Dialled {
         client,
+        channel,
+        via,
         url: url.to_owned(),
         version: identity.version,
     })

@@ -15,19 +15,17 @@ use tracing::{debug, info, warn};
 
 use super::{
     connectivity::Side,
-    dial::{Client, DialError, Dialled, Removal, causes, dial},
+    dial::{DialError, Dialled, Removal, causes},
+    open::{Opened, connect, open, open_stream},
     remote::{CONNECTED, Peer, wait},
 };
 use crate::{
     peer::{
-        etcd::{
-            client::HttpPeer,
-            link::{EtcdLink, identify},
-        },
+        etcd::{client::HttpPeer, link::EtcdLink},
         inbound::{Inbound, LinkEvent},
         introduction::OTHER_CLUSTER,
         link_limits::{
-            KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK, LINK_STABLE_AFTER, RETRY_PAUSE_MAX,
+            LINK_STABLE_AFTER, QUICK_RETRY_AFTER, QUICK_RETRY_PAUSES_MS, RETRY_PAUSE_MAX,
             RETRY_PAUSE_MIN, RETRY_PAUSE_UNREACHABLE,
         },
         message_type::{Route, check},
@@ -37,23 +35,31 @@ use crate::{
 
 /// How often the round-trip time to a peer is measured.
 const ROUND_TRIP_INTERVAL: Duration = Duration::from_secs(5);
-const NO_ETCD_MODE: &str = "\
-    it runs etcd, but this member is not in etcd mode; start Quorate there. To join a new \
-    cluster of etcd, remove this member's directory, and start it after the others";
 
 /// Keeps one stream to a peer connected until the task is aborted. `stream` is [`Route::Replicate`]
 /// or [`Route::Control`].
 pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<dyn Inbound>) {
     let mut pause = RETRY_PAUSE_MIN;
+    let mut quick_pauses = [].iter();
+    // Whether the peer has been connected since it was last reported as stopped.
+    let mut was_running = false;
     loop {
-        match open(&peer, stream, &*inbound).await {
+        let via = peer.via();
+        let opened = tokio::select! {
+            biased;
+            () = peer.route_differs_from(via) => continue,
+            opened = open(&peer, stream, &*inbound) => opened,
+        };
+        let since = clock::now();
+        was_running |= opened.is_ok();
+        match opened {
             Ok(Opened::Etcd(client)) => {
                 run_etcd_link(&peer, stream, &client, &*inbound).await;
                 pause = RETRY_PAUSE_UNREACHABLE;
             }
-            Ok(Opened::Quorate(client, responses)) => {
-                let since = clock::now();
-                run_quorate_link(&peer, stream, &client, *responses, &*inbound).await;
+            Ok(Opened::Quorate(dialled, responses)) => {
+                let reason = run_quorate_link(&peer, stream, *dialled, *responses, &*inbound).await;
+                on_lost(&peer, stream, &reason, &*inbound);
                 if since.elapsed() >= LINK_STABLE_AFTER {
                     pause = RETRY_PAUSE_MIN;
                 }
@@ -69,13 +75,30 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
                     DialError::Connect { .. } => pause = pause.min(RETRY_PAUSE_UNREACHABLE),
                     _ => {}
                 }
+                if was_running && via.is_none() && error.is_port_closed() {
+                    was_running = false;
+                    quick_pauses = [].iter();
+                    if stream == Route::Control {
+                        inbound.stopped(peer.id);
+                    }
+                }
                 on_failed(&peer, stream, &error, &*inbound);
             }
         }
         if peer.queue(stream).detach() {
             inbound.unreachable(peer.id);
         }
-        wait(&peer, pause).await;
+        if since.elapsed() >= QUICK_RETRY_AFTER {
+            quick_pauses = QUICK_RETRY_PAUSES_MS.iter();
+        }
+        if let Some(&millis) = quick_pauses.next() {
+            tokio::time::sleep(Duration::from_millis(millis)).await;
+            continue;
+        }
+        tokio::select! {
+            () = wait(&peer, pause) => {}
+            () = peer.route_differs_from(via) => {}
+        }
         pause = (pause * 2).min(RETRY_PAUSE_MAX);
     }
 }
@@ -95,18 +118,69 @@ async fn run_etcd_link(peer: &Peer, stream: Route, client: &HttpPeer, inbound: &
     on_lost(peer, stream, &reason, inbound);
 }
 
-/// Serves an open stream to a member of Quorate until it is lost.
+/// Serves an open link to a member of Quorate, and moves it whenever the route changes. Returns
+/// why it was lost.
 async fn run_quorate_link(
     peer: &Peer,
     stream: Route,
-    client: &Client,
-    responses: Streaming<wire::Batch>,
+    mut dialled: Dialled,
+    mut responses: Streaming<wire::Batch>,
     inbound: &dyn Inbound,
-) {
-    inbound.directories_compared(peer.id, Ok(()));
-    on_connected(peer, stream, client.clone());
+) -> String {
+    loop {
+        on_connected(peer, stream, &dialled, inbound);
+        let connected = tokio::select! {
+            reason = serve_stream(peer, stream, &dialled, &mut responses, inbound) => return reason,
+            connected = connect_over_next_route(peer, stream, dialled.via) => connected,
+        };
+        dialled = match connected {
+            Ok(dialled) => dialled,
+            Err(error) => return error.to_string(),
+        };
+        let opened = tokio::select! {
+            opened = open_stream(peer, stream, &dialled) => opened,
+            () = peer.route_differs_from(dialled.via) => return "the route changed".to_owned(),
+        };
+        responses = match opened {
+            Ok(responses) => responses,
+            Err(error) => return error.to_string(),
+        };
+    }
+}
+
+/// Waits until the route differs from `current`, and connects over the new one. Tries again for as
+/// long as it differs, unless the connection is rejected.
+async fn connect_over_next_route(
+    peer: &Peer,
+    stream: Route,
+    current: Option<u64>,
+) -> Result<Dialled, DialError> {
+    loop {
+        peer.route_differs_from(current).await;
+        let connected = tokio::select! {
+            connected = connect(peer, stream) => connected,
+            () = peer.route_differs_from(peer.via()) => continue,
+        };
+        match connected {
+            Err(error) if !error.is_rejection() => {
+                debug!(peer = %format_args!("{:x}", peer.id), %error, "cannot use a new route");
+                wait(peer, RETRY_PAUSE_UNREACHABLE).await;
+            }
+            connected => return connected,
+        }
+    }
+}
+
+/// Serves one stream until it is lost, and returns the reason.
+async fn serve_stream(
+    peer: &Peer,
+    stream: Route,
+    dialled: &Dialled,
+    responses: &mut Streaming<wire::Batch>,
+    inbound: &dyn Inbound,
+) -> String {
     let measuring = measure_round_trips(peer.id, inbound, || {
-        let mut client = client.clone();
+        let mut client = dialled.client.clone();
         async move {
             client
                 .cluster_information(wire::ClusterQuery::default())
@@ -120,84 +194,7 @@ async fn run_quorate_link(
     if let Some(Removal { by_voter }) = removal {
         inbound.removal_reported(peer.id, by_voter);
     }
-    on_lost(peer, stream, &reason, inbound);
-}
-
-/// A new link, by the program that the peer runs.
-enum Opened {
-    Quorate(Box<Client>, Box<Streaming<wire::Batch>>),
-    Etcd(Box<HttpPeer>),
-}
-
-/// Connects to a peer, in the protocol of the program that it runs.
-async fn open(peer: &Peer, stream: Route, inbound: &dyn Inbound) -> Result<Opened, DialError> {
-    if inbound.etcd_mode().is_some()
-        && let Some(client) = identify(peer).await?
-    {
-        return Ok(Opened::Etcd(Box::new(client)));
-    }
-    peer.etcd.store(None);
-    let is_bulk = stream == Route::Replicate;
-    let keep_alive_timeout = if is_bulk {
-        KEEP_ALIVE_TIMEOUT_BULK
-    } else {
-        KEEP_ALIVE_TIMEOUT
-    };
-    let Dialled {
-        mut client,
-        url,
-        version,
-    } = dial_quorate(peer, keep_alive_timeout).await?;
-    peer.version.store(Some(Arc::new(version)));
-    if !is_bulk {
-        let dialer = wire::Dialer {
-            peer_urls: peer.own_urls.to_vec(),
-        };
-        match tokio::time::timeout(peer.dialer.attempt_timeout, client.reach_me_at(dialer)).await {
-            Ok(Ok(answer)) => peer
-                .dialer
-                .moved_members
-                .set(peer.id, answer.into_inner().members),
-            Ok(Err(status)) => return Err(DialError::from_status(&url, &status)),
-            Err(_) => return Err(DialError::TimedOut { url }),
-        }
-    }
-
-    let outgoing = peer.queue(stream).attach();
-    let opening = async {
-        if is_bulk {
-            client.replicate(outgoing).await
-        } else {
-            client.control(outgoing).await
-        }
-    };
-    match tokio::time::timeout(peer.dialer.attempt_timeout, opening).await {
-        Ok(Ok(response)) => Ok(Opened::Quorate(
-            Box::new(client),
-            Box::new(response.into_inner()),
-        )),
-        Ok(Err(status)) => Err(DialError::from_status(&url, &status)),
-        Err(_) => Err(DialError::TimedOut { url }),
-    }
-}
-
-/// Like [`dial`], with a better error if the peer turns out to run etcd.
-async fn dial_quorate(peer: &Peer, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
-    let dialled = dial(&peer.urls(), &peer.dialer, peer.id, keep_alive_timeout).await;
-    // etcd's peer port fails on HTTP/2.
-    if let Err(DialError::Connect { url, reason }) = &dialled
-        && (reason.contains("http2") || reason.contains("h2 "))
-    {
-        let is_etcd = matches!(identify(peer).await, Ok(Some(_)));
-        peer.etcd.store(None);
-        if is_etcd {
-            return Err(DialError::Refused {
-                url: url.clone(),
-                reason: NO_ETCD_MODE.into(),
-            });
-        }
-    }
-    dialled
+    reason
 }
 
 /// Delivers messages from the response stream until it ends. A peer that cannot connect to this
@@ -205,7 +202,7 @@ async fn dial_quorate(peer: &Peer, keep_alive_timeout: Duration) -> Result<Diall
 ///
 /// Returns why the stream ended, and whether the peer reported that this member was removed.
 async fn receive_responses(
-    mut responses: Streaming<wire::Batch>,
+    responses: &mut Streaming<wire::Batch>,
     peer: &Peer,
     stream: Route,
     inbound: &dyn Inbound,
@@ -251,9 +248,13 @@ async fn measure_round_trips<T, E, F: Future<Output = Result<T, E>>>(
     }
 }
 
-fn on_connected(peer: &Peer, stream: Route, client: Client) {
+fn on_connected(peer: &Peer, stream: Route, dialled: &Dialled, inbound: &dyn Inbound) {
+    inbound.directories_compared(peer.id, Ok(()));
     if stream == Route::Control {
-        peer.client.store(Some(Arc::new(client)));
+        peer.client.send_replace(Some(dialled.client.clone()));
+    }
+    if peer.connectivity.set_route(stream, Side::Own, dialled.via) {
+        inbound.unreachable(peer.id);
     }
     if peer.connectivity.link_up(stream, Side::Own) {
         info!(peer = %format_args!("{:x}", peer.id), direction = "outbound", "{CONNECTED}");
@@ -262,7 +263,7 @@ fn on_connected(peer: &Peer, stream: Route, client: Client) {
 
 fn on_lost(peer: &Peer, stream: Route, reason: &str, inbound: &dyn Inbound) {
     if stream == Route::Control {
-        peer.client.store(None);
+        peer.client.send_replace(None);
         inbound.link_event(peer.id, LinkEvent::Disconnected);
     }
     if peer.connectivity.link_down(stream, Side::Own) {

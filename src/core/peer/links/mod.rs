@@ -6,6 +6,7 @@
 //! | [`remote`] | the state of one peer |
 //! | [`queue`] | the messages that wait for one link |
 //! | [`link`] | the task that keeps one link connected |
+//! | [`open`] | the steps that open a link |
 //! | [`dial`] | one attempt to connect |
 //! | [`connectivity`] | since when a peer has been connected |
 //! | [`moved_members`] | further URLs of a peer, as third members report them |
@@ -14,6 +15,7 @@ pub(super) mod connectivity;
 pub(super) mod dial;
 pub(super) mod link;
 pub(super) mod moved_members;
+mod open;
 pub(super) mod outbox;
 pub(super) mod queue;
 pub(super) mod remote;

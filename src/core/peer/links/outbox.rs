@@ -21,15 +21,19 @@ use tokio::{runtime::Handle, task::AbortHandle};
 use tracing::{debug, info, warn};
 
 use super::{dial::Dialer, link::keep_connected, remote::Peer};
-use crate::peer::{
-    directories::Directories,
-    etcd,
-    inbound::{Inbound, LinkEvent},
-    introduction::Ids,
-    link_limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX},
-    message_type::{Route, route},
-    snapshot::{send, send::Report, traits::SnapshotSource},
-    transport::Transport,
+use crate::{
+    config::limits::TICK,
+    peer::{
+        directories::Directories,
+        etcd,
+        inbound::{Inbound, LinkEvent},
+        introduction::Ids,
+        link_limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX},
+        message_type::{Route, route},
+        routing::{probes::keep_probing, router::Router, routes::Detour},
+        snapshot::{send, send::Report, traits::SnapshotSource},
+        transport::Transport,
+    },
 };
 
 /// The links to all other members. Dropping it closes them.
@@ -37,6 +41,7 @@ pub(crate) struct Outbox {
     pub(in crate::peer) dialer: Dialer,
     inbound: Arc<dyn Inbound>,
     pub(in crate::peer) source: Arc<dyn SnapshotSource>,
+    pub(in crate::peer) router: Arc<Router>,
     runtime: Handle,
     /// The URLs at which this member can be reached.
     own_urls: Arc<[String]>,
@@ -75,7 +80,7 @@ impl Known {
 /// A peer and the tasks that work for it.
 struct Links {
     peer: Arc<Peer>,
-    tasks: [AbortHandle; 2],
+    tasks: [AbortHandle; 3],
     /// The task that sends the newest snapshot.
     snapshot: Mutex<Option<AbortHandle>>,
 }
@@ -106,6 +111,7 @@ impl Outbox {
             dialer,
             inbound,
             source,
+            router: Router::new(TICK),
             runtime,
             own_urls,
             peers: ArcSwap::default(),
@@ -120,6 +126,12 @@ impl Outbox {
 
     pub(crate) fn with_source_address(mut self, address: Option<IpAddr>) -> Self {
         self.dialer.source_address = address;
+        self
+    }
+
+    /// Sets the interval at which peers are pinged.
+    pub(crate) fn with_heartbeat_interval(mut self, interval: Duration) -> Self {
+        self.router = Router::new(interval);
         self
     }
 
@@ -211,6 +223,10 @@ impl Outbox {
             };
             next.insert(id, links);
         }
+        let routed = next
+            .iter()
+            .map(|(id, links)| (*id, Arc::clone(&links.peer)));
+        self.router.set_peers(routed.collect(), &self.runtime);
         // Removed links are closed when the last user of the old set drops it.
         self.peers.store(Arc::new(next));
     }
@@ -221,6 +237,11 @@ impl Outbox {
         if let Some(links) = self.peers.load().get(&member) {
             links.peer.retry_now();
         }
+    }
+
+    /// Returns whether the member list has this id. It is not enough to have called this member.
+    pub(in crate::peer) fn is_member(&self, id: u64) -> bool {
+        self.known.lock().members.contains_key(&id)
     }
 
     pub(in crate::peer) fn peer(&self, member: u64) -> Option<Arc<Peer>> {
@@ -252,7 +273,7 @@ impl Outbox {
         *links.snapshot.lock() = Some(self.runtime.spawn(task).abort_handle());
     }
 
-    /// Starts the two tasks that keep a new peer connected.
+    /// Starts the tasks that keep a new peer connected, and ping it.
     fn link(&self, id: u64, urls: Vec<String>) -> Links {
         let peer = Arc::new(Peer::new(
             id,
@@ -260,7 +281,7 @@ impl Outbox {
             Arc::clone(&self.own_urls),
             self.dialer.clone(),
         ));
-        let tasks = [Route::Control, Route::Replicate].map(|stream| {
+        let [control, replicate] = [Route::Control, Route::Replicate].map(|stream| {
             self.runtime
                 .spawn(keep_connected(
                     Arc::clone(&peer),
@@ -269,9 +290,11 @@ impl Outbox {
                 ))
                 .abort_handle()
         });
+        let probing = keep_probing(Arc::clone(&peer), Arc::clone(&self.router));
+        let probes = self.runtime.spawn(probing).abort_handle();
         Links {
             peer,
-            tasks,
+            tasks: [control, replicate, probes],
             snapshot: Mutex::new(None),
         }
     }
@@ -340,9 +363,19 @@ impl Transport for Outbox {
             .is_some_and(|links| links.peer.etcd.load().is_some())
     }
 
+    fn detours(&self) -> Vec<Detour> {
+        self.router.detours()
+    }
+
     fn version_of(&self, member: u64) -> Option<String> {
         let version = self.peer(member)?.version.load_full()?;
         Some(version.to_string())
+    }
+}
+
+impl Drop for Outbox {
+    fn drop(&mut self) {
+        self.router.set_peers(BTreeMap::new(), &self.runtime);
     }
 }
 

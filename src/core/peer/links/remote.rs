@@ -2,7 +2,7 @@
 
 use std::{
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -12,12 +12,13 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use quorate_net::log_limiter::LogLimiter;
 use quorate_proto::peer as wire;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
+use tonic::transport::Channel;
 use tracing::{info, warn};
 
 use super::{
     connectivity::{Connectivity, Side},
-    dial::{Client, Dialer},
+    dial::{Client, DialError, Dialer, Dialled, dial, dial_via},
     queue::{Outgoing, PushError, Queue},
 };
 use crate::peer::{
@@ -32,13 +33,26 @@ use crate::peer::{
 /// etcd's log line for a connected peer. Scripts wait for it.
 pub(in crate::peer) const CONNECTED: &str = "established TCP streaming connection with remote peer";
 
+/// The third member through which a peer is reached.
+#[derive(Clone)]
+pub(crate) struct Relay {
+    pub id: u64,
+    /// The reference is weak, because two peers can be each other's relay for a moment.
+    pub peer: Weak<Peer>,
+}
+
 /// Another member and the state of the links to it.
 pub(crate) struct Peer {
     pub id: u64,
     pub connectivity: Connectivity,
     /// The client on the control connection, for calls to the leader. Empty while that link is
     /// down.
-    pub client: ArcSwapOption<Client>,
+    pub client: watch::Sender<Option<Client>>,
+    /// The connection of the pings, which also carries small calls that this member relays.
+    pub direct_channel: ArcSwapOption<Channel>,
+    /// The route that the links should take. `None` is the direct one.
+    relay: watch::Sender<Option<Relay>>,
+    is_rejected: AtomicBool,
     /// The server version that the peer last reported.
     pub version: ArcSwapOption<String>,
     /// Set if the peer ran etcd when it last answered.
@@ -64,7 +78,10 @@ impl Peer {
         Self {
             id,
             connectivity: Connectivity::default(),
-            client: ArcSwapOption::empty(),
+            client: watch::Sender::new(None),
+            direct_channel: ArcSwapOption::empty(),
+            relay: watch::Sender::new(None),
+            is_rejected: AtomicBool::new(false),
             version: ArcSwapOption::empty(),
             etcd: ArcSwapOption::empty(),
             etcd_streams: Streams::default(),
@@ -84,6 +101,65 @@ impl Peer {
             has_dropped_message: AtomicBool::new(false),
             warnings: LogLimiter::for_peers(),
         }
+    }
+
+    /// Returns the client on the control connection, if that is up.
+    pub(crate) fn client(&self) -> Option<Client> {
+        self.client.borrow().clone()
+    }
+
+    /// Returns the id of the relay that the links should use.
+    pub(crate) fn via(&self) -> Option<u64> {
+        self.relay.borrow().as_ref().map(|relay| relay.id)
+    }
+
+    /// Makes the links move to another route.
+    pub(crate) fn set_relay(&self, relay: Option<Relay>) {
+        self.relay.send_replace(relay);
+    }
+
+    /// Completes when [`Peer::via`] differs from `via`.
+    pub(crate) async fn route_differs_from(&self, via: Option<u64>) {
+        let mut changes = self.relay.subscribe();
+        while self.via() == via {
+            changes.changed().await.expect("the peer owns the sender");
+        }
+    }
+
+    /// Makes a new connection over the current route. See [`dial`].
+    pub(crate) async fn dial(&self, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
+        let relay = self.relay.borrow().clone();
+        let Some(relay) = relay.and_then(|relay| relay.peer.upgrade()) else {
+            return self.dial_directly(keep_alive_timeout).await;
+        };
+        let urls = relay.urls();
+        dial_via(
+            &urls,
+            &self.dialer,
+            self.id,
+            Some(relay.id),
+            keep_alive_timeout,
+        )
+        .await
+    }
+
+    /// Makes a new connection without a relay. See [`dial`].
+    pub(crate) async fn dial_directly(
+        &self,
+        keep_alive_timeout: Duration,
+    ) -> Result<Dialled, DialError> {
+        let dialled = dial(&self.urls(), &self.dialer, self.id, keep_alive_timeout).await;
+        match &dialled {
+            Ok(_) => self.is_rejected.store(false, Ordering::Relaxed),
+            Err(error) if error.is_rejection() => self.is_rejected.store(true, Ordering::Relaxed),
+            Err(_) => {}
+        }
+        dialled
+    }
+
+    /// Returns whether a direct connection was rejected since the last one succeeded.
+    pub(crate) fn is_rejected(&self) -> bool {
+        self.is_rejected.load(Ordering::Relaxed)
     }
 
     /// The URLs to try, in this order.

@@ -41,7 +41,7 @@ use crate::{
             SNAPSHOT_STALL_TIMEOUT,
         },
         links::{
-            dial::{Client, DialError, Dialled, causes, dial},
+            dial::{Client, DialError, Dialled, causes},
             remote::Peer,
         },
     },
@@ -197,8 +197,7 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
     let busy = scopeguard::guard(Arc::clone(&peer.is_sending_snapshot), |flag| {
         flag.store(false, Ordering::Release);
     });
-    let Dialled { mut client, .. } =
-        dial(&peer.urls(), &peer.dialer, peer.id, KEEP_ALIVE_TIMEOUT_BULK).await?;
+    let Dialled { mut client, .. } = peer.dial(KEEP_ALIVE_TIMEOUT_BULK).await?;
     let mut reading = ReaderThread::start(source, message, busy)?;
     let header = reading.header().await?;
     let mut pause = RETRY_PAUSE_MIN;
@@ -226,7 +225,7 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
             }
             tokio::time::sleep(pause).await;
             pause = (pause * 2).min(RETRY_PAUSE_MAX);
-            match dial(&peer.urls(), &peer.dialer, peer.id, KEEP_ALIVE_TIMEOUT_BULK).await {
+            match peer.dial(KEEP_ALIVE_TIMEOUT_BULK).await {
                 Ok(dialled) => break dialled.client,
                 Err(error) if error.is_permanent() => return Err(error.into()),
                 Err(error) => {

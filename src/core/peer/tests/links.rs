@@ -543,7 +543,10 @@ async fn lease_call_returns_unavailable_when_its_connection_breaks() {
 
 /// Forwards bytes in both directions until it is frozen. Then connections stay open, but no data
 /// arrives.
-async fn freezing_proxy(target: SocketAddr, is_frozen: watch::Receiver<bool>) -> SocketAddr {
+pub(super) async fn freezing_proxy(
+    target: SocketAddr,
+    is_frozen: watch::Receiver<bool>,
+) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {

@@ -3,6 +3,7 @@
 mod half_open;
 mod handshakes;
 mod links;
+mod routing;
 mod snapshot_resume;
 mod snapshots;
 mod unresponsive_peer;
@@ -73,6 +74,7 @@ fn append(from: u64, to: u64, index: u64, bytes: usize) -> wire::Message {
 struct Recorded {
     messages: Vec<wire::Message>,
     unreachable: Vec<u64>,
+    stopped: Vec<u64>,
     snapshots_sent: Vec<(u64, bool)>,
     transfers: Vec<SnapshotTransferEvent>,
     /// Number of snapshots that began to arrive.
@@ -134,6 +136,10 @@ impl Inbound for Recorder {
 
     fn unreachable(&self, member: u64) {
         self.0.lock().unreachable.push(member);
+    }
+
+    fn stopped(&self, member: u64) {
+        self.0.lock().stopped.push(member);
     }
 
     fn snapshot_sent(&self, member: u64, ok: bool) {
@@ -486,7 +492,7 @@ impl Member {
         let has_own = || {
             self.outbox
                 .peer(peer)
-                .is_some_and(|peer| peer.client.load().is_some())
+                .is_some_and(|peer| peer.client().is_some())
         };
         until("connected", || {
             self.outbox.active_since(peer).is_some() && has_own()

@@ -66,6 +66,15 @@ impl Peer for UnresponsivePeer {
         Ok(Response::new(tokio_stream::pending()))
     }
 
+    type ProbeStream = tokio_stream::Pending<Result<wire::Pong, Status>>;
+
+    async fn probe(
+        &self,
+        _: Request<Streaming<wire::Ping>>,
+    ) -> Result<Response<Self::ProbeStream>, Status> {
+        Err(Status::unimplemented("deaf"))
+    }
+
     async fn cluster_information(
         &self,
         _: Request<wire::ClusterQuery>,

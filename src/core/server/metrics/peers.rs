@@ -1,7 +1,7 @@
 //! Metrics of the links to other members, labelled with their ids as in etcd.
 
 use super::{known_series::Direction, table::Metrics};
-use crate::peer::LinkEvent;
+use crate::peer::{Detour, LinkEvent};
 
 impl Metrics {
     /// Counts an event on the link from this member, `own`, to `peer`.
@@ -38,6 +38,16 @@ impl Metrics {
                     .with_label_values(&[&label()])
                     .observe(smoothed.as_secs_f64());
             }
+        }
+    }
+
+    /// Sets the cut links that are being routed around.
+    pub fn set_detours(&self, detours: &[Detour]) {
+        let _not_during_a_scrape = self.rendering.lock();
+        self.peer_detours.reset();
+        for Detour { to, via } in detours {
+            let labels: [&str; 2] = [&format!("{to:x}"), &format!("{via:x}")];
+            self.peer_detours.with_label_values(&labels).set(1);
         }
     }
 

@@ -359,6 +359,8 @@ metrics! {
         "1 for every member known";
     active_peers: IntGaugeVec("etcd_network_active_peers", ["Local", "Remote"]),
         "1 for every member connected";
+    peer_detours: IntGaugeVec("quorate_peer_detour", ["To", "Via"]),
+        "1 for every member that is reached through another one, because its link is cut";
     disconnected_peers: IntCounterVec("etcd_network_disconnected_peers_total", ["Local", "Remote"]),
         "Connections to members that broke";
     peer_sent_bytes: IntCounterVec("etcd_network_peer_sent_bytes_total", ["To"]),

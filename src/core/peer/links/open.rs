@@ -1,0 +1,118 @@
+//! Opens a link in two steps: first its connection, then its stream.
+//!
+//! Only the second step takes the queue. So an older stream can continue during the first.
+
+use std::{sync::Arc, time::Duration};
+
+use quorate_proto::peer as wire;
+use tokio::time::timeout;
+use tonic::Streaming;
+
+use super::{
+    dial::{DialError, Dialled},
+    remote::Peer,
+};
+use crate::peer::{
+    etcd::{client::HttpPeer, link::identify},
+    inbound::Inbound,
+    link_limits::{KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK},
+    message_type::Route,
+};
+
+const NO_ETCD_MODE: &str = "\
+    it runs etcd, but this member is not in etcd mode; start Quorate there. To join a new \
+    cluster of etcd, remove this member's directory, and start it after the others";
+
+/// A new link, by the program that the peer runs.
+pub(super) enum Opened {
+    Quorate(Box<Dialled>, Box<Streaming<wire::Batch>>),
+    Etcd(Box<HttpPeer>),
+}
+
+/// Opens a link over the current route, in the protocol of the program that the peer runs.
+pub(super) async fn open(
+    peer: &Peer,
+    stream: Route,
+    inbound: &dyn Inbound,
+) -> Result<Opened, DialError> {
+    if inbound.etcd_mode().is_some()
+        && peer.via().is_none()
+        && let Some(client) = identify(peer).await?
+    {
+        return Ok(Opened::Etcd(Box::new(client)));
+    }
+    peer.etcd.store(None);
+    let dialled = connect(peer, stream).await?;
+    let responses = open_stream(peer, stream, &dialled).await?;
+    Ok(Opened::Quorate(Box::new(dialled), Box::new(responses)))
+}
+
+/// Makes the connection for a link to a member of Quorate.
+pub(super) async fn connect(peer: &Peer, stream: Route) -> Result<Dialled, DialError> {
+    let is_bulk = stream == Route::Replicate;
+    let keep_alive_timeout = if is_bulk {
+        KEEP_ALIVE_TIMEOUT_BULK
+    } else {
+        KEEP_ALIVE_TIMEOUT
+    };
+    let mut dialled = dial_quorate(peer, keep_alive_timeout).await?;
+    peer.version.store(Some(Arc::new(dialled.version.clone())));
+    if !is_bulk {
+        let own = wire::Dialer {
+            peer_urls: peer.own_urls.to_vec(),
+        };
+        let moved = in_time(peer, &dialled.url, dialled.client.reach_me_at(own)).await?;
+        peer.dialer.moved_members.set(peer.id, moved.members);
+    }
+    Ok(dialled)
+}
+
+/// Opens the stream of a link, which ends any earlier one. Returns the response stream.
+pub(super) async fn open_stream(
+    peer: &Peer,
+    stream: Route,
+    dialled: &Dialled,
+) -> Result<Streaming<wire::Batch>, DialError> {
+    let mut client = dialled.client.clone();
+    let outgoing = peer.queue(stream).attach();
+    if stream == Route::Replicate {
+        in_time(peer, &dialled.url, client.replicate(outgoing)).await
+    } else {
+        in_time(peer, &dialled.url, client.control(outgoing)).await
+    }
+}
+
+/// Waits for the response to a call, at most for the timeout of an attempt.
+async fn in_time<T>(
+    peer: &Peer,
+    url: &str,
+    call: impl Future<Output = tonic::Result<tonic::Response<T>>>,
+) -> Result<T, DialError> {
+    match timeout(peer.dialer.attempt_timeout, call).await {
+        Ok(Ok(response)) => Ok(response.into_inner()),
+        Ok(Err(status)) => Err(DialError::from_status(url, &status)),
+        Err(_) => Err(DialError::TimedOut {
+            url: url.to_owned(),
+        }),
+    }
+}
+
+/// Like [`Peer::dial`], with a better error if the peer turns out to run etcd.
+async fn dial_quorate(peer: &Peer, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
+    let dialled = peer.dial(keep_alive_timeout).await;
+    // etcd's peer port fails on HTTP/2.
+    if let Err(DialError::Connect { url, reason }) = &dialled
+        && peer.via().is_none()
+        && (reason.contains("http2") || reason.contains("h2 "))
+    {
+        let is_etcd = matches!(identify(peer).await, Ok(Some(_)));
+        peer.etcd.store(None);
+        if is_etcd {
+            return Err(DialError::Refused {
+                url: url.clone(),
+                reason: NO_ETCD_MODE.into(),
+            });
+        }
+    }
+    dialled
+}

@@ -1,0 +1,118 @@
+//! Runs [`Routes`] with a clock, and passes its decisions to the links.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use quorate_proto::peer as wire;
+use tokio::{runtime::Handle, sync::watch, task::AbortHandle};
+use tracing::info;
+
+use super::routes::{Detour, Routes};
+use crate::{
+    peer::links::remote::{Peer, Relay},
+    runtime::clock::Clock,
+};
+
+/// Shortest interval between pings. With less, a busy machine would cause many false alarms.
+const TICK_MIN: Duration = Duration::from_millis(50);
+
+/// Chooses the route to each peer.
+pub(crate) struct Router {
+    tick: Duration,
+    /// The ping of the current tick.
+    pub(super) ping: watch::Sender<wire::Ping>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    routes: Routes,
+    peers: BTreeMap<u64, Arc<Peer>>,
+    /// The task that counts the ticks.
+    ticker: Option<AbortHandle>,
+}
+
+impl Router {
+    pub(crate) fn new(heartbeat_interval: Duration) -> Arc<Self> {
+        Arc::new(Self {
+            tick: heartbeat_interval.max(TICK_MIN),
+            ping: watch::Sender::default(),
+            state: Mutex::default(),
+        })
+    }
+
+    /// Sets the peers. They are pinged only if there are two or more, so that one can be a relay.
+    pub(crate) fn set_peers(self: &Arc<Self>, peers: BTreeMap<u64, Arc<Peer>>, runtime: &Handle) {
+        let mut state = self.state.lock();
+        let ids: Vec<_> = peers.keys().copied().collect();
+        state.routes.set_peers(&ids);
+        state.peers = peers;
+        state.publish();
+        if ids.len() >= 2 {
+            let start = || runtime.spawn(Arc::clone(self).count_ticks()).abort_handle();
+            state.ticker.get_or_insert_with(start);
+        } else if let Some(ticker) = state.ticker.take() {
+            ticker.abort();
+        }
+    }
+
+    /// See [`Routes::detours`].
+    pub(crate) fn detours(&self) -> Vec<Detour> {
+        self.state.lock().routes.detours()
+    }
+
+    /// See [`Routes::respond`].
+    pub(crate) fn respond(&self, ping: wire::Ping) -> wire::Pong {
+        self.state.lock().routes.respond(ping)
+    }
+
+    pub(super) fn on_response(&self, from: u64, pong: &wire::Pong) {
+        let mut state = self.state.lock();
+        state.routes.on_response(from, pong);
+        state.publish();
+    }
+
+    async fn count_ticks(self: Arc<Self>) {
+        let mut ticker = Clock::System.ticker(self.tick);
+        loop {
+            ticker.tick().await;
+            let ping = self.state.lock().tick();
+            self.ping.send_replace(ping);
+        }
+    }
+}
+
+impl State {
+    fn tick(&mut self) -> wire::Ping {
+        for peer in self.peers.values() {
+            self.routes.set_rejected(peer.id, peer.is_rejected());
+        }
+        let ping = self.routes.tick();
+        self.publish();
+        ping
+    }
+
+    /// Notifies the links whose route has changed.
+    fn publish(&self) {
+        for peer in self.peers.values() {
+            let via = self.routes.relay(peer.id);
+            if via == peer.via() {
+                continue;
+            }
+            let name = format!("{:x}", peer.id);
+            if let Some(via) = via {
+                let relay = format!("{via:x}");
+                info!(
+                    peer = name,
+                    relay, "the link to a peer is silent; using a relay"
+                );
+            } else {
+                info!(peer = name, "no longer using a relay for a peer");
+            }
+            peer.set_relay(via.map(|id| Relay {
+                id,
+                peer: Arc::downgrade(&self.peers[&id]),
+            }));
+        }
+    }
+}

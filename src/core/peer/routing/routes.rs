@@ -1,0 +1,206 @@
+//! Decides whether each peer is reached directly or through a relay. Pure.
+//!
+//! Time is counted in *ticks*, and each peer gets one ping per tick. A member that is paused counts
+//! no ticks, so it does not take its own pause for the silence of others.
+
+use std::collections::BTreeMap;
+
+use quorate_proto::peer as wire;
+
+/// A link is silent after this many ticks and two round trips without a response.
+const SILENCE_TICKS: u64 = 3;
+/// The round trip that is assumed before the first response. It leaves time to connect.
+const FIRST_ROUND_TRIP_TICKS: u64 = 4;
+/// A link is offered to others after it has worked for this long. Otherwise a member that starts
+/// would be reached through the first member that connects to it.
+const OFFER_TICKS: u64 = 3;
+/// A detour ends when the direct link has worked for this long.
+const RETURN_TICKS: u64 = 10;
+/// Each end of a detour doubles the wait for the next such end, up to this many times. A change of
+/// route repeats the entries in flight, which on a slow link can cause the next silence.
+const DOUBLINGS_MAX: u32 = 5;
+/// Earlier detours are forgotten after this long without one.
+const FORGET_TICKS: u64 = 600;
+/// A detour is reported to operators if the direct link is silent at this age of the detour, or
+/// later.
+const REPORT_TICKS: u64 = 5;
+
+/// A cut link that is being routed around.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Detour {
+    /// The member that cannot be reached directly.
+    pub to: u64,
+    /// The relay.
+    pub via: u64,
+}
+
+/// The routes from one member to its peers.
+#[derive(Debug, Default)]
+pub struct Routes {
+    now: u64,
+    links: BTreeMap<u64, Link>,
+}
+
+/// The direct link to one peer. All times are ticks.
+#[derive(Debug, Default)]
+struct Link {
+    /// When the last response arrived.
+    heard_at: u64,
+    /// How long that response took.
+    round_trip: u64,
+    /// When the first response after a silence arrived. `None` during a silence.
+    works_since: Option<u64>,
+    /// Whether the two members reject each other's identity. A relay must not hide that.
+    is_rejected: bool,
+    relay: Option<Relay>,
+    /// When the link last had a relay.
+    relayed_at: u64,
+    /// Recent detours that ended because the direct link worked.
+    returns: u32,
+    /// Recent detours that ended early, because the relay seemed lost while the direct link worked.
+    lost_relays: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Relay {
+    id: u64,
+    chosen_at: u64,
+    /// When the relay counts as lost, unless it reports again that it hears the peer.
+    expires_at: u64,
+    is_reported: bool,
+}
+
+impl Routes {
+    /// Sets the other members. New ones are reached directly.
+    pub fn set_peers(&mut self, peers: &[u64]) {
+        self.links.retain(|id, _| peers.contains(id));
+        for &id in peers {
+            let link = self.links.entry(id).or_insert(Link {
+                heard_at: self.now,
+                round_trip: FIRST_ROUND_TRIP_TICKS,
+                ..Link::default()
+            });
+            link.relay.take_if(|relay| !peers.contains(&relay.id));
+        }
+    }
+
+    /// Sets whether a peer and this member reject each other's identity. Such a peer gets no relay.
+    pub fn set_rejected(&mut self, peer: u64, is_rejected: bool) {
+        if let Some(link) = self.links.get_mut(&peer) {
+            link.is_rejected = is_rejected;
+        }
+    }
+
+    /// Advances the time, which may end detours. Returns the ping for all peers.
+    pub fn tick(&mut self) -> wire::Ping {
+        self.now += 1;
+        for link in self.links.values_mut() {
+            link.tick(self.now);
+        }
+        wire::Ping { tick: self.now }
+    }
+
+    /// Returns the response to another member's ping.
+    pub fn respond(&self, ping: wire::Ping) -> wire::Pong {
+        let offered = self.links.iter().filter(|(_, link)| {
+            let is_current = self.now <= link.heard_at + 1 + link.round_trip;
+            is_current && link.has_worked_for(OFFER_TICKS, self.now)
+        });
+        wire::Pong {
+            tick: ping.tick,
+            hears: offered.map(|(id, _)| *id).collect(),
+        }
+    }
+
+    /// Records a response. Its sender becomes the relay for the silent peers that it hears.
+    pub fn on_response(&mut self, from: u64, pong: &wire::Pong) {
+        let now = self.now;
+        let Some(sender) = self.links.get_mut(&from) else {
+            return;
+        };
+        sender.heard_at = now;
+        sender.round_trip = now.saturating_sub(pong.tick);
+        sender.works_since.get_or_insert(now);
+        let patience = sender.patience();
+
+        for (id, link) in &mut self.links {
+            if *id == from || link.is_rejected || !pong.hears.contains(id) {
+                continue;
+            }
+            let expires_at = now + doubled(patience, link.lost_relays);
+            // The response to an earlier ping may list a peer that has stopped since.
+            let was_silent_at_ping = link.is_silent(pong.tick);
+            match &mut link.relay {
+                Some(relay) if relay.id == from => relay.expires_at = expires_at,
+                None if was_silent_at_ping => {
+                    link.relay = Some(Relay {
+                        id: from,
+                        chosen_at: now,
+                        expires_at,
+                        is_reported: false,
+                    });
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Returns the relay for a peer, or `None` if it is reached directly.
+    pub fn relay(&self, peer: u64) -> Option<u64> {
+        Some(self.links.get(&peer)?.relay?.id)
+    }
+
+    /// Returns the detours that operators should see, which excludes false alarms.
+    pub fn detours(&self) -> Vec<Detour> {
+        let reported = self.links.iter().filter_map(|(&to, link)| {
+            let via = link.relay.filter(|relay| relay.is_reported)?.id;
+            Some(Detour { to, via })
+        });
+        reported.collect()
+    }
+}
+
+impl Link {
+    /// Returns the ticks without a response after which the link is silent.
+    fn patience(&self) -> u64 {
+        SILENCE_TICKS + 2 * self.round_trip
+    }
+
+    fn is_silent(&self, at: u64) -> bool {
+        at >= self.heard_at + self.patience()
+    }
+
+    fn has_worked_for(&self, ticks: u64, now: u64) -> bool {
+        self.works_since.is_some_and(|since| now >= since + ticks)
+    }
+
+    fn tick(&mut self, now: u64) {
+        let is_silent = self.is_silent(now);
+        if is_silent {
+            self.works_since = None;
+        }
+        let Some(relay) = &mut self.relay else {
+            if now >= self.relayed_at + FORGET_TICKS {
+                self.returns = 0;
+                self.lost_relays = 0;
+            }
+            return;
+        };
+        self.relayed_at = now;
+        relay.is_reported |= is_silent && now >= relay.chosen_at + REPORT_TICKS;
+        if now >= relay.expires_at || self.is_rejected {
+            self.relay = None;
+            self.lost_relays += u32::from(!is_silent);
+        } else if self.has_worked_for(doubled(RETURN_TICKS, self.returns), now) {
+            self.relay = None;
+            self.returns += 1;
+        }
+    }
+}
+
+fn doubled(ticks: u64, times: u32) -> u64 {
+    ticks << times.min(DOUBLINGS_MAX)
+}
+
+#[cfg(test)]
+mod tests;

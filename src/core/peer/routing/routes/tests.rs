@@ -1,0 +1,138 @@
+//! The routes of several members on a network whose links can be cut.
+
+use super::*;
+
+/// Members with the ids 0, 1 and so on. Responses arrive within their tick.
+struct Network(Vec<Routes>);
+
+impl Network {
+    fn healthy(size: u64) -> Self {
+        let member = |own| {
+            let mut routes = Routes::default();
+            routes.set_peers(&(0..size).filter(|id| *id != own).collect::<Vec<_>>());
+            routes
+        };
+        let mut network = Self((0..size).map(member).collect());
+        assert_eq!(network.run(20, &[]), 0);
+        network
+    }
+
+    /// Runs while these links are cut. Returns how often the route from 0 to 1 changed.
+    fn run(&mut self, ticks: u64, cut: &[(usize, usize)]) -> usize {
+        let size = self.0.len();
+        let mut routes = vec![self.route()];
+        for from in (0..ticks).flat_map(|_| 0..size) {
+            let ping = self.0[from].tick();
+            for to in (0..size).filter(|to| *to != from) {
+                if !cut.contains(&(from, to)) && !cut.contains(&(to, from)) {
+                    let pong = self.0[to].respond(ping);
+                    self.0[from].on_response(to as u64, &pong);
+                }
+            }
+            routes.push(self.route());
+        }
+        routes.dedup();
+        routes.len() - 1
+    }
+
+    fn route(&self) -> Option<u64> {
+        self.0[0].relay(1)
+    }
+}
+
+#[test]
+fn both_ends_choose_a_relay_after_three_ticks_and_return_after_ten() {
+    let mut network = Network::healthy(3);
+    assert_eq!(network.run(2, &[(0, 1)]), 0);
+    network.run(1, &[(0, 1)]);
+    assert_eq!([network.route(), network.0[1].relay(0)], [Some(2); 2]);
+    assert_eq!(network.run(100, &[(0, 1)]), 0);
+    assert_eq!(network.0[0].detours(), [Detour { to: 1, via: 2 }]);
+    assert_eq!(network.run(10, &[]), 0);
+    assert_eq!(network.run(1, &[]), 1);
+    assert_eq!(network.0[0].detours(), []);
+}
+
+#[test]
+fn member_that_stops_and_starts_gets_no_relay() {
+    let mut network = Network::healthy(3);
+    assert_eq!(network.run(50, &[(0, 1), (2, 1)]), 0);
+    assert_eq!(network.run(2, &[(0, 1)]), 0);
+    assert_eq!(network.run(50, &[]), 0);
+}
+
+#[test]
+fn false_alarm_is_not_reported() {
+    let mut network = Network::healthy(3);
+    network.run(4, &[(0, 1)]);
+    network.run(9, &[]);
+    assert_eq!(network.route(), Some(2));
+    assert_eq!(network.0[0].detours(), []);
+}
+
+#[test]
+fn lost_relay_is_replaced_and_detours_have_one_hop() {
+    let mut network = Network::healthy(4);
+    network.run(5, &[(0, 1)]);
+    assert_eq!(network.route(), Some(2));
+    network.run(5, &[(0, 1), (2, 1)]);
+    assert_eq!(network.route(), Some(3));
+    network.run(20, &[(0, 1), (2, 1), (0, 3)]);
+    assert_eq!(network.route(), None);
+}
+
+#[test]
+fn removed_relay_is_left_at_once() {
+    let mut network = Network::healthy(3);
+    network.run(5, &[(0, 1)]);
+    network.0[0].set_peers(&[1]);
+    assert_eq!(network.route(), None);
+}
+
+#[test]
+fn rejected_member_gets_no_relay() {
+    let mut network = Network::healthy(3);
+    network.run(5, &[(0, 1)]);
+    network.0[0].set_rejected(1, true);
+    assert_eq!(network.run(50, &[(0, 1)]), 1);
+    assert_eq!(network.route(), None);
+}
+
+#[test]
+fn route_does_not_follow_a_flapping_link() {
+    let mut network = Network::healthy(3);
+    let changes = (0..100).map(|_| network.run(5, &[(0, 1)]) + network.run(30, &[]));
+    assert_eq!(changes.sum::<usize>(), 5);
+
+    network.run(2 * FORGET_TICKS, &[]);
+    assert_eq!(network.run(5, &[(0, 1)]) + network.run(11, &[]), 2);
+}
+
+/// A large entry silences whichever route carries it, and begins again after each change.
+#[test]
+fn transfer_that_silences_its_route_gets_time_to_finish() {
+    let mut network = Network::healthy(3);
+    let mut undisturbed = 0;
+    let mut changes = 0;
+    while undisturbed < 60 {
+        let busy = if network.route().is_some() { 2 } else { 0 };
+        undisturbed += 1;
+        if network.run(1, &[(busy, 1)]) > 0 {
+            undisturbed = 0;
+            changes += 1;
+        }
+        assert!(changes < 20, "the route never settles");
+    }
+}
+
+#[test]
+fn long_round_trips_delay_the_alarm() {
+    let mut network = Network::healthy(3);
+    let late = wire::Pong {
+        tick: network.0[0].now - 4,
+        hears: Vec::new(),
+    };
+    network.0[0].on_response(1, &late);
+    assert_eq!(network.run(10, &[(0, 1)]), 0);
+    assert_eq!(network.run(1, &[(0, 1)]), 1);
+}

@@ -1,0 +1,184 @@
+//! Cut links that are routed around, and what operators see of them.
+//!
+//! `benches/failover` measures how long requests wait meanwhile.
+
+use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseTimeToLiveRequest};
+
+use super::{
+    lab::{TestNetwork, address, endpoint},
+    router::Rule,
+    scenario::Scenario,
+};
+use crate::{
+    common::{
+        Clients,
+        command::{output, quorate},
+        tls::{Kit, Leaf},
+        wait_until,
+    },
+    programs,
+    prometheus::{Prometheus, immediate_rules},
+};
+
+/// Keeps a busy machine from causing an election, which would move the leader away from the cut.
+const STEADY_LEADER: &str = "--election-timeout=5000";
+
+/// Drops the packets in these directions.
+fn cut(network: &TestNetwork, paths: &[(usize, usize)]) {
+    let rule = Rule {
+        drops_all: true,
+        ..Rule::default()
+    };
+    network.set_rule(rule, |from, to| paths.contains(&(from, to)));
+}
+
+/// Returns the output of a command, whatever its exit code.
+async fn page(args: &[&str]) -> String {
+    String::from_utf8(output(&mut quorate(&[endpoint(2)], args)).await.stdout).unwrap()
+}
+
+async fn wait_for_status(text: &str) {
+    wait_until(text, async || page(&["status"]).await.contains(text)).await;
+}
+
+/// How `status` and `doctor` describe a detour through m3.
+fn detour_to(scenario: &Scenario<'_>, to: usize) -> String {
+    let ids = &scenario.ids;
+    format!(
+        "its link to m{} ({:x}) is cut; m3 ({:x}) relays",
+        to + 1,
+        ids[to],
+        ids[2]
+    )
+}
+
+/// Cuts the link between the leader and m2 in each way. No request at m2 may fail.
+async fn follower_serves_through_each_cut(mut scenario: Scenario<'_>) {
+    scenario.lead(0).await;
+    let mut follower = Clients::to(&endpoint(1)).await;
+    let grant = LeaseGrantRequest { ttl: 600, id: 0 };
+    let id = follower
+        .lease
+        .lease_grant(grant)
+        .await
+        .unwrap()
+        .into_inner()
+        .id;
+    let term = follower.status().await.unwrap().raft_term;
+    for paths in [&[(0, 1), (1, 0)][..], &[(0, 1)], &[(1, 0)]] {
+        cut(scenario.network, paths);
+        // These begin before the cut is noticed. The first is forwarded, the second proposed.
+        let mut second = follower.lease.clone();
+        let (left, granted) = tokio::join!(
+            follower
+                .lease
+                .lease_time_to_live(LeaseTimeToLiveRequest { id, keys: false }),
+            second.lease_grant(grant),
+        );
+        assert!(left.unwrap().into_inner().ttl > 0);
+        granted.unwrap();
+        scenario
+            .step(&format!("{paths:?} is cut"), &[0, 1, 2])
+            .await;
+        for to in [0, 1] {
+            wait_for_status(&detour_to(&scenario, to)).await;
+        }
+        scenario.network.heal();
+        wait_for_status("Healthy").await;
+    }
+    assert_eq!(follower.status().await.unwrap().raft_term, term);
+    scenario.finish().await;
+}
+
+#[test]
+fn cut_link_is_routed_around() {
+    let network = TestNetwork::new(3);
+    network.run(async || {
+        let scenario = Scenario::start_by_address(&network, 3, &[STEADY_LEADER]).await;
+        follower_serves_through_each_cut(scenario).await;
+    });
+}
+
+#[test]
+fn cut_link_is_routed_around_with_tls() {
+    let kit = Kit::new();
+    let hosts = [0, 1, 2].map(|i| address(i, 0).to_string());
+    let names = &hosts.each_ref().map(String::as_str);
+    kit.put(
+        "peer",
+        &Leaf {
+            names,
+            ..Leaf::default()
+        },
+    );
+    let flags = [
+        STEADY_LEADER,
+        "--peer-client-cert-auth",
+        &format!("--peer-cert-file={}", kit.text("peer.pem")),
+        &format!("--peer-key-file={}", kit.text("peer.key")),
+        &format!("--peer-trusted-ca-file={}", kit.text("ca.pem")),
+    ];
+    let network = TestNetwork::new(3);
+    network.run(async || {
+        let scenario = Scenario::start_with_scheme(&network, &flags, &hosts, "https").await;
+        follower_serves_through_each_cut(scenario).await;
+    });
+}
+
+#[test]
+fn member_restarts_behind_a_cut_and_survives_its_relay() {
+    let network = TestNetwork::new(5);
+    network.run(async || {
+        let mut scenario = Scenario::start_by_address(&network, 5, &[STEADY_LEADER]).await;
+        scenario.lead(0).await;
+        scenario.cluster.members[1].kill();
+        cut(&network, &[(1, 0), (1, 3), (1, 4)]);
+        scenario.restart(1);
+        scenario.step("m2 reaches only m3", &[0, 1, 2, 3, 4]).await;
+
+        network.set_rule(Rule::default(), |from, to| (from, to) == (1, 3));
+        scenario.cluster.members[2].kill();
+        scenario.step("m2 reaches only m4", &[0, 1, 3, 4]).await;
+        assert_eq!(scenario.leader().await, 0);
+        scenario.restart(2);
+        scenario.finish().await;
+    });
+}
+
+#[test]
+fn doctor_and_an_alert_name_the_cut_link() {
+    // The program cannot be downloaded from within the test network.
+    tokio::runtime::Runtime::new()
+        .unwrap()
+        .block_on(programs::prometheus());
+    let network = TestNetwork::new(3);
+    network.run(async || {
+        let scenario = Scenario::start_by_address(&network, 3, &[]).await;
+        let dir = scenario.cluster.dir();
+        let prometheus =
+            Prometheus::scrape(dir, "quorate", &[endpoint(0)], &immediate_rules()).await;
+        let alert = format!(
+            r#"ALERTS{{alertname="QuorateLinkCut",To="{:x}",Via="{:x}"}}"#,
+            scenario.ids[1], scenario.ids[2]
+        );
+        cut(&network, &[(0, 1)]);
+        wait_until("the alert fires", async || {
+            prometheus.has_value(&alert).await
+        })
+        .await;
+        wait_for_status(&detour_to(&scenario, 0)).await;
+        let findings = page(&["doctor", "--skip-hash", "-w", "json"]).await;
+        for text in [
+            &detour_to(&scenario, 1),
+            "the loss of m3 can stop the cluster",
+        ] {
+            assert!(findings.contains(text), "no {text:?} in {findings}");
+        }
+        network.heal();
+        wait_until("the alert ends", async || {
+            !prometheus.has_value(&alert).await
+        })
+        .await;
+        scenario.finish().await;
+    });
+}

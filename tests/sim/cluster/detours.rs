@@ -1,0 +1,64 @@
+//! Routes around cut links, with the decisions of the server's [`Routes`].
+//!
+//! Pings take no time here, and members are named by their positions.
+
+use quorate_core::parts::Routes;
+
+use super::{Cluster, Event, links::LinkEvent};
+use crate::{member::TICK, network::Nanos};
+
+impl Cluster {
+    /// Begins the pings between all members.
+    pub(super) fn start_routing(&mut self) {
+        let size = self.members.len() as u64;
+        let routes_of = |own| {
+            let mut routes = Routes::default();
+            routes.set_peers(&(0..size).filter(|at| *at != own).collect::<Vec<_>>());
+            routes
+        };
+        self.exchange_pings((0..size).map(routes_of).collect());
+    }
+
+    /// Lets each running member ping the others, and applies its routes. Repeats at each tick.
+    pub(super) fn exchange_pings(&mut self, mut routes: Vec<Routes>) {
+        let runs = |&at: &usize| {
+            self.members[at].process.is_some() && self.members[at].paused_until <= self.now
+        };
+        let running: Vec<_> = (0..routes.len()).filter(runs).collect();
+        for &from in &running {
+            let ping = routes[from].tick();
+            for &to in &running {
+                if to != from && self.network.has_direct_link(from, to) {
+                    let pong = routes[to].respond(ping);
+                    routes[from].on_response(to as u64, &pong);
+                }
+            }
+            for to in 0..routes.len() {
+                let relay = routes[from].relay(to as u64).map(|at| at as usize);
+                if self.network.set_relay(from, to, relay) {
+                    self.route_changed(from, to);
+                }
+            }
+        }
+        let next = Event::Link(LinkEvent::Pings(routes));
+        self.schedule_after(TICK.as_nanos() as Nanos, next);
+    }
+
+    /// Reports to both ends that messages may have been lost, as the transport does.
+    fn route_changed(&mut self, one: usize, other: usize) {
+        self.trace
+            .record(self.now, "route changed", &[one as u64, other as u64]);
+        self.refresh_links();
+        for (from, to) in [(one, other), (other, one)] {
+            let incarnation = self.members[from].incarnation;
+            self.schedule_after(
+                0,
+                Event::Link(LinkEvent::Unreachable {
+                    from,
+                    incarnation,
+                    to,
+                }),
+            );
+        }
+    }
+}
