@@ -66,6 +66,14 @@ groups:
         annotations:
           summary: "Syncs of the log of {{ $labels.instance }} take more than 500 ms."
 
+      # A disk catches up during each pause of the load, so the rule looks back.
+      - alert: QuorateDiskLags
+        expr: max_over_time(quorate_disk_lagging{job=~".*quorate.*"}[1m]) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow or stalled. The other members work around it."
+
       - alert: QuorateOverloaded
         expr: rate(quorate_writes_refused_total{job=~".*quorate.*"}[5m]) > 0
         for: 10m

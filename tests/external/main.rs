@@ -16,7 +16,7 @@
 //! | `little_memory` | root, and control groups of version 1 or systemd |
 //! | `loads` | Go for etcd, and strace |
 //! | `networks` | root, iproute2, `/dev/net/tun` and Prometheus |
-//! | `prometheus` | Prometheus, or apt to download it |
+//! | `prometheus` | Prometheus, or apt to download it; strace |
 //! | `terminal` | `script` of util-linux |
 //! | `tls` | curl and openssl |
 //!

@@ -1,4 +1,4 @@
-//! A real Prometheus scrapes a cluster and evaluates `deploy/alerts.yml` while members are killed.
+//! A real Prometheus scrapes a cluster and evaluates `deploy/alerts.yml` during faults.
 
 use std::{fs, path::Path, process::Stdio};
 
@@ -10,7 +10,14 @@ use tokio::{
 };
 
 use crate::{
-    common::{Cluster, backup::Backup, free_ports, http::get, put, wait_until},
+    common::{
+        Cluster,
+        backup::Backup,
+        command::{output, quorate},
+        free_ports,
+        http::get,
+        put, wait_until,
+    },
     programs,
 };
 
@@ -124,6 +131,40 @@ async fn real_prometheus_alerts_when_members_are_killed() {
     prometheus
         .wait_for_alerts(&["MemberDown", "PeerUnreachable", "NoQuorum", "NoLeader"])
         .await;
+}
+
+#[tokio::test]
+async fn status_and_an_alert_name_a_stalled_disk() {
+    programs::require("strace");
+    let cluster = Cluster::start(3, &[]).await;
+    let prometheus = Prometheus::start(&cluster, &immediate_rules()).await;
+    let victim = &cluster.members[2];
+    let _strace = Command::new("strace")
+        .args(["-f", "-qq", "-o", "/dev/null", "--trace=fsync,fdatasync"])
+        .arg("--inject=fsync,fdatasync:delay_enter=600s")
+        .arg(format!("--attach={}", victim.pid()))
+        .kill_on_drop(true)
+        .spawn()
+        .unwrap();
+    let mut clients = cluster.clients().await;
+    let alert = format!(
+        r#"ALERTS{{alertname="QuorateDiskLags",instance="{}"}}"#,
+        victim.endpoint()
+    );
+    wait_until("the alert fires", async || {
+        put(&mut clients, "key", "value").await;
+        prometheus.has_value(&alert).await
+    })
+    .await;
+    let status = output(&mut quorate(&cluster.endpoints(), &["status"])).await;
+    let page = String::from_utf8(status.stdout).unwrap();
+    let line = page
+        .lines()
+        .find(|line| line.ends_with("its disk is slow or stalled"));
+    assert!(
+        line.is_some_and(|line| line.starts_with(&victim.name)),
+        "{page}"
+    );
 }
 
 #[tokio::test]

@@ -231,6 +231,7 @@ impl Scenario {
             Self::Pauses => {
                 plan.members = plan.members.max(3);
                 plan.checks_pauses = true;
+                plan.routes_around_cuts = true;
                 plan.fault_time = 10 * SECONDS;
                 plan.think_time = 10 * MILLIS..200 * MILLIS;
                 // A healthy cluster with default flags.

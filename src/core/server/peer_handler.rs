@@ -100,7 +100,7 @@ impl Inbound for PeerHandler {
     }
 
     fn stopped(&self, member: u64) {
-        self.server.node.unreachable(member);
+        self.server.node.report_stopped(member);
     }
 
     fn link_event(&self, member: u64, event: LinkEvent) {

@@ -17,6 +17,7 @@ enum Failure {
     Frozen,
     SlowDisk,
     StalledDisk,
+    CutLink,
     Isolated,
 }
 
@@ -42,6 +43,7 @@ impl Cluster {
             Failure::Frozen,
             Failure::SlowDisk,
             Failure::StalledDisk,
+            Failure::CutLink,
             Failure::Isolated,
         ]);
         let text = format!("member {}: {failure:?}", victim + 1);
@@ -57,6 +59,11 @@ impl Cluster {
             Failure::Frozen => self.members[victim].paused_until = self.now + DURATION,
             Failure::SlowDisk => self.disk_slowdown[victim] = 200,
             Failure::StalledDisk => self.stalled_until[victim] = self.now + DURATION,
+            Failure::CutLink => {
+                let other = (victim + 1) % self.plan.members;
+                self.network.separate(&[victim], &[other]);
+                self.refresh_links();
+            }
             Failure::Isolated => {
                 let mut others = self.in_use();
                 others.retain(|&other| other != victim);
@@ -80,6 +87,7 @@ impl Cluster {
             Failure::Isolated if is_at_victim => 2_500,
             Failure::Killed => 200,
             Failure::SlowDisk | Failure::StalledDisk => 300,
+            Failure::CutLink => 700,
             Failure::Frozen | Failure::Isolated => 1_300,
         };
         self.trace.record(self.now, "pause checked", &[]);

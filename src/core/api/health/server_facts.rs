@@ -178,6 +178,7 @@ impl ServerHealth {
         metrics.set_peers(server.identity.member_id, peers);
         metrics.set_detours(&server.transport.detours());
         let status = server.node.status();
+        metrics.disk_lagging.set(i64::from(status.slow_disk));
         metrics.has_leader.set(i64::from(status.leader != 0));
         metrics.is_leader.set(i64::from(server.is_leader()));
         metrics.is_learner.set(i64::from(self.is_learner()));

@@ -171,6 +171,12 @@ impl maintenance_server::Maintenance for MaintenanceService {
             quorate_proto::metadata::QUORATE,
             MetadataValue::from_static("1"),
         );
+        if node.slow_disk {
+            response.metadata_mut().insert(
+                quorate_proto::metadata::SLOW_DISK,
+                MetadataValue::from_static("1"),
+            );
+        }
         for detour in self.server.transport.detours() {
             let text = format!("{:x} via {:x}", detour.to, detour.via);
             response.metadata_mut().append(

@@ -186,6 +186,8 @@ metrics! {
         "Free space on the disk of the data; -1 if unknown";
     known_format: IntGauge("quorate_known_format"),
         "The newest format of the cluster that this build knows";
+    disk_lagging: IntGauge("quorate_disk_lagging"),
+        "1 while the disk of the log stays behind those of a quorum, and is worked around";
     disk_usable: IntGauge("quorate_disk_usable_bytes"),
         "Bytes that new data may take on the disk";
     scrub_passes: IntCounter("quorate_scrub_passes_total"),
