@@ -2,7 +2,7 @@
 //!
 //! `benches/failover` measures how long requests wait meanwhile.
 
-use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseTimeToLiveRequest};
+use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest};
 
 use super::{
     lab::{TestNetwork, address, endpoint},
@@ -65,6 +65,7 @@ async fn follower_serves_through_each_cut(mut scenario: Scenario<'_>) {
         .into_inner()
         .id;
     let term = follower.status().await.unwrap().raft_term;
+    let mut leases = vec![id];
     for paths in [&[(0, 1), (1, 0)][..], &[(0, 1)], &[(1, 0)]] {
         cut(scenario.network, paths);
         // These begin before the cut is noticed. The first is forwarded, the second proposed.
@@ -76,7 +77,7 @@ async fn follower_serves_through_each_cut(mut scenario: Scenario<'_>) {
             second.lease_grant(grant),
         );
         assert!(left.unwrap().into_inner().ttl > 0);
-        granted.unwrap();
+        leases.push(granted.unwrap().into_inner().id);
         scenario
             .step(&format!("{paths:?} is cut"), &[0, 1, 2])
             .await;
@@ -87,6 +88,14 @@ async fn follower_serves_through_each_cut(mut scenario: Scenario<'_>) {
         wait_for_status("Healthy").await;
     }
     assert_eq!(follower.status().await.unwrap().raft_term, term);
+    // The end of a scenario waits until no lease is left.
+    for id in leases {
+        follower
+            .lease
+            .lease_revoke(LeaseRevokeRequest { id })
+            .await
+            .unwrap();
+    }
     scenario.finish().await;
 }
 
