@@ -20,8 +20,8 @@ pub use crate::{
     },
     offline::recovery::force_new_cluster,
     peer::{
-Detour, Routes,        EtcdMode, Inbound, LeaderFuture, LeaderLink, SnapshotReceiver, SnapshotSender,
-        StreamDecoder, StreamKind, Transport,
+        Detour, EtcdMode, Inbound, LeaderFuture, LeaderLink, Routes, SnapshotReceiver,
+        SnapshotSender, StreamDecoder, StreamKind, Transport,
         join::{KnownMember, MemberReport, NewcomerReport, Query, Report, Standing, Stopping},
         message_type,
     },

@@ -2,7 +2,9 @@
 //!
 //! `benches/failover` measures how long requests wait meanwhile.
 
-use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest};
+use quorate_proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, MemberRemoveRequest,
+};
 
 use super::{
     lab::{TestNetwork, address, endpoint},
@@ -183,6 +185,18 @@ fn doctor_and_an_alert_name_the_cut_link() {
         ] {
             assert!(findings.contains(text), "no {text:?} in {findings}");
         }
+        let relay = MemberRemoveRequest {
+            id: scenario.ids[2],
+        };
+        let removal = Clients::to(&endpoint(0))
+            .await
+            .cluster
+            .member_remove(relay)
+            .await;
+        assert_eq!(
+            removal.unwrap_err().message(),
+            "etcdserver: unhealthy cluster"
+        );
         network.heal();
         wait_until("the alert ends", async || {
             !prometheus.has_value(&alert).await

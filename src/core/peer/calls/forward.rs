@@ -40,8 +40,9 @@ impl LeaderLink for Outbox {
     }
 
     fn lease_ages(&self, member: u64, ids: Vec<i64>) -> LeaderFuture<wire::LeaseAgesReply> {
-        let client = self.client(member);
-        Box::pin(async move { bounded(client?.lease_ages(wire::LeaseAgesQuery { ids })).await })
+        self.call_until_route_changes(member, |client| async move {
+            bounded(client?.lease_ages(wire::LeaseAgesQuery { ids })).await
+        })
     }
 
     fn lease_time_to_live(

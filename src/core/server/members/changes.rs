@@ -4,7 +4,10 @@
 //! the entry is applied (`membership::change`). Which members are connected can only be checked
 //! here.
 
-use std::{sync::atomic::Ordering, time::Duration};
+use std::{
+    sync::atomic::Ordering,
+    time::{Duration, Instant},
+};
 
 use quorate_state::{
     membership::{Member, MemberChange, Operation, added_member_id, quorum},
@@ -119,7 +122,7 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     let voters: Vec<u64> = members.voters().map(|member| member.id).collect();
     drop(members);
     // An unreachable member is not part of the current quorum.
-    let is_down = id != server.identity.member_id && server.transport.active_since(id).is_none();
+    let is_down = id != server.identity.member_id && directly_connected_since(server, id).is_none();
     // The connected voters must be one more than a majority of those that remain. Source: etcd 3.7,
     // `server/etcdserver/server.go`.
     let remaining = voters.len().saturating_sub(1);
@@ -136,10 +139,20 @@ fn connected(server: &ServerHandle, members: &[u64]) -> usize {
     let now = server.clock.now();
     let is_long_ago = |since| now.saturating_duration_since(since) >= CONNECTED_FOR;
     let is_connected = |id: u64| {
-        let since = server.transport.active_since(id);
+        let since = directly_connected_since(server, id);
         id == server.identity.member_id || since.is_some_and(is_long_ago)
     };
     members.iter().filter(|id| is_connected(**id)).count()
+}
+
+/// Returns `None` also for a member behind a relay, because a change may remove that relay.
+fn directly_connected_since(server: &ServerHandle, id: u64) -> Option<Instant> {
+    let is_relayed = server
+        .transport
+        .detours()
+        .iter()
+        .any(|detour| detour.to == id);
+    server.transport.active_since(id).filter(|_| !is_relayed)
 }
 
 /// Transfers leadership away from `id` if it leads. Returns `false` if no other member took
