@@ -49,6 +49,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "revision",
             "disk_space",
             "writeback",
+            "batch_compression",
             "bbolt",
             "backend",
             "data_dir",
@@ -141,6 +142,7 @@ const USERS: &[(&str, &[&str])] = &[
     (
         "zstd",
         &[
+            "src/core/storage/batch_compression.rs",
             "src/core/storage/backend/compression/",
             "src/core/storage/backend/dictionaries.rs",
             "src/core/backup/contents/segment.rs",

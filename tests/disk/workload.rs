@@ -161,7 +161,12 @@ fn append(member: &mut Member, rng: &mut StdRng) -> Result<(), String> {
     let mut next = last.index + 1;
     let mut writes = Vec::new();
     for _ in 0..rng.random_range(1..4) {
-        let count = rng.random_range(1..6);
+        // A large write forms a compressed block, and many changes that wait for one flush.
+        let count = if rng.random_bool(0.1) {
+            40
+        } else {
+            rng.random_range(1..6)
+        };
         let entries: Vec<_> = (next..next + count)
             .map(|index| entry(index, term, rng))
             .collect();
@@ -235,7 +240,7 @@ fn key(rng: &mut StdRng) -> Bytes {
 fn put(rng: &mut StdRng) -> PutRequest {
     // The largest values need overflow pages.
     let length = *[3, 40, 200, 900, 3000, 9000]
-        .choose_weighted(rng, |length| 9000 / length + 2)
+        .choose_weighted(rng, |length| 9000 / length + 60)
         .unwrap();
     let lease = if rng.random_bool(0.2) {
         rng.random_range(1..4)

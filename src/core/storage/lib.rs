@@ -3,6 +3,7 @@
 //! - [`backend`]: the applied state. A [`backend::Backend`] keeps recent changes in a
 //!   [`backend::Generation`] in memory, above the [`backend::Durable`] tables in [`backend::Lmdb`].
 //! - [`wal`]: the Raft log, [`wal::EngineLog`], and the thread that writes it, [`wal::LogWriter`].
+//! - [`batch_compression`]: compresses entries for that log, and for the links between members.
 //! - [`data_dir`]: [`data_dir::DataDir`] holds the state, the Raft log and the member's identity.
 //! - [`bbolt`]: etcd's file format, for backups: [`bbolt::Database`] and [`bbolt::write()`].
 //! - [`etcd_log`]: etcd's write-ahead log, for migration: [`etcd_log::read_etcd_log`].
@@ -15,6 +16,7 @@
 )]
 
 pub mod backend;
+pub mod batch_compression;
 pub mod bbolt;
 pub mod data_dir;
 pub mod disk_space;

@@ -26,6 +26,7 @@ use raft_engine::{
 };
 
 use super::{
+    blocks::{Block, BlockWriter},
     durable::{self, Marker},
     files::{FirstFailure, LogFiles},
     record::{Entries, RawEntry, decode_hard_state, decode_point, encode_hard_state, encode_point},
@@ -79,6 +80,7 @@ pub struct EngineLog {
     state: Mutex<LogState>,
     /// The empty batch of the last write, for its buffer.
     batch: Mutex<LogBatch>,
+    blocks: Mutex<BlockWriter>,
     purge: Option<(SyncSender<()>, JoinHandle<()>)>,
     /// Whether the log was opened with [`Self::open_read_only`].
     read_only: bool,
@@ -238,10 +240,12 @@ impl EngineLog {
             engine,
             state: Mutex::default(),
             batch: Mutex::default(),
+            blocks: Mutex::default(),
             purge: Some((wake, purge)),
             read_only,
         };
         let state = log.read_state()?;
+        log.blocks.lock().opened_at = state.last.index;
         *log.state.lock() = state;
         Ok(log)
     }
@@ -284,6 +288,47 @@ impl EngineLog {
 
     /// Reads the entries `low..high`, or fewer because of `bytes_max`. Never returns an empty list.
     fn read(&self, low: u64, high: u64, bytes_max: u64) -> Result<Vec<LogEntry>, LogFault> {
+        let mut entries = Vec::new();
+        let mut block = None;
+        let mut bytes = 0;
+        for (mut entry, is_in_block) in self.read_stored(low, high, bytes_max)? {
+            if is_in_block {
+                self.restore_data(&mut entry, &mut block)?;
+            }
+            bytes += entry.data.len() as u64;
+            if bytes > bytes_max && !entries.is_empty() {
+                break;
+            }
+            entries.push(entry);
+        }
+        Ok(entries)
+    }
+
+    /// Takes the data of an entry from its block. `block` keeps that for the next entries.
+    fn restore_data(
+        &self,
+        entry: &mut LogEntry,
+        block: &mut Option<Block>,
+    ) -> Result<(), LogFault> {
+        let first = Block::index_of(entry);
+        if first == entry.index {
+            *block = Block::open(entry);
+        } else if block.as_ref().is_none_or(|block| block.index != first) {
+            *block = Block::open(&self.read_stored(first, first + 1, u64::MAX)?[0].0);
+        }
+        let data = block.as_ref().and_then(|block| block.data_of(entry));
+        let missing = || format!("entry {} is not in the block of entry {first}", entry.index);
+        entry.data = data.ok_or_else(|| self.corrupt(missing()))?;
+        Ok(())
+    }
+
+    /// Like [`Self::read`], but returns each entry as it is stored, and whether it is in a block.
+    fn read_stored(
+        &self,
+        low: u64,
+        high: u64,
+        bytes_max: u64,
+    ) -> Result<Vec<(LogEntry, bool)>, LogFault> {
         let mut raw = Vec::new();
         let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
         self.engine
@@ -295,12 +340,13 @@ impl EngineLog {
             })?;
         let mut entries = Vec::with_capacity(raw.len());
         for (index, entry) in (low..high).zip(raw) {
+            let is_in_block = entry.is_in_block();
             let entry: LogEntry = RawEntry::into_entry(entry)
                 .map_err(|detail| self.corrupt(format!("entry {index}: {detail}")))?;
             if entry.index != index {
                 return Err(self.corrupt(format!("entry {} in the place of {index}", entry.index)));
             }
-            entries.push(entry);
+            entries.push((entry, is_in_block));
         }
         if entries.is_empty() {
             return Err(self.corrupt(format!("no entry {low}")));
@@ -309,7 +355,12 @@ impl EngineLog {
     }
 
     /// Adds a write to the engine's batch, and advances `state` to what the log will be after it.
-    fn fill(batch: &mut LogBatch, state: &mut LogState, write: &LogWrite) -> Result<(), Error> {
+    fn fill(
+        &self,
+        batch: &mut LogBatch,
+        state: &mut LogState,
+        write: &LogWrite,
+    ) -> Result<(), Error> {
         let forget = |batch: &mut LogBatch, below: u64, start: LogPoint| {
             batch.add_command(REGION, Command::Compact { index: below });
             batch.put(REGION, START_KEY.to_vec(), encode_point(&start))
@@ -324,7 +375,7 @@ impl EngineLog {
                 first.index > state.start.index && first.index <= state.last.index + 1,
                 "entries follow what the log has"
             );
-            let raw: Vec<_> = write.entries.iter().map(RawEntry::new).collect();
+            let raw = self.blocks.lock().encode(&write.entries);
             batch.add_entries::<Entries>(REGION, &raw)?;
             state.last = LogPoint {
                 index: last.index,
@@ -344,7 +395,7 @@ impl EngineLog {
                 point.index <= state.last.index,
                 "only what is there can be cut"
             );
-            forget(batch, point.index + 1, point)?;
+            forget(batch, self.blocks.lock().cut(point.index + 1), point)?;
             state.start = point;
         }
         Ok(())
@@ -413,7 +464,7 @@ impl LogStore for EngineLog {
         let mut state = *self.state.lock();
         let mut batch = self.batch.lock();
         for write in writes {
-            Self::fill(&mut batch, &mut state, write)
+            self.fill(&mut batch, &mut state, write)
                 .map_err(|error| self.fail(self.io(error.to_string())))?;
         }
         let written = catch_unwind(AssertUnwindSafe(|| {

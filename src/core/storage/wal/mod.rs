@@ -15,6 +15,7 @@
 //! A crash may leave an incomplete last record, which is dropped. Damage anywhere else is an error.
 //! `tail` and `durable` distinguish the two, which the engine does not do.
 
+mod blocks;
 mod durable;
 mod engine;
 mod files;

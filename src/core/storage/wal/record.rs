@@ -21,6 +21,8 @@ use quorate_raft::{HardState, LogEntry, LogKind, LogPoint};
 use raft_engine::MessageExt;
 
 const HEAD_BYTES: usize = 21;
+/// Set in the kind of an entry whose data is in one of the [`blocks`](super::blocks).
+const IN_BLOCK: u8 = 0x80;
 
 /// A log entry in encoded form.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -61,10 +63,23 @@ impl RawEntry {
         }
     }
 
+    /// Encodes an entry with its `place` in a block instead of its data.
+    pub(super) fn in_block(entry: &LogEntry, place: Bytes) -> Self {
+        let mut raw = Self::new(entry);
+        raw.head[0] |= IN_BLOCK;
+        raw.data = place;
+        raw
+    }
+
+    /// Whether the data of the decoded entry is only its place in a block.
+    pub(super) fn is_in_block(&self) -> bool {
+        self.head[0] & IN_BLOCK != 0
+    }
+
     /// Decodes an entry that was read. The error says what is wrong with it.
     pub(crate) fn into_entry(self) -> Result<LogEntry, String> {
         let mut head = &self.head[..];
-        let kind = head.get_u8();
+        let kind = head.get_u8() & !IN_BLOCK;
         let term = head.get_u64_le();
         let index = head.get_u64_le();
         let context = head.get_u32_le() as usize;
@@ -264,11 +279,15 @@ mod tests {
         quorate_testing::mangle::never_panics(
             &[of("data", "context"), of("", ""), state],
             |bytes| {
-                if let Some(entry) = RawEntry::parse_from_bytes(bytes)
-                    .ok()
-                    .and_then(|raw| raw.into_entry().ok())
+                if let Ok(raw) = RawEntry::parse_from_bytes(bytes)
+                    && let Ok(entry) = raw.clone().into_entry()
                 {
-                    assert_eq!(RawEntry::new(&entry).write_to_bytes().unwrap(), bytes);
+                    let again = if raw.is_in_block() {
+                        RawEntry::in_block(&entry, entry.data.clone())
+                    } else {
+                        RawEntry::new(&entry)
+                    };
+                    assert_eq!(again.write_to_bytes().unwrap(), bytes);
                 }
                 assert!(
                     decode_hard_state(bytes).is_none_or(|state| encode_hard_state(&state) == bytes)

@@ -141,7 +141,7 @@ fn record_at(bytes: &[u8], at: usize, signature: u32) -> Option<usize> {
     let head: &[u8; RECORD_HEAD_BYTES] = rest.first_chunk()?;
     let (words, _) = head.as_chunks::<8>();
     let first = u64::from_be_bytes(words[0]);
-    // We never compress. No checksum covers the compression byte, so it is checked here.
+    // The engine never compresses. No checksum covers the compression byte, so it is checked here.
     if first & 0xff != 0 {
         return None;
     }

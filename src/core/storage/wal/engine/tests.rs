@@ -541,3 +541,73 @@ fn grouped_writes_are_applied_in_order() {
         .collect();
     assert_eq!(terms, [1, 1, 1, 2, 2, 2]);
 }
+
+/// Writes the entries at once, so that they form blocks, and returns them.
+fn append_batch(
+    log: &EngineLog,
+    indexes: std::ops::RangeInclusive<u64>,
+    term: u64,
+) -> Vec<LogEntry> {
+    let longer = |index| LogEntry {
+        data: entry(index, term).data.repeat(index as usize % 20).into(),
+        ..entry(index, term)
+    };
+    let entries: Vec<_> = indexes.map(longer).collect();
+    log.write(&[LogWrite {
+        entries: entries.clone(),
+        ..LogWrite::default()
+    }])
+    .unwrap();
+    entries
+}
+
+#[test]
+fn similar_entries_are_compressed_and_read_within_the_limit() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = EngineLog::open(dir.path()).unwrap();
+    let entries = append_batch(&log, 1..=200, 1);
+    let bytes = |entries: &[LogEntry]| {
+        entries
+            .iter()
+            .map(|entry| entry.data.len() as u64)
+            .sum::<u64>()
+    };
+    let part = &entries[50..70];
+    assert_eq!(log.entries(51, 201, bytes(part)).unwrap(), part);
+    assert_eq!(log.entries(51, 201, 0).unwrap(), part[..1]);
+    drop(log);
+    assert!(newest_file(dir.path()).metadata().unwrap().len() < bytes(&entries) / 5);
+}
+
+#[test]
+fn blocks_survive_cuts_replacements_and_restarts() {
+    let dir = tempfile::tempdir().unwrap();
+    let sizes = FileSizes {
+        file_bytes: 8 << 10,
+        purge_above_bytes: 8 << 10,
+    };
+    let mut log = EngineLog::open_sized(dir.path(), sizes).unwrap();
+    let mut expected = append_batch(&log, 1..=100, 1);
+    for term in 2..40 {
+        let from = expected.split_off(expected.len() - 30)[0].index;
+        expected.extend(append_batch(&log, from..=from + 99, term));
+        for step in 0..2 {
+            let last = expected.drain(..term as usize + 5).next_back().unwrap();
+            let cut = Some(LogPoint {
+                index: last.index,
+                term: last.term,
+            });
+            log.write(&[LogWrite {
+                cut,
+                ..LogWrite::default()
+            }])
+            .unwrap();
+            if term > 20 && term % 3 == step {
+                drop(log);
+                log = EngineLog::open_sized(dir.path(), sizes).unwrap();
+            }
+            assert!(log.entries(last.index + 1, from + 100, u64::MAX).unwrap() == expected);
+            assert!(log.entries(last.index, from, 0).is_err());
+        }
+    }
+}
