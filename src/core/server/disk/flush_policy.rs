@@ -14,6 +14,9 @@ const AGE_MIN_GROWING: Duration = Duration::from_secs(10);
 const REPLAY_TIME_MAX: Duration = Duration::from_millis(500);
 const REPLAY_ENTRIES_MAX: u64 = 50_000;
 const REPLAY_BYTES_MAX: u64 = 64 << 20;
+/// Only the time beyond this for each entry counts, because their number limits ordinary entries.
+/// Otherwise a slow or busy processor would cause small flushes.
+const ORDINARY_ENTRY_TIME: Duration = Duration::from_millis(1);
 /// The log is cut only behind a flush, and may take this part (1/16) of the usable space until then.
 const USABLE_PART: u64 = 16;
 /// Steps that counts may take through the changes in memory, which is a few milliseconds of work.
@@ -24,8 +27,17 @@ const READ_STEPS_MAX: usize = 100_000;
 pub(crate) struct Replay {
     pub entries: u64,
     pub bytes: u64,
-    /// How long it took to apply them.
+    /// How much longer than ordinary entries they took to apply.
     pub time: Duration,
+}
+
+impl Replay {
+    /// Adds a batch that took `time` to apply.
+    pub(super) fn add(&mut self, entries: usize, bytes: usize, time: Duration) {
+        self.entries += entries as u64;
+        self.bytes += bytes as u64;
+        self.time += time.saturating_sub(ORDINARY_ENTRY_TIME * entries as u32);
+    }
 }
 
 /// The facts about the changes in memory.
@@ -71,7 +83,7 @@ mod tests {
 
     #[test]
     fn steady_writes_wait_until_waiting_has_a_cost() {
-        let steady = Unflushed {
+        let mut steady = Unflushed {
             age: Duration::from_secs(9),
             replay: Replay {
                 entries: 5000,
@@ -84,11 +96,12 @@ mod tests {
             is_growing: false,
             usable_bytes: u64::MAX,
         };
+        steady.replay.add(1000, 0, Duration::from_millis(900));
         assert!(!steady.is_due());
         let causes: [fn(&mut Unflushed); 8] = [
             |facts| facts.age = Duration::from_secs(30),
             |facts| facts.is_quiet = true,
-            |facts| facts.replay.time *= 10,
+            |facts| facts.replay.add(1, 0, Duration::from_millis(500)),
             |facts| facts.replay.entries *= 10,
             |facts| facts.replay.bytes *= 16,
             |facts| facts.usable_bytes = 60 << 20,

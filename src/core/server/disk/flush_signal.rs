@@ -143,10 +143,7 @@ impl FlushSignal {
     /// Counts entries that were applied to the active generation in this `time`.
     pub(crate) fn count_applied(&self, entries: &[Committed], time: Duration) {
         let bytes: usize = entries.iter().map(|entry| entry.data.len()).sum();
-        let mut replay = self.shared.replay.lock();
-        replay.entries += entries.len() as u64;
-        replay.bytes += bytes as u64;
-        replay.time += time;
+        self.shared.replay.lock().add(entries.len(), bytes, time);
     }
 
     /// Returns the sums of [`Self::count_applied`] for the active generation.
