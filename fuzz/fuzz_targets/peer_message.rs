@@ -133,7 +133,13 @@ fn seeds() -> [Vec<u8>; 3] {
         of(HEARTBEAT_RESPONSE, 2),
         of(TRANSFER_LEADER, 2),
     ];
-    [follower, behind, leader].map(|messages| Batch { messages }.encode_to_vec())
+    [follower, behind, leader].map(|messages| {
+        Batch {
+            messages,
+            ..Batch::default()
+        }
+        .encode_to_vec()
+    })
 }
 
 /// Returns whether the messages make the member apply anything.

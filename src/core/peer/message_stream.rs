@@ -12,16 +12,17 @@ use std::{
 };
 
 use quorate_proto::peer as wire;
+use quorate_storage::batch_compression::BatchCompressor;
 use tokio::time::Interval;
 use tokio_stream::Stream;
 use tonic::{Status, Streaming};
 use tracing::{debug, warn};
 
 use super::{
+    compression::{checked_messages, compress},
     inbound::{Inbound, LinkEvent},
     introduction::Ids,
     links::{dial::Removal, outbox::Outbox, queue::Outgoing, remote::Peer},
-    message_type,
     message_type::Route,
 };
 use crate::runtime::clock;
@@ -37,6 +38,8 @@ pub(super) struct MessageStream {
     from: u64,
     expected: Route,
     return_path: ReturnPath,
+    /// Compresses the batches of the return path.
+    compressor: BatchCompressor,
     batches: Streaming<wire::Batch>,
     inbound: Arc<dyn Inbound>,
     stopping: Pin<Box<dyn Future<Output = ()> + Send>>,
@@ -73,6 +76,7 @@ impl MessageStream {
             expected,
             return_path: outbox.map_or(ReturnPath::None, ReturnPath::Wanted),
             batches,
+            compressor: BatchCompressor::default(),
             inbound,
             stopping,
             removal_check: tokio::time::interval_at(first_check.into(), REMOVAL_CHECK_INTERVAL),
@@ -101,7 +105,7 @@ impl MessageStream {
         self.open_return_path();
         if let ReturnPath::Open(_, outgoing) = &mut self.return_path {
             match std::task::ready!(Pin::new(outgoing).poll_next(context)) {
-                Some(batch) => return Poll::Ready(batch),
+                Some(batch) => return Poll::Ready(compress(batch, &mut self.compressor)),
                 None => self.close_return_path(),
             }
         }
@@ -135,16 +139,18 @@ impl Stream for MessageStream {
                 return self.poll_return_path(context).map(|batch| Some(Ok(batch)));
             };
             match batch {
-                Some(Ok(wire::Batch { messages })) => {
-                    let check = |message| message_type::check(message, self.member, self.expected);
-                    if let Err(reason) = messages.iter().try_for_each(check) {
-                        warn!(
-                            peer = %format_args!("{:x}", self.from),
-                            reason,
-                            "ended a stream from a peer"
-                        );
-                        return Poll::Ready(Some(Err(Status::invalid_argument(reason))));
-                    }
+                Some(Ok(batch)) => {
+                    let messages = match checked_messages(batch, self.member, self.expected) {
+                        Ok(messages) => messages,
+                        Err(reason) => {
+                            warn!(
+                                peer = %format_args!("{:x}", self.from),
+                                reason,
+                                "ended a stream from a peer"
+                            );
+                            return Poll::Ready(Some(Err(Status::invalid_argument(reason))));
+                        }
+                    };
                     if self.inbound.is_removed(self.from) {
                         return Poll::Ready(Some(Err(removed_status(&*self.inbound))));
                     }

@@ -37,6 +37,7 @@ pub(crate) mod snapshot;
 
 mod accept;
 mod calls;
+mod compression;
 mod directories;
 pub(crate) mod etcd;
 mod inbound;

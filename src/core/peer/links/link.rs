@@ -21,6 +21,7 @@ use super::{
 };
 use crate::{
     peer::{
+        compression::checked_messages,
         etcd::{client::HttpPeer, link::EtcdLink},
         inbound::{Inbound, LinkEvent},
         introduction::OTHER_CLUSTER,
@@ -28,7 +29,7 @@ use crate::{
             LINK_STABLE_AFTER, QUICK_RETRY_AFTER, QUICK_RETRY_PAUSES_MS, RETRY_PAUSE_MAX,
             RETRY_PAUSE_MIN, RETRY_PAUSE_UNREACHABLE,
         },
-        message_type::{Route, check},
+        message_type::Route,
     },
     runtime::clock,
 };
@@ -209,18 +210,11 @@ async fn receive_responses(
 ) -> (String, Option<Removal>) {
     loop {
         match responses.message().await {
-            Ok(Some(wire::Batch { messages })) if messages.is_empty() => {}
-            Ok(Some(wire::Batch { messages })) => {
-                if let Err(reason) = messages
-                    .iter()
-                    .try_for_each(|message| check(message, peer.dialer.ids.member_id, stream))
-                {
-                    return (reason, None);
-                }
-                if !inbound.is_removed(peer.id) {
-                    inbound.deliver(messages);
-                }
-            }
+            Ok(Some(batch)) => match checked_messages(batch, peer.dialer.ids.member_id, stream) {
+                Ok(messages) if messages.is_empty() || inbound.is_removed(peer.id) => {}
+                Ok(messages) => inbound.deliver(messages),
+                Err(reason) => return (reason, None),
+            },
             Ok(None) => return ("closed by the peer".to_owned(), None),
             Err(status) => return (causes(&status), Removal::from_status(&status)),
         }

@@ -5,7 +5,9 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_proto::peer as wire;
+use quorate_storage::batch_compression::BatchCompressor;
 use tokio::time::timeout;
+use tokio_stream::StreamExt;
 use tonic::Streaming;
 
 use super::{
@@ -13,6 +15,7 @@ use super::{
     remote::Peer,
 };
 use crate::peer::{
+    compression::compress,
     etcd::{client::HttpPeer, link::identify},
     inbound::Inbound,
     link_limits::{KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK},
@@ -74,7 +77,9 @@ pub(super) async fn open_stream(
     dialled: &Dialled,
 ) -> Result<Streaming<wire::Batch>, DialError> {
     let mut client = dialled.client.clone();
-    let outgoing = peer.queue(stream).attach();
+    let mut compressor = BatchCompressor::default();
+    let batches = peer.queue(stream).attach();
+    let outgoing = batches.map(move |batch| compress(batch, &mut compressor));
     if stream == Route::Replicate {
         in_time(peer, &dialled.url, client.replicate(outgoing)).await
     } else {

@@ -327,7 +327,10 @@ impl State {
             !self.waiting.is_empty() || self.bytes == 0,
             "an empty queue holds no bytes"
         );
-        wire::Batch { messages }
+        wire::Batch {
+            messages,
+            ..Default::default()
+        }
     }
 }
 

@@ -122,7 +122,7 @@ async fn heartbeats_pass_a_full_append_queue() {
 
     let mut sent: usize = 0;
     while one.recorded.0.lock().unreachable.is_empty() {
-        one.outbox.send(vec![append(1, 2, sent as u64, 16 << 10)]);
+        one.outbox.send(vec![append(1, 2, sent as u64, 128 << 10)]);
         sent += 1;
         assert!(
             sent < 2 * REPLICATE_QUEUE_MESSAGES_MAX,
@@ -130,12 +130,12 @@ async fn heartbeats_pass_a_full_append_queue() {
         );
         tokio::task::yield_now().await;
     }
-    // 32 MiB in the queue, and what fits in the HTTP/2 windows.
-    assert!((2000..3500).contains(&sent), "full after {sent}");
+    // 32 MiB in the queue, and what fits in the HTTP/2 windows. Such entries are not compressed.
+    assert!((250..437).contains(&sent), "full after {sent}");
     assert_eq!(one.recorded.0.lock().unreachable, [2]);
     for index in 0..10 {
         one.outbox.send(vec![
-            append(1, 2, 0, 16 << 10),
+            append(1, 2, 0, 128 << 10),
             message(kind::HEARTBEAT, 1, 2, index),
         ]);
         until("the heartbeat arrived", || {
@@ -393,6 +393,7 @@ async fn misdirected_message_ends_the_stream() {
     ] {
         let batch = wire::Batch {
             messages: vec![message(kind::HEARTBEAT, 2, 1, 0), wrong],
+            ..Default::default()
         };
         let answers = client
             .clone()
