@@ -2,21 +2,24 @@
 
 use std::time::Instant;
 
+use futures_util::FutureExt;
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
-        Compare, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseTimeToLiveRequest, PutRequest,
-        RangeRequest, RequestOp, StatusRequest, TxnRequest,
+        Compare, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest,
+        LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp, StatusRequest, TxnRequest,
         compare::{CompareTarget, TargetUnion},
         request_op::Request,
     },
 };
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use crate::common::{
     Clients, Cluster,
     auth::{self, DENIED, log_in, refused, with_token},
-    retry, wait_until,
+    http, retry, wait_until,
 };
 
 const TTL_SECS: i64 = 600;
@@ -39,11 +42,7 @@ const FLAGS: [&str; 2] = ["--bcrypt-cost=4", "--max-txn-ops=2000"];
 
 async fn renew_during_a_long_write(cluster: &Cluster) {
     let mut clients = cluster.clients().await;
-    let fill = TxnRequest {
-        success: (0..KEYS).map(|key| put(&format!("f{key}"))).collect(),
-        ..Default::default()
-    };
-    clients.kv.txn(fill).await.unwrap();
+    fill(&mut clients).await;
     grant(&mut clients, 1).await;
     let attached = PutRequest {
         lease: 1,
@@ -55,19 +54,9 @@ async fn renew_during_a_long_write(cluster: &Cluster) {
     let bob = log_in(&mut clients, "bob").await;
     let root = log_in(&mut clients, "root").await;
 
-    let committed = async || {
-        let request = with_token(&root, StatusRequest {});
-        let status = clients.maintenance.clone().status(request).await;
-        status.unwrap().into_inner().raft_index
-    };
-    let before = committed().await;
     let mut kv = clients.kv.clone();
     let request = with_token(&root, long_write());
-    tokio::spawn(async move { kv.txn(request).await });
-    wait_until("the write is committed", async || {
-        committed().await > before
-    })
-    .await;
+    commit(&mut clients, &root, async move { kv.txn(request).await }).await;
 
     for endpoint in cluster.endpoints() {
         let mut clients = Clients::to(&endpoint).await;
@@ -85,6 +74,69 @@ async fn renew_during_a_long_write(cluster: &Cluster) {
             "a renewal has waited for the write"
         );
     }
+}
+
+#[tokio::test]
+async fn lease_is_renewed_behind_an_answer_that_waits_for_a_revocation() {
+    let cluster = Cluster::stable(2, &FLAGS).await;
+    let leader = cluster.members[1].endpoint();
+    let mut clients = Clients::to(&leader).await;
+    fill(&mut clients).await;
+    grant(&mut clients, 1).await;
+    grant(&mut clients, 2).await;
+    let mut kv = clients.kv.clone();
+    commit(&mut clients, "", async move { kv.txn(long_write()).await }).await;
+    let mut leases = clients.lease.clone();
+    let revoke = async move { leases.lease_revoke(LeaseRevokeRequest { id: 2 }).await };
+    commit(&mut clients, "", revoke).await;
+
+    let (requests, queued) = mpsc::channel(2);
+    requests.try_send(LeaseKeepAliveRequest { id: 2 }).unwrap();
+    let stream = clients.lease.lease_keep_alive(ReceiverStream::new(queued));
+    let mut responses = stream.await.unwrap().into_inner();
+    // A call on the same connection keeps the two requests out of one batch.
+    assert_eq!(renew(&mut clients, "", 3).await.unwrap(), 0);
+    requests.try_send(LeaseKeepAliveRequest { id: 1 }).unwrap();
+    wait_until("a lease is renewed", async || {
+        let (_, metrics) = http::get(&leader, "/metrics").await;
+        let (_, count) = metrics
+            .as_str()
+            .unwrap()
+            .split_once("\netcd_debugging_lease_renewed_total ")
+            .unwrap();
+        !count.starts_with('0')
+    })
+    .await;
+    assert!(responses.message().now_or_never().is_none());
+}
+
+/// Puts the keys that [`long_write`] compares.
+async fn fill(clients: &mut Clients) {
+    let request = TxnRequest {
+        success: (0..KEYS).map(|key| put(&format!("f{key}"))).collect(),
+        ..Default::default()
+    };
+    clients.kv.txn(request).await.unwrap();
+}
+
+/// Starts a write, and waits only until it is committed.
+async fn commit(
+    clients: &mut Clients,
+    token: &str,
+    write: impl Future<Output: Send> + Send + 'static,
+) {
+    let mut committed = async || {
+        let status = clients
+            .maintenance
+            .status(with_token(token, StatusRequest {}));
+        status.await.unwrap().into_inner().raft_index
+    };
+    let before = committed().await;
+    tokio::spawn(write);
+    wait_until("the write is committed", async || {
+        committed().await > before
+    })
+    .await;
 }
 
 /// Returns a transaction that takes seconds to apply, and then puts the key "done".
