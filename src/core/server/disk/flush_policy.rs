@@ -19,7 +19,7 @@ const REPLAY_BYTES_MAX: u64 = 64 << 20;
 const ORDINARY_ENTRY_TIME: Duration = Duration::from_millis(1);
 /// The log is cut only behind a flush, and may take this part (1/16) of the usable space until then.
 const USABLE_PART: u64 = 16;
-/// Steps that counts may take through the changes in memory, which is a few milliseconds of work.
+/// Steps that reads may take through the changes in memory, which is a few milliseconds of work.
 const READ_STEPS_MAX: usize = 100_000;
 
 /// The entries that were applied since the last flush began.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crossbeam_skiplist::{SkipMap, map::Entry};
 use quorate_storage::{
     backend::{
-        DurableRead, Found, IndexKey, OverlayVersion, RangeDelete, Result,
+        DurableRead, Found, Generation, IndexKey, OverlayVersion, RangeDelete, Result,
         index::{self, Cursor, Tree},
     },
     revision::Revision,
@@ -28,6 +28,8 @@ pub struct Scan<'a> {
     sources: Vec<Source<'a>>,
     /// The source of the last key. It has not moved on yet, so that the caller can borrow the key.
     current: Option<usize>,
+    /// Counts the deleted keys that the scan steps over, which a flush would remove.
+    active: &'a Generation,
 }
 
 /// What limits all sources of a scan.
@@ -145,6 +147,7 @@ impl View {
             bounds,
             sources,
             current: None,
+            active: &self.state.active,
         };
         scan.move_sources(|source, bounds| source.advance(Some(range.start()), bounds))?;
         Ok(scan)
@@ -185,10 +188,11 @@ impl<'a> Scan<'a> {
             self.current = first;
             match self.current {
                 None => return Ok(None),
-                Some(first) if matches!(self.sources[first].head, Head::Found(_)) => {
-                    break &self.sources[first];
-                }
-                Some(_) => {}
+                Some(first) => match self.sources[first].head {
+                    Head::Found(_) => break &self.sources[first],
+                    Head::Deleted => self.active.add_read_steps(1),
+                    Head::Invisible => {}
+                },
             }
         };
         Ok(if let Head::Found(found) = &current.head {

@@ -29,7 +29,7 @@ pub(super) struct UnflushedChange {
 /// Reads versions at or below its revision. It may keep a read transaction open, so it must not be
 /// kept longer than one synchronous operation.
 pub struct View {
-    state: Arc<State>,
+    pub(super) state: Arc<State>,
     upper: Revision,
     disk: OnceCell<Box<dyn DurableRead>>,
 }

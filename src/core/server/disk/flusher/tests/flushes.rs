@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_proto::etcdserverpb::LeaseGrantRequest;
+use quorate_proto::etcdserverpb::{DeleteRangeRequest, LeaseGrantRequest};
 use quorate_state::{
     apply::{Command, read_applied},
     key_range::KeyRange,
@@ -212,4 +212,21 @@ fn entry_that_a_panic_has_interrupted_is_not_flushed() {
     });
     assert!(std::panic::catch_unwind(interrupted).is_err());
     assert!(flusher.begin(&on_disk).unwrap().is_none());
+}
+
+/// Regression: the lists of a queue or a lock stepped over the deleted keys of 30 seconds.
+#[test]
+fn deleted_keys_in_a_list_count_towards_a_flush() {
+    let world = World::new();
+    let delete = Command::DeleteRange(DeleteRangeRequest {
+        key: "a".into(),
+        ..DeleteRangeRequest::default()
+    });
+    world.apply([put(1, "a"), put(2, "b"), entry(3, delete)]);
+    let state = world.backend.state();
+    let before = state.active.read_steps();
+    let view = View::new(world.backend.state(), 4);
+    let mut scan = view.scan(&KeyRange::new(&"a".into(), &"c".into())).unwrap();
+    assert_eq!(scan.next_key().unwrap().unwrap().0, b"b");
+    assert_eq!(state.active.read_steps(), before + 1);
 }
