@@ -182,6 +182,7 @@ impl Flusher {
             if request.is_some() || may_sweep || self.unflushed(last, entries_before).is_due() {
                 return Ok(request);
             }
+            self.close_replaced_files();
             self.measure_disk()?;
             return_free_memory();
         }

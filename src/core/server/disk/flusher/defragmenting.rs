@@ -46,11 +46,8 @@ impl Flusher {
     /// # Errors
     /// If the state is damaged, or it is unknown which file a restart uses. The member must stop.
     pub fn defragment_step(&self, bytes: usize) -> Result<bool> {
+        self.close_replaced_files();
         let mut state = self.defragmenting.lock();
-        // Replaced files are closed here when nothing else uses them any more.
-        state
-            .replaced
-            .retain(|file| Arc::strong_count(file) > 1 || file.open_readers() > 0);
         let Some((mut running, started)) = state.running.take() else {
             return Ok(false);
         };
@@ -74,6 +71,14 @@ impl Flusher {
             .defrag_inflight
             .set(state.running.is_some().into());
         Ok(state.running.is_some())
+    }
+
+    /// Closes the replaced files that nothing else uses any more, which frees their disk space.
+    pub(super) fn close_replaced_files(&self) {
+        self.defragmenting
+            .lock()
+            .replaced
+            .retain(|file| Arc::strong_count(file) > 1 || file.open_readers() > 0);
     }
 
     /// Continues a defragmentation for about this time. Returns whether there is more to copy.
