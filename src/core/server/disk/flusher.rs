@@ -160,7 +160,7 @@ impl Flusher {
             let first = if has_work {
                 None
             } else {
-                self.wait_for_next_flush(began, &on_disk)?
+                self.wait_for_next_flush(began)?
             };
             // One flush serves all queued requests for a flush.
             let queued = self.woken.try_iter().take(WAKES_MAX);
@@ -173,12 +173,13 @@ impl Flusher {
     }
 
     /// Waits for a request, or until the next flush is due. The last one began at `last`.
-    fn wait_for_next_flush(&self, last: Instant, on_disk: &OnDisk) -> Result<Option<Wake>> {
+    fn wait_for_next_flush(&self, last: Instant) -> Result<Option<Wake>> {
         loop {
             let entries_before = self.signal.replay().entries;
             // A timeout is the normal case: the interval has passed.
             let request = self.woken.recv_timeout(CHECK_INTERVAL).ok();
-            let may_sweep = self.slice(on_disk).is_some();
+            // The revision of the last flush is no limit here: a received snapshot is beyond it.
+            let may_sweep = self.sweep.slice(i64::MAX).is_some() && !self.is_growing();
             if request.is_some() || may_sweep || self.unflushed(last, entries_before).is_due() {
                 return Ok(request);
             }
