@@ -105,7 +105,7 @@ mod tests {
         let compress = |bytes| zstd::bulk::compress(&vec![7; bytes], LEVEL).unwrap();
         assert!(decompress(&compress(BATCH_BYTES_MAX + 1)).is_err());
         quorate_testing::mangle::never_panics_with_cases(500, &[compress(5000)], |bytes| {
-            drop(decompress(bytes))
+            drop(decompress(bytes));
         });
     }
 }

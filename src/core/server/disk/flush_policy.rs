@@ -16,7 +16,7 @@ const REPLAY_ENTRIES_MAX: u64 = 50_000;
 const REPLAY_BYTES_MAX: u64 = 64 << 20;
 /// Only the time beyond this for each entry counts, because their number limits ordinary entries.
 /// Otherwise a slow or busy processor would cause small flushes.
-const ORDINARY_ENTRY_TIME: Duration = Duration::from_millis(1);
+const ORDINARY_ENTRY_TIME: Duration = Duration::from_micros(100);
 /// The log is cut only behind a flush, and may take this part (1/16) of the usable space until then.
 const USABLE_PART: u64 = 16;
 /// Steps that reads may take through the changes in memory, which is a few milliseconds of work.
@@ -96,7 +96,7 @@ mod tests {
             is_growing: false,
             usable_bytes: u64::MAX,
         };
-        steady.replay.add(1000, 0, Duration::from_millis(900));
+        steady.replay.add(9000, 0, Duration::from_millis(900));
         assert!(!steady.is_due());
         let causes: [fn(&mut Unflushed); 8] = [
             |facts| facts.age = Duration::from_secs(30),

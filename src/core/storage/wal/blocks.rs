@@ -19,7 +19,7 @@ use super::record::RawEntry;
 use crate::batch_compression::{BatchCompressor, ENTRY_BYTES_MAX, decompress};
 
 /// Limits of a block. A read of one entry decompresses all of it.
-const BLOCK_ENTRIES_MAX: usize = 64;
+pub(super) const BLOCK_ENTRIES_MAX: usize = 64;
 const BLOCK_BYTES_MAX: usize = 256 << 10;
 const PLACE_BYTES: usize = 9;
 

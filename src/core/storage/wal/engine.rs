@@ -26,7 +26,7 @@ use raft_engine::{
 };
 
 use super::{
-    blocks::{Block, BlockWriter},
+    blocks::{BLOCK_ENTRIES_MAX, Block, BlockWriter},
     durable::{self, Marker},
     files::{FirstFailure, LogFiles},
     record::{Entries, RawEntry, decode_hard_state, decode_point, encode_hard_state, encode_point},
@@ -291,15 +291,25 @@ impl EngineLog {
         let mut entries = Vec::new();
         let mut block = None;
         let mut bytes = 0;
-        for (mut entry, is_in_block) in self.read_stored(low, high, bytes_max)? {
-            if is_in_block {
-                self.restore_data(&mut entry, &mut block)?;
+        let mut next = low;
+        while next < high {
+            // The engine counts compressed bytes, and would read many times too much at once.
+            let end = high.min(next + BLOCK_ENTRIES_MAX as u64);
+            let stored = self.read_stored(next, end, bytes_max - bytes)?;
+            next += stored.len() as u64;
+            for (mut entry, is_in_block) in stored {
+                if is_in_block {
+                    self.restore_data(&mut entry, &mut block)?;
+                }
+                bytes += entry.weight() as u64;
+                if bytes > bytes_max && !entries.is_empty() {
+                    return Ok(entries);
+                }
+                entries.push(entry);
             }
-            bytes += entry.data.len() as u64;
-            if bytes > bytes_max && !entries.is_empty() {
+            if next < end || bytes >= bytes_max {
                 break;
             }
-            entries.push(entry);
         }
         Ok(entries)
     }

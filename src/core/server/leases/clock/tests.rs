@@ -260,7 +260,7 @@ fn member_that_may_have_missed_renewals_counts_all_leases_as_renewed() {
         |world| {
             world
                 .clock
-                .received(&[heartbeat()], true, || world.at(20.0))
+                .received(&[heartbeat()], true, || world.at(20.0));
         },
         |world| {
             let change = Effect::ConfChange {
