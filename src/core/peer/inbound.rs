@@ -35,8 +35,8 @@ pub trait Inbound: Send + Sync + 'static {
     /// Called when a message to `member` could not be delivered. Also called when either side has
     /// begun to use a new route, because messages on the old one may be lost.
     fn unreachable(&self, member: u64);
-    /// Called when the connection to `member` has closed, and its machine refuses a new one. Its
-    /// process has ended, unless a firewall rejects the connections.
+    /// Called when the connections to and from `member` have closed, and its machine refuses a new
+    /// one. Its process has ended, unless a firewall rejects the connections.
     fn stopped(&self, member: u64);
     /// Called when sending a snapshot to `member` has ended.
     fn snapshot_sent(&self, member: u64, ok: bool);

@@ -74,6 +74,11 @@ impl Connectivity {
         was_active && state.active_since().is_none()
     }
 
+    /// Returns whether a control stream that the peer opened is up.
+    pub(crate) fn has_inbound_control(&self) -> bool {
+        self.state.lock().control.peer.since.is_some()
+    }
+
     /// Records the relay of a new stream. Returns whether the stream before it had another route.
     pub(crate) fn set_route(&self, stream: Route, made_by: Side, via: Option<u64>) -> bool {
         std::mem::replace(&mut self.state.lock().slot(stream, made_by).via, via) != via

@@ -76,7 +76,9 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
                     DialError::Connect { .. } => pause = pause.min(RETRY_PAUSE_UNREACHABLE),
                     _ => {}
                 }
-                if was_running && via.is_none() && error.is_port_closed() {
+                // A proxy that restarts closes the port too, but not the peer's own connections.
+                let is_gone = error.is_port_closed() && !peer.connectivity.has_inbound_control();
+                if was_running && via.is_none() && is_gone {
                     was_running = false;
                     quick_pauses = [].iter();
                     if stream == Route::Control {

@@ -155,6 +155,40 @@ async fn closed_port_is_reported_as_a_stop_but_closed_connections_are_not() {
 }
 
 #[tokio::test]
+async fn closed_port_is_no_stop_while_the_peer_is_connected() {
+    let one = Member::start_hidden(1).await;
+    let two = Member::start_hidden(2).await;
+    let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    set_peers(&one, &[(2, proxy.local_addr().unwrap())]);
+    set_peers(&two, &[(1, one.address)]);
+    let mut carried = JoinSet::new();
+    for _ in 0..2 {
+        let (mut near, _) = proxy.accept().await.unwrap();
+        let mut far = TcpStream::connect(two.address).await.unwrap();
+        carried.spawn(async move { tokio::io::copy_bidirectional(&mut near, &mut far).await });
+    }
+    let peer = one.outbox.peer(2).unwrap();
+    until("both sides have connected", || {
+        peer.client().is_some() && peer.connectivity.has_inbound_control()
+    })
+    .await;
+
+    drop(proxy);
+    drop(carried);
+    until("the link is lost", || peer.client().is_none()).await;
+    // Several attempts to connect are refused in this time.
+    tokio::time::sleep(QUICK_RETRY_AFTER).await;
+    exchange(&one, &two, 1).await;
+    assert!(one.recorded.0.lock().stopped.is_empty());
+
+    set_peers(&two, &[]);
+    until("the stop is reported", || {
+        one.recorded.0.lock().stopped == [2]
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn one_closed_port_of_several_is_no_stop() {
     let open = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let silent = format!("http://{}", open.local_addr().unwrap());
