@@ -28,6 +28,7 @@ pub(crate) async fn keep_probing(peer: Arc<Peer>, router: Arc<Router>) {
                 peer.direct_channel.store(Some(Arc::new(dialled.channel)));
                 let ended = exchange_pings(dialled.client, peer.id, &router).await;
                 peer.direct_channel.store(None);
+                router.on_disconnect(peer.id);
                 ended.map_err(|status| causes(&status))
             }
             Err(error) => Err(error.to_string()),

@@ -72,6 +72,12 @@ impl Router {
         state.publish();
     }
 
+    pub(super) fn on_disconnect(&self, peer: u64) {
+        let mut state = self.state.lock();
+        state.routes.on_disconnect(peer);
+        state.publish();
+    }
+
     async fn count_ticks(self: Arc<Self>) {
         let mut ticker = Clock::System.ticker(self.tick);
         loop {

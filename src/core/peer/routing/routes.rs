@@ -145,6 +145,16 @@ impl Routes {
         }
     }
 
+    /// Records that the connection to `peer` has ended. Detours through it end at once if their
+    /// direct link works, because the peer may have stopped.
+    pub fn on_disconnect(&mut self, peer: u64) {
+        for link in self.links.values_mut() {
+            if link.works_since.is_some() {
+                link.relay.take_if(|relay| relay.id == peer);
+            }
+        }
+    }
+
     /// Returns the relay for a peer, or `None` if it is reached directly.
     pub fn relay(&self, peer: u64) -> Option<u64> {
         Some(self.links.get(&peer)?.relay?.id)

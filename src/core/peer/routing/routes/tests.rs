@@ -90,6 +90,17 @@ fn removed_relay_is_left_at_once() {
 }
 
 #[test]
+fn disconnected_relay_is_left_at_once_if_the_direct_link_works() {
+    let mut network = Network::healthy(3);
+    network.run(5, &[(0, 1)]);
+    network.0[0].on_disconnect(2);
+    assert_eq!(network.route(), Some(2));
+    assert_eq!(network.run(1, &[]), 0);
+    network.0[0].on_disconnect(2);
+    assert_eq!(network.route(), None);
+}
+
+#[test]
 fn rejected_member_gets_no_relay() {
     let mut network = Network::healthy(3);
     network.run(5, &[(0, 1)]);
