@@ -4,10 +4,7 @@
 //! the entry is applied (`membership::change`). Which members are connected can only be checked
 //! here.
 
-use std::{
-    sync::atomic::Ordering,
-    time::{Duration, Instant},
-};
+use std::{sync::atomic::Ordering, time::Duration};
 
 use quorate_state::{
     membership::{Member, MemberChange, Operation, added_member_id, quorum},
@@ -122,12 +119,14 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     let voters: Vec<u64> = members.voters().map(|member| member.id).collect();
     drop(members);
     // An unreachable member is not part of the current quorum.
-    let is_down = id != server.identity.member_id && directly_connected_since(server, id).is_none();
+    let is_down = id != server.identity.member_id && server.transport.active_since(id).is_none();
     // The connected voters must be one more than a majority of those that remain. Source: etcd 3.7,
     // `server/etcdserver/server.go`.
     let remaining = voters.len().saturating_sub(1);
     let needed = quorum(remaining) + 1;
-    if is_down || connected(server, &voters) >= needed {
+    // A member behind a relay votes, so the others must be a quorum without it.
+    let available = connected(server, &voters) + usize::from(is_relayed(server, id));
+    if is_down || available >= needed {
         Ok(())
     } else {
         Err(ChangeError::Unhealthy)
@@ -135,24 +134,22 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
 }
 
 /// Counts those of `members` that have been connected long enough, including this one.
+/// A member behind a relay does not count, because a change may remove that relay.
 fn connected(server: &ServerHandle, members: &[u64]) -> usize {
     let now = server.clock.now();
     let is_long_ago = |since| now.saturating_duration_since(since) >= CONNECTED_FOR;
     let is_connected = |id: u64| {
-        let since = directly_connected_since(server, id);
-        id == server.identity.member_id || since.is_some_and(is_long_ago)
+        let since = server.transport.active_since(id);
+        id == server.identity.member_id
+            || (since.is_some_and(is_long_ago) && !is_relayed(server, id))
     };
     members.iter().filter(|id| is_connected(**id)).count()
 }
 
-/// Returns `None` also for a member behind a relay, because a change may remove that relay.
-fn directly_connected_since(server: &ServerHandle, id: u64) -> Option<Instant> {
-    let is_relayed = server
-        .transport
-        .detours()
-        .iter()
-        .any(|detour| detour.to == id);
-    server.transport.active_since(id).filter(|_| !is_relayed)
+/// Returns whether this member reaches `id` only through a relay.
+fn is_relayed(server: &ServerHandle, id: u64) -> bool {
+    let detours = server.transport.detours();
+    detours.iter().any(|detour| detour.to == id)
 }
 
 /// Transfers leadership away from `id` if it leads. Returns `false` if no other member took
