@@ -207,7 +207,8 @@ impl ServerHandle {
             self.check_size(&data)?;
             self.node.queue_proposal(id, data)
         };
-        let mut outcome = self.outcome_of(permit, enqueue).await?;
+        let memory = writer.memory.unwrap_or(&self.memory);
+        let mut outcome = self.outcome_of(permit, memory, enqueue).await?;
         if let Ok(reply) = &mut outcome {
             timer.succeeded(clock::now());
             // The reply must have the shape of the request before it was adapted to etcd.
@@ -236,7 +237,7 @@ impl ServerHandle {
             self.check_size(&context)?;
             self.node.queue_change(id, change.step(), context)
         };
-        self.outcome_of(None, enqueue).await
+        self.outcome_of(None, &self.memory, enqueue).await
     }
 
     /// Waits for the turn of a command. Commands with priority have no deposit, and need no permit.
@@ -266,10 +267,12 @@ impl ServerHandle {
     async fn outcome_of(
         &self,
         permit: Option<WritePermit>,
+        memory: &Arc<Account>,
         enqueue: impl FnOnce(u64) -> Result<(), Unavailable>,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         Stage::Replicate.begin();
-        let Some((id, delivery)) = self.pending_requests.add(self.clock.now(), permit) else {
+        let Some((id, delivery)) = self.pending_requests.add(self.clock.now(), permit, memory)
+        else {
             return Err(Unavailable::Stopped);
         };
         if let Err(refused) = enqueue(id) {

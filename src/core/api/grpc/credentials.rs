@@ -197,6 +197,7 @@ impl RequestCredentials {
     pub(crate) fn writer(&self) -> Writer<'_> {
         Writer {
             account: self.usage().map(|usage| usage.writes()),
+            memory: self.usage().map(|usage| &usage.memory),
             timeout: self.timeout,
         }
     }

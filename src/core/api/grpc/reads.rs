@@ -80,7 +80,7 @@ pub(crate) async fn run_in_turn<T: Send + 'static>(
 }
 
 /// Waits for at most [`WAIT_MAX`], and counts that time as the stage `Admission`.
-async fn admit<T>(
+pub(crate) async fn admit<T>(
     server: &ServerHandle,
     waiting: impl Future<Output = T>,
 ) -> Result<T, Unavailable> {

@@ -24,7 +24,7 @@ use crate::{
         blocking::run_blocking,
         credentials::{RequestCredentials, check_auth_unchanged},
         error::{ApiError, read_result},
-        reads::{admit_short_read, read_at, run_in_turn, short_read_budget},
+        reads::{admit, admit_short_read, read_at, run_in_turn, short_read_budget},
         response_body::UnaryBody,
         space_quota::{check_space, txn_cost},
         unary::UNCHARGED_BYTES_MAX,
@@ -69,6 +69,12 @@ async fn write_txn(
     let _charge = charge_decoded(credentials.memory(&server), &request)?;
     let _space = check_space(&server, txn_cost(&request)).await?;
     check_kept_values(&server, &request).await?;
+    let _slot = if returns_list(&request) {
+        let slot = credentials.memory(&server).listing_write_slot();
+        Some(Box::pin(admit(&server, slot)).await?)
+    } else {
+        None
+    };
     admit_short_read(&server, &credentials).await?;
     let pinned = pin_records(&server, &request);
     let caller = credentials.caller(&server).await?;
@@ -237,6 +243,17 @@ fn collect_kept_keys(request: &TxnRequest, keys: &mut Vec<Bytes>) {
 /// Returns the operations of both branches, without those inside nested transactions.
 fn operations(request: &TxnRequest) -> impl Iterator<Item = &RequestOp> {
     request.success.iter().chain(&request.failure)
+}
+
+/// Whether a range of the transaction may return more than one key.
+fn returns_list(request: &TxnRequest) -> bool {
+    operations(request).any(|op| match &op.request {
+        Some(OpRequest::RequestRange(range)) => {
+            !range.range_end.is_empty() && !range.count_only && range.limit != 1
+        }
+        Some(OpRequest::RequestTxn(nested)) => returns_list(nested),
+        _ => false,
+    })
 }
 
 fn is_serializable_range(op: &RequestOp) -> bool {

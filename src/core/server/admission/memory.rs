@@ -129,16 +129,6 @@ impl MemoryBudget {
     pub(crate) fn scan_bytes(&self) -> usize {
         self.unread_max / super::turns::SCANS_MAX
     }
-
-    /// Limits what one write may read for its response. Writes are applied in order and cannot
-    /// wait, so they get what is free, and always a minimum.
-    pub(crate) fn range_budget_for_write(&self) -> RangeBudget {
-        RangeBudget {
-            keys_max: limits::WRITE_TXN_KEYS_MAX,
-            bytes_max: SMALL_BYTES,
-            memory_max: self.free(Phase::Result).max(SHARE_BYTES_MIN),
-        }
-    }
 }
 
 /// The memory that one connection holds.
@@ -190,6 +180,18 @@ impl Account {
         share
             .max(SHARE_BYTES_MIN)
             .saturating_sub(self.held(Phase::Unread))
+    }
+
+    /// Limits what one write may read for its response. Writes are applied in order and cannot
+    /// wait, so they get what is left of the connection's share, and always a minimum.
+    pub(crate) fn range_budget_for_write(&self) -> RangeBudget {
+        let free = self.budget.free(Phase::Result);
+        let left = free.saturating_sub(self.held(Phase::Result)) / 2;
+        RangeBudget {
+            keys_max: limits::WRITE_TXN_KEYS_MAX,
+            bytes_max: SMALL_BYTES,
+            memory_max: left.max(SHARE_BYTES_MIN),
+        }
     }
 
     /// Charges a call or its message.
@@ -282,5 +284,15 @@ mod tests {
             assert!(account.may_take(Phase::Unread, MIB));
             assert!(account.may_take_part(account.part_bytes()));
         }
+    }
+
+    #[test]
+    fn writes_of_one_connection_leave_results_for_others() {
+        let budget = MemoryBudget::new(MIB, 512 * MIB);
+        let (greedy, other) = (budget.account(), budget.account());
+        let take = |()| greedy.charge(Phase::Result, greedy.range_budget_for_write().memory_max);
+        let _results = [(); 32].map(take);
+        assert!(!greedy.may_read());
+        assert!(other.range_budget_for_write().memory_max > 60 * MIB);
     }
 }

@@ -7,12 +7,15 @@
 use std::{pin::pin, sync::Arc};
 
 use futures_util::future::select;
-use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use super::memory::{Account, Phase, SMALL_BYTES};
 
 /// Scans at a time. Each has a thread, which competes with raft and apply for the processor.
 pub(super) const SCANS_MAX: usize = 8;
+/// Writes of one connection in progress that return lists of keys. Further ones wait, because the
+/// size of a list is known only when its write is applied.
+const LISTING_WRITES_MAX: usize = 32;
 
 /// Work on a blocking thread. Each kind has its own turns, so short work never waits for long work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +64,7 @@ impl Turns {
 /// The queues of one connection.
 pub(super) struct ConnectionTurns {
     running: Turns,
+    listing_writes: Semaphore,
     /// Held by the first waiting work of each kind, and by the first waiting short read.
     first: [Mutex<()>; KINDS],
     first_short_read: Mutex<()>,
@@ -72,6 +76,7 @@ impl Default for ConnectionTurns {
     fn default() -> Self {
         Self {
             running: Turns::new([1, 2, 4, 1]),
+            listing_writes: Semaphore::new(LISTING_WRITES_MAX),
             first: Default::default(),
             first_short_read: Mutex::default(),
             first_small_part: Mutex::default(),
@@ -95,6 +100,13 @@ impl Account {
     pub(crate) async fn wait_to_read(&self) {
         let _first = self.turns.first_short_read.lock().await;
         self.wait_until(|| self.may_read()).await;
+    }
+
+    /// Waits for one of [`LISTING_WRITES_MAX`] slots. The caller holds it until its result is
+    /// charged.
+    pub(crate) async fn listing_write_slot(&self) -> SemaphorePermit<'_> {
+        let slot = self.turns.listing_writes.acquire().await;
+        slot.expect("the semaphore is never closed")
     }
 
     /// Waits until `work` may run. The caller limits the time.

@@ -29,7 +29,10 @@ use std::{
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
-use super::write_deposit::{CAPACITY, Deposit, WORK_PER_BYTE, Work};
+use super::{
+    memory::Account,
+    write_deposit::{CAPACITY, Deposit, WORK_PER_BYTE, Work},
+};
 use crate::{runtime::clock::Clock, server::unavailable::Unavailable};
 
 /// When the memory for waiting writes is used up, the connections share this part of it (1/8) in
@@ -52,6 +55,7 @@ pub struct WriteAccount(Arc<AtomicU64>);
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Writer<'a> {
     pub account: Option<&'a WriteAccount>,
+    pub memory: Option<&'a Arc<Account>>,
     /// How long the client waits for the response, if it has announced that.
     pub timeout: Option<Duration>,
 }

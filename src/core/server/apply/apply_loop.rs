@@ -55,7 +55,6 @@ pub struct ApplyLoop {
     pub backend: Arc<Backend>,
     pub node: NodeHandle,
     pub pending_requests: Arc<PendingRequests>,
-    pub memory: Arc<Account>,
     pub progress: Arc<ApplyProgress>,
     pub leases: Arc<LeaseClock>,
     pub flush: FlushSignal,
@@ -226,7 +225,13 @@ impl ApplyLoop {
         let mut applier = self.applier.lock();
         let mut began = self.clock.now();
         for entry in entries {
-            let applied = applier.apply(entry, |id| self.reads_for(id))?;
+            // A proposal reads for its response only if its client waits at this member.
+            let mut memory = None;
+            let applied = applier.apply(entry, |id| {
+                memory = self.pending_requests.memory_of(id);
+                let budget = memory.as_deref().map(Account::range_budget_for_write);
+                budget.map_or(Reads::NONE, Reads::within)
+            })?;
             let finished = self.clock.now();
             if let Some(operation) = applied.operation {
                 self.record_duration(entry, operation, applied.outcome.is_ok(), finished - began);
@@ -236,7 +241,7 @@ impl ApplyLoop {
                 began,
                 finished,
             };
-            batch.add(applied, times, &self.memory);
+            batch.add(applied, times, memory.as_ref());
             if finished - started >= BATCH_TIME_MAX {
                 break;
             }
@@ -251,16 +256,6 @@ impl ApplyLoop {
         self.flush
             .request_if_full(batch.unflushed_bytes, unflushed_changes);
         Ok(batch)
-    }
-
-    /// Returns what the proposal `id` may read for its response: nothing, unless its client waits
-    /// at this member.
-    fn reads_for(&self, id: u64) -> Reads {
-        if self.pending_requests.has(id) {
-            Reads::within(self.memory.budget.range_budget_for_write())
-        } else {
-            Reads::NONE
-        }
     }
 
     /// Reports a batch that ends with `last` to readers, watchers, waiting requests and Raft.
@@ -431,15 +426,16 @@ struct AppliedBatch {
 
 impl AppliedBatch {
     /// Adds the result of one entry, and charges what it has read to `memory`.
-    fn add(&mut self, applied: Applied, times: ApplyTimes, memory: &Arc<Account>) {
+    fn add(&mut self, applied: Applied, times: ApplyTimes, memory: Option<&Arc<Account>>) {
         self.entries += 1;
         self.counts.outcome(&applied.outcome);
         // No request waits for an entry without an id.
         if applied.id != 0 {
             let delivery = Delivery {
                 outcome: Ok(applied.outcome),
-                charge: (applied.read_bytes > 0)
-                    .then(|| memory.charge(Phase::Result, applied.read_bytes)),
+                charge: memory
+                    .filter(|_| applied.read_bytes > 0)
+                    .map(|memory| memory.charge(Phase::Result, applied.read_bytes)),
                 times: Some(times),
             };
             self.outcomes.push((applied.id, delivery));

@@ -5,6 +5,7 @@
 
 use std::{
     collections::VecDeque,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -13,7 +14,10 @@ use quorate_state::{apply::Reply, refusal::Refusal};
 use tokio::sync::oneshot;
 
 use crate::server::{
-    admission::{memory::Charge, write_queue::WritePermit},
+    admission::{
+        memory::{Account, Charge},
+        write_queue::WritePermit,
+    },
     unavailable::Unavailable,
 };
 
@@ -52,6 +56,8 @@ struct PendingRequest {
     deadline: Instant,
     /// Kept here, because the proposal continues even if its client disconnects.
     permit: Option<WritePermit>,
+    /// The account that is charged for the reply.
+    memory: Arc<Account>,
 }
 
 /// Requests that wait for their proposal to be applied here. Admission limits their number.
@@ -90,6 +96,7 @@ impl PendingRequests {
         &self,
         now: Instant,
         permit: Option<WritePermit>,
+        memory: &Arc<Account>,
     ) -> Option<(u64, oneshot::Receiver<Delivery>)> {
         let (reply, receiver) = oneshot::channel();
         let mut queue = self.queue.lock();
@@ -101,17 +108,20 @@ impl PendingRequests {
             reply,
             deadline: now + self.timeout,
             permit,
+            memory: Arc::clone(memory),
         }));
         queue.waiting += 1;
         Some((id, receiver))
     }
 
-    /// Whether a request waits for this proposal and its client is still connected.
-    pub fn has(&self, id: u64) -> bool {
+    /// Returns the account of the request that waits for this proposal, if its client is still
+    /// connected.
+    pub(crate) fn memory_of(&self, id: u64) -> Option<Arc<Account>> {
         let queue = self.queue.lock();
         queue
             .get(id)
-            .is_some_and(|request| !request.reply.is_closed())
+            .filter(|request| !request.reply.is_closed())
+            .map(|request| Arc::clone(&request.memory))
     }
 
     /// Delivers outcomes. Ids without a waiting request are ignored.
@@ -229,14 +239,20 @@ pub fn first_proposal_id(member_id: u64, unix_millis: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::server::MemoryBudget;
+
+    fn memory() -> Arc<Account> {
+        MemoryBudget::new(1, 1).account()
+    }
 
     #[test]
     fn each_request_gets_its_own_outcome_once() {
         let pending_requests = PendingRequests::new(100, Duration::from_secs(7));
         let now = Instant::now();
-        let (a, mut got_a) = pending_requests.add(now, None).unwrap();
-        let (b, mut got_b) = pending_requests.add(now, None).unwrap();
+        let (a, mut got_a) = pending_requests.add(now, None, &memory()).unwrap();
+        let (b, mut got_b) = pending_requests.add(now, None, &memory()).unwrap();
         assert_eq!((a, b), (101, 102));
+        let has = |id| pending_requests.memory_of(id).is_some();
         pending_requests.answer(
             [
                 (b, Ok(Ok(Reply::Done))),
@@ -245,28 +261,26 @@ mod tests {
             ]
             .into_iter(),
         );
-        assert!(!pending_requests.has(b) && pending_requests.has(a));
+        assert!(!has(b) && has(a));
         assert_eq!(got_b.try_recv().unwrap().outcome, Ok(Ok(Reply::Done)));
         assert!(got_a.try_recv().is_err());
         pending_requests.expire(now + Duration::from_secs(8), || Unavailable::Timeout);
         assert_eq!(got_a.try_recv().unwrap().outcome, Err(Unavailable::Timeout));
         assert!(pending_requests.is_empty());
-        let (c, got_c) = pending_requests.add(now, None).unwrap();
+        let (c, got_c) = pending_requests.add(now, None, &memory()).unwrap();
         assert_eq!(c, 103);
-        assert!(
-            pending_requests.has(c) && !pending_requests.has(c + 1) && !pending_requests.has(7)
-        );
+        assert!(has(c) && !has(c + 1) && !has(7));
         drop(got_c);
-        assert!(!pending_requests.has(c), "its client has gone");
+        assert!(!has(c), "its client has gone");
     }
 
     #[test]
     fn only_requests_of_the_old_leader_expire_early() {
         let pending_requests = PendingRequests::new(0, Duration::from_secs(8));
         let now = Instant::now();
-        let _old = pending_requests.add(now, None);
+        let _old = pending_requests.add(now, None, &memory());
         pending_requests.expire_early(now);
-        let _new = pending_requests.add(now, None);
+        let _new = pending_requests.add(now, None, &memory());
         for (secs, waiting) in [(1, 2), (2, 1), (8, 0)] {
             pending_requests.expire(now + Duration::from_secs(secs), || {
                 Unavailable::StoppedInProgress
@@ -279,13 +293,13 @@ mod tests {
     fn closing_ends_all_requests_and_refuses_new_ones() {
         let pending_requests = PendingRequests::new(0, Duration::from_secs(7));
         let now = Instant::now();
-        let (_, mut got) = pending_requests.add(now, None).unwrap();
+        let (_, mut got) = pending_requests.add(now, None, &memory()).unwrap();
         pending_requests.close();
         assert_eq!(
             got.try_recv().unwrap().outcome,
             Err(Unavailable::StoppedInProgress)
         );
         assert!(pending_requests.is_empty());
-        assert!(pending_requests.add(now, None).is_none());
+        assert!(pending_requests.add(now, None, &memory()).is_none());
     }
 }

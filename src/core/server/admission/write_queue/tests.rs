@@ -41,9 +41,13 @@ impl Fixture {
     }
 
     fn write(&self, account: usize, deposit: Deposit, timeout: Option<Duration>) -> Write<'_> {
-        let account = Some(&self.accounts[account]);
+        let writer = Writer {
+            account: Some(&self.accounts[account]),
+            timeout,
+            ..Writer::default()
+        };
         self.queue
-            .admit(deposit, Writer { account, timeout }, &self.clock, TIMEOUT)
+            .admit(deposit, writer, &self.clock, TIMEOUT)
             .boxed()
             .fuse()
     }
@@ -195,14 +199,17 @@ fn connection_that_fills_the_memory_does_not_lock_out_others() {
 #[test]
 fn capacity_is_kept_until_the_outcome_although_the_client_disconnects() {
     let fixture = Fixture::new();
-    let pending = &isolated_server().pending_requests;
-    let (id, client) = pending.add(now(), Some(fixture.block())).unwrap();
+    let server = isolated_server();
+    let pending = &server.pending_requests;
+    let (id, client) = pending
+        .add(now(), Some(fixture.block()), &server.memory)
+        .unwrap();
     drop(client);
     assert_eq!(fixture.queue.state.lock().in_progress, CAPACITY);
     pending.answer([(id, Err(Unavailable::Timeout))].into_iter());
     assert_eq!(fixture.queue.state.lock().in_progress, 0);
 
-    let _lost = pending.add(now(), Some(fixture.block()));
+    let _lost = pending.add(now(), Some(fixture.block()), &server.memory);
     pending.leader_changed();
     assert_eq!(fixture.queue.state.lock().in_progress, 0);
 }
