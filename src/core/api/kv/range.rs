@@ -4,7 +4,7 @@
 //! thread, in turns with other reads. In both cases only the first records are copied, and the
 //! others follow [in parts](super::answer).
 
-use quorate_proto::etcdserverpb::RangeRequest;
+use quorate_proto::etcdserverpb::{RangeRequest, range_request::SortTarget};
 use quorate_state::{
     apply::{OpReply, RangeReply, range_options},
     mvcc::{RangeBudget, run_range_within},
@@ -22,6 +22,9 @@ use crate::{
     runtime::clock,
     server::{Account, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Work},
 };
+
+/// A request with more ranges of several keys is a [`Work::LongScan`].
+const RANGES_PER_SCAN_MAX: usize = 4;
 
 /// A reply, and the pin for its located records if it has any.
 type Found = (RangeReply, Option<PinnedRecords>);
@@ -71,6 +74,17 @@ pub(crate) async fn range(
     answer(&server, &credentials, OpReply::Range(reply), pinned)
 }
 
+/// Returns the kind of turn in which these ranges are read together.
+pub(super) fn scan_work<'a>(ranges: impl IntoIterator<Item = &'a RangeRequest>) -> Work {
+    let scans = ranges
+        .into_iter()
+        .filter(|range| !range.range_end.is_empty());
+    let is_long = scans
+        .enumerate()
+        .any(|(at, range)| at >= RANGES_PER_SCAN_MAX || range.sort_target() == SortTarget::Value);
+    if is_long { Work::LongScan } else { Work::Scan }
+}
+
 /// Reads a range of any size on a blocking thread.
 async fn read_long(
     server: &ServerHandle,
@@ -87,9 +101,10 @@ async fn read_long(
         bytes_max,
         ..RangeBudget::UNLIMITED
     };
+    let work = scan_work([&request]);
     let on_thread = server.clone();
     let scan = move || read(&on_thread, &request, budget);
-    let found = run_in_turn(server, memory, Work::Scan, scan).await?;
+    let found = run_in_turn(server, memory, work, scan).await?;
     Ok(found.expect("only the copies are limited"))
 }
 

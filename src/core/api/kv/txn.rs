@@ -1,12 +1,15 @@
 //! `Txn`: a transaction with writes is replicated like a put. One without is read like a range.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering::Relaxed},
+};
 
 use bytes::Bytes;
 use futures_util::future::Either;
 use quorate_proto::etcdserverpb::{RequestOp, TxnRequest, request_op::Request as OpRequest};
 use quorate_state::{
-    apply::{Command, OpReply, Reply, TxnReply, run_read_txn},
+    apply::{Command, OpReply, Reads, Reply, TxnReply, run_read_txn},
     key_range::KeyRange,
     lease::Lessor,
     mvcc::{RangeBudget, fits_in_budget},
@@ -15,6 +18,7 @@ use tonic::Status;
 
 use super::{
     answer::answer,
+    range::scan_work,
     validate,
     writes::{TOO_MANY_KEYS, missing_reply},
 };
@@ -31,7 +35,7 @@ use crate::{
     },
     runtime::clock,
     security::audit::Change,
-    server::{Account, Charge, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Work},
+    server::{Account, Charge, PinnedRecords, SMALL_BYTES, ServerHandle, Stage},
 };
 
 /// Limit for the operations of a read-only transaction on a thread that serves clients.
@@ -128,16 +132,20 @@ async fn run_within_limits(
             .compare
             .iter()
             .all(|compare| compare.range_end.is_empty());
+    let work = scan_work(operations(&request).filter_map(|op| match &op.request {
+        Some(OpRequest::RequestRange(range)) => Some(range),
+        _ => None,
+    }));
     let on_thread = server.clone();
-    let run = move |budget| -> Result<_, Status> {
+    let run = move |reads: Reads| -> Result<_, Status> {
         let pinned = pin_records(&on_thread, &request);
-        let reply = read_result(&on_thread, run_read_txn(&on_thread.state, &request, budget))?;
+        let reply = read_result(&on_thread, run_read_txn(&on_thread.state, &request, &reads))?;
         Ok(reply.map(|reply| (reply, pinned)))
     };
     let memory = credentials.memory(server);
     if is_short {
         admit_short_read(server, credentials).await?;
-        if let Some(found) = run(short_read_budget(memory))? {
+        if let Some(found) = run(Reads::within(short_read_budget(memory)))? {
             return Ok(found);
         }
     }
@@ -146,7 +154,10 @@ async fn run_within_limits(
         bytes_max: SMALL_BYTES,
         memory_max: memory.budget.scan_bytes(),
     };
-    let found = Box::pin(run_in_turn(server, memory, Work::Scan, move || run(budget))).await?;
+    let is_cancelled = Arc::new(AtomicBool::new(false));
+    let reads = Reads::within(budget).until(Arc::clone(&is_cancelled));
+    let _cancel_on_drop = scopeguard::guard(is_cancelled, |flag| flag.store(true, Relaxed));
+    let found = Box::pin(run_in_turn(server, memory, work, move || run(reads))).await?;
     found.ok_or_else(|| {
         Status::resource_exhausted(format!(
             "quorate: the transaction is refused: {TOO_MANY_KEYS}"
@@ -270,7 +281,7 @@ mod tests {
     use std::time::Duration;
 
     use futures_util::FutureExt;
-    use quorate_proto::etcdserverpb::PutRequest;
+    use quorate_proto::etcdserverpb::{PutRequest, RangeRequest};
     use quorate_state::{
         auth::Author,
         mvcc::{WriteTxn, WriterDisk},
@@ -319,6 +330,26 @@ mod tests {
                 ..Default::default()
             };
             assert_eq!(check_kept_values(&server, &request).await.is_ok(), fits);
+        }
+    }
+
+    #[test]
+    fn cancelled_transaction_reads_no_further_range() {
+        let state = isolated_parts(Duration::from_secs(1), clock::Clock::System).state;
+        let range = RangeRequest {
+            key: "k".into(),
+            ..Default::default()
+        };
+        let request = TxnRequest {
+            success: vec![RequestOp {
+                request: Some(OpRequest::RequestRange(range)),
+            }],
+            ..Default::default()
+        };
+        for is_cancelled in [false, true] {
+            let reads = Reads::ALL.until(Arc::new(AtomicBool::new(is_cancelled)));
+            let reply = run_read_txn(&state, &request, &reads).unwrap().unwrap();
+            assert_eq!(reply.is_none(), is_cancelled);
         }
     }
 }

@@ -124,8 +124,8 @@ impl MemoryBudget {
         self.freed.notify_waiters();
     }
 
-    /// The bytes that a scan may build in one piece. All scans that run at a time then build at
-    /// most the limit for unread responses.
+    /// The bytes that a scan may build in one piece. All scans that run at a time then build
+    /// about the limit for unread responses.
     pub(crate) fn scan_bytes(&self) -> usize {
         self.unread_max / super::turns::SCANS_MAX
     }

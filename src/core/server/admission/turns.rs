@@ -24,21 +24,24 @@ pub(crate) enum Work {
     Decode,
     /// Visits many keys or leases.
     Scan,
+    /// Scans many ranges, or sorts by value. That may take as long as hundreds of scans.
+    LongScan,
     /// Reads the next part of a response, of this many bytes.
     Part(usize),
     /// Builds a large piece of JSON.
     Json,
 }
 
-const KINDS: usize = 4;
+const KINDS: usize = 5;
 
 impl Work {
     fn index(self) -> usize {
         match self {
             Self::Decode => 0,
             Self::Scan => 1,
-            Self::Part(_) => 2,
-            Self::Json => 3,
+            Self::LongScan => 2,
+            Self::Part(_) => 3,
+            Self::Json => 4,
         }
     }
 }
@@ -48,7 +51,7 @@ pub(super) struct Turns([Arc<Semaphore>; KINDS]);
 
 impl Turns {
     pub(super) fn of_member() -> Self {
-        Self::new([1, SCANS_MAX, SCANS_MAX, 2])
+        Self::new([1, SCANS_MAX, 2, SCANS_MAX, 2])
     }
 
     fn new(counts: [usize; KINDS]) -> Self {
@@ -75,7 +78,7 @@ pub(super) struct ConnectionTurns {
 impl Default for ConnectionTurns {
     fn default() -> Self {
         Self {
-            running: Turns::new([1, 2, 4, 1]),
+            running: Turns::new([1, 2, 1, 4, 1]),
             listing_writes: Semaphore::new(LISTING_WRITES_MAX),
             first: Default::default(),
             first_short_read: Mutex::default(),
@@ -134,7 +137,9 @@ impl Account {
         let may_take_much = |phase| self.may_take(phase, usize::MAX);
         match work {
             Work::Decode => true,
-            Work::Scan => may_take_much(Phase::Result) && may_take_much(Phase::Unread),
+            Work::Scan | Work::LongScan => {
+                may_take_much(Phase::Result) && may_take_much(Phase::Unread)
+            }
             Work::Part(bytes) => self.may_take_part(bytes),
             Work::Json => may_take_much(Phase::Unread),
         }
@@ -213,5 +218,16 @@ mod tests {
         );
         drop(unread);
         assert!(part.now_or_never().is_some());
+    }
+
+    #[test]
+    fn long_scans_leave_turns_for_scans() {
+        let budget = MemoryBudget::new(MIB, MIB);
+        let accounts = [(); SCANS_MAX].map(|()| budget.account());
+        let long = accounts
+            .each_ref()
+            .map(|account| account.turn(Work::LongScan).now_or_never());
+        assert_eq!(long.iter().flatten().count(), 2);
+        assert!(accounts[0].turn(Work::Scan).now_or_never().is_some());
     }
 }

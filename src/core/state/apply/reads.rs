@@ -6,6 +6,11 @@
 //!
 //! Only the first records of a reply are copied. The others are located, and read when it is sent.
 
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering::Relaxed},
+};
+
 use quorate_storage::backend::Result;
 
 use super::super::mvcc::{
@@ -13,11 +18,12 @@ use super::super::mvcc::{
 };
 
 /// What may still be read for one reply.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Reads {
     /// `None` if nothing may be read, or the limit was exceeded.
     left: Option<RangeBudget>,
     is_incomplete: bool,
+    is_cancelled: Option<Arc<AtomicBool>>,
     /// Bytes of memory that the reply holds.
     bytes: usize,
     /// See [`RangeOptions::keys_have_leases`].
@@ -28,6 +34,7 @@ impl Reads {
     /// Reads nothing, because no client of this member waits.
     pub const NONE: Self = Self {
         left: None,
+        is_cancelled: None,
         is_incomplete: false,
         bytes: 0,
         keys_have_leases: false,
@@ -40,10 +47,17 @@ impl Reads {
     pub const fn within(budget: RangeBudget) -> Self {
         Self {
             left: Some(budget),
+            is_cancelled: None,
             is_incomplete: false,
             bytes: 0,
             keys_have_leases: false,
         }
+    }
+
+    /// Begins no further range once `is_cancelled` is set, as if the limit were exceeded.
+    pub fn until(mut self, is_cancelled: Arc<AtomicBool>) -> Self {
+        self.is_cancelled = Some(is_cancelled);
+        self
     }
 
     /// Whether requested data is missing because the limit was exceeded.
@@ -58,6 +72,13 @@ impl Reads {
 
     /// Runs a range. The result is empty if no client waits or the limit is exceeded.
     pub fn range(&mut self, view: &View, options: &RangeOptions) -> Result<RangeResult> {
+        if self
+            .is_cancelled
+            .as_ref()
+            .is_some_and(|flag| flag.load(Relaxed))
+        {
+            self.give_up();
+        }
         let Some(budget) = &mut self.left else {
             return Ok(RangeResult::default());
         };

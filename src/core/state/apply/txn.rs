@@ -9,7 +9,7 @@ use quorate_storage::backend::Result;
 use super::{
     super::{
         lease::Lessor,
-        mvcc::{MvccStore, RangeBudget, WriteTxn, WriterDisk},
+        mvcc::{MvccStore, WriteTxn, WriterDisk},
         refusal::Refusal,
     },
     compare::Compares,
@@ -253,15 +253,15 @@ fn run(
 }
 
 /// Runs a read-only transaction on the current state, without replicating it. `None` if it reads
-/// more than `budget`.
+/// more than `reads` allows.
 pub fn run_read_txn(
     state: &SharedState,
     request: &TxnRequest,
-    budget: RangeBudget,
+    reads: &Reads,
 ) -> Result<std::result::Result<Option<TxnReply>, Refusal>> {
     let store = &state.store;
     let ran = store.read_at(0, |_| {
-        let mut reads = Reads::within(budget);
+        let mut reads = reads.clone();
         reads.keys_have_leases = state.keys_have_leases();
         // The transaction changes nothing, so leases are never needed.
         let mut lessor = Lessor::default();

@@ -1,7 +1,7 @@
 //! Sorts versions by their values, without holding all values in memory.
 //!
 //! Only the head of each value is kept. Two values with equal heads are read again when they are
-//! compared. So `n` values cost at most `n log n` reads.
+//! compared. So `n` values cost at most about `n log n` comparisons, and `n` if all are equal.
 
 use std::cmp::Ordering;
 
@@ -62,6 +62,10 @@ fn merge_sort(
     let mut left = items[..right].to_vec();
     merge_sort(&mut left, compare)?;
     merge_sort(&mut items[right..], compare)?;
+    if compare(items[right], left[right - 1])?.is_ge() {
+        items[..right].copy_from_slice(&left);
+        return Ok(());
+    }
     let mut merged = 0;
     for item in left {
         while right < items.len() && compare(items[right], item)?.is_lt() {
@@ -73,4 +77,22 @@ fn merge_sort(
         merged += 1;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_items_are_compared_once() {
+        let mut items: Vec<usize> = (0..100).collect();
+        let mut comparisons = 0;
+        merge_sort(&mut items, &mut |_, _| {
+            comparisons += 1;
+            Ok(Ordering::Equal)
+        })
+        .unwrap();
+        assert_eq!(comparisons, 99);
+        assert!(items.into_iter().eq(0..100));
+    }
 }
