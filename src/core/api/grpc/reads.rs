@@ -74,6 +74,14 @@ pub(crate) async fn run_in_turn<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Status> + Send + 'static,
 ) -> Result<T, Status> {
     let turn = admit(server, memory.turn(kind)).await?;
+    run_with_turn(turn, work).await
+}
+
+/// Like [`run_in_turn`], for a turn that has come.
+pub(crate) async fn run_with_turn<T: Send + 'static>(
+    turn: Turn,
+    work: impl FnOnce() -> Result<T, Status> + Send + 'static,
+) -> Result<T, Status> {
     // The turn comes back with the result, so the caller charges that before the next work begins.
     let (result, _turn) = run_blocking(move || Ok((work()?, turn))).await?;
     Ok(result)

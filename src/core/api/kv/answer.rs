@@ -4,10 +4,14 @@
 //! in parts, as fast as the client receives them. So a slow client costs little memory. If the rest
 //! can't be read any more, the stream is reset.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{collections::VecDeque, pin::pin, sync::Arc};
 
 use bytes::Bytes;
-use futures_util::{StreamExt, stream};
+use futures_util::{
+    StreamExt,
+    future::{Either, select},
+    stream,
+};
 use quorate_state::apply::OpReply;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
@@ -18,10 +22,10 @@ use crate::{
         credentials::RequestCredentials,
         error::read_fault,
         framing::{PREFIX_BYTES, prefix},
-        reads::run_in_turn,
+        reads::{admit, run_with_turn},
         response_body::UnaryBody,
     },
-    server::{Account, Charge, Phase, PinnedRecords, ServerHandle, Work},
+    server::{Account, Charge, Phase, PinnedRecords, ServerHandle, Turn, Work},
 };
 
 /// Parts of one response in memory: one is sent while the next is read.
@@ -94,14 +98,19 @@ impl Rest {
         let slot = Arc::clone(&self.slots).acquire_owned().await;
         let slot = slot.expect("the semaphore is never closed");
         let pinned = self.pinned.take().expect("located records are pinned");
-        let server = pinned.server.clone();
-        let memory = Arc::clone(&self.memory);
+        let waiting = part_turn(&self.memory, &self.slots, record_bytes);
+        let (turn, spare) = admit(&pinned.server, waiting).await?;
         let read = move || {
             let data = self.read(&pinned, self.memory.part_bytes().max(record_bytes))?;
             self.pinned = Some(pinned);
-            Ok(Some((Bytes::from_owner(Part { data, _slot: slot }), self)))
+            let part = Part {
+                data,
+                _slot: slot,
+                _spare: spare,
+            };
+            Ok(Some((Bytes::from_owner(part), self)))
         };
-        run_in_turn(&server, &memory, Work::Part(record_bytes), read).await
+        run_with_turn(turn, read).await
     }
 
     /// Takes as many of the next pieces and records as fit into `bytes_max`.
@@ -143,10 +152,29 @@ impl Rest {
     }
 }
 
+/// Waits for the turn of a part that holds one of the two `slots` of its response. Once the
+/// previous part is sent, it may also become the [spare part](Account::spare_part_turn).
+async fn part_turn(
+    memory: &Account,
+    slots: &Semaphore,
+    bytes: usize,
+) -> (Turn, Option<OwnedSemaphorePermit>) {
+    let regular = pin!(memory.turn(Work::Part(bytes)));
+    let spare = pin!(async {
+        let _other_slot = slots.acquire().await;
+        memory.spare_part_turn(bytes).await
+    });
+    match select(regular, spare).await {
+        Either::Left((turn, _)) => (turn, None),
+        Either::Right(((turn, permit), _)) => (turn, Some(permit)),
+    }
+}
+
 /// A part of a response. The HTTP library drops it when it is written to the connection.
 struct Part {
     data: Vec<u8>,
     _slot: OwnedSemaphorePermit,
+    _spare: Option<OwnedSemaphorePermit>,
 }
 
 impl AsRef<[u8]> for Part {

@@ -67,6 +67,8 @@ impl Turns {
 /// The queues of one connection.
 pub(super) struct ConnectionTurns {
     running: Turns,
+    /// Held by the one part that may exceed the share for parts.
+    spare_part: Arc<Semaphore>,
     listing_writes: Semaphore,
     /// Held by the first waiting work of each kind, and by the first waiting short read.
     first: [Mutex<()>; KINDS],
@@ -79,6 +81,7 @@ impl Default for ConnectionTurns {
     fn default() -> Self {
         Self {
             running: Turns::new([1, 2, 1, 4, 1]),
+            spare_part: Arc::new(Semaphore::new(1)),
             listing_writes: Semaphore::new(LISTING_WRITES_MAX),
             first: Default::default(),
             first_short_read: Mutex::default(),
@@ -129,6 +132,23 @@ impl Account {
                     _of_connection: of_connection,
                     _of_member: of_member,
                 };
+            }
+        }
+    }
+
+    /// Waits until a part of this size lacks only the share for parts, and returns a turn for it.
+    /// So a paused response does not stop the others of its connection. There is one such part at a
+    /// time: the caller holds the permit until the part is sent.
+    pub(crate) async fn spare_part_turn(&self, bytes: usize) -> (Turn, OwnedSemaphorePermit) {
+        let spare = Arc::clone(&self.turns.spare_part).acquire_owned().await;
+        let spare = spare.expect("the semaphore is never closed");
+        let is_needed = || !self.may_take_part(bytes) && self.may_take(Phase::Unread, bytes);
+        loop {
+            self.wait_until(is_needed).await;
+            let turn = self.turn(Work::Part(0)).await;
+            // The work that ran meanwhile may have taken the memory.
+            if is_needed() {
+                return (turn, spare);
             }
         }
     }
@@ -229,5 +249,19 @@ mod tests {
             .map(|account| account.turn(Work::LongScan).now_or_never());
         assert_eq!(long.iter().flatten().count(), 2);
         assert!(accounts[0].turn(Work::Scan).now_or_never().is_some());
+    }
+
+    #[test]
+    fn one_part_at_a_time_passes_a_paused_response() {
+        let account = MemoryBudget::new(MIB, 64 * MIB).account();
+        let spare = || account.spare_part_turn(MIB).now_or_never();
+        assert!(spare().is_none());
+        let _paused = account.charge(Phase::Unread, 8 * MIB);
+        let first = spare().unwrap();
+        assert!(spare().is_none());
+        drop(first);
+        assert!(spare().is_some());
+        let _whole_share = account.charge(Phase::Unread, 16 * MIB);
+        assert!(spare().is_none());
     }
 }
