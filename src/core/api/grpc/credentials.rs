@@ -27,7 +27,7 @@ use crate::{
     runtime::background::spawn_task,
     security::users::{Caller, Source},
     server::{
-        Account, ServerHandle, Stage, Writer,
+        Account, Charge, ServerHandle, Stage, Writer,
         login::{Credentials, identify},
     },
 };
@@ -45,6 +45,8 @@ pub struct RequestCredentials {
     certificate_name: Option<Arc<str>>,
     from_gateway: bool,
     timeout: Option<Duration>,
+    /// The charge for a large message. An audited write keeps it after its client has disconnected.
+    message: Option<Arc<Charge>>,
     /// The user, if the HTTP keys API has identified it.
     verified: Option<Arc<Author>>,
 }
@@ -191,6 +193,16 @@ impl RequestCredentials {
     /// Adds how long the client waits for the response.
     pub(super) fn with_timeout(self, timeout: Option<Duration>) -> Self {
         Self { timeout, ..self }
+    }
+
+    /// Adds the charge for the message of the call. It must be one of [`Self::memory`].
+    pub(crate) fn with_message(self, message: Option<Arc<Charge>>) -> Self {
+        Self { message, ..self }
+    }
+
+    /// Returns the bytes that are charged for the message of the call.
+    pub(crate) fn message_bytes(&self) -> usize {
+        self.message.as_deref().map_or(0, Charge::bytes)
     }
 
     /// Returns the client as the queue of writes sees it.

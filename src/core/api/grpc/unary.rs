@@ -62,8 +62,8 @@ where
             let bytes = read_bytes(&headers, &mut body, server.limits.message_bytes_max()).await?;
             let memory = &body.connection.usage.memory;
             let is_charged = bytes.len() > UNCHARGED_BYTES_MAX;
-            let _charge = is_charged
-                .then(|| memory.charge_request(bytes.len()))
+            let charge = is_charged
+                .then(|| memory.charge_request(bytes.len()).map(Arc::new))
                 .transpose()?;
             let request = decode(&server, memory, bytes, kind).await?;
             Stage::Check.begin();
@@ -73,7 +73,8 @@ where
                 Some(Arc::clone(&body.connection)),
                 body.certificate(),
             )
-            .with_timeout(body.timeout);
+            .with_timeout(body.timeout)
+            .with_message(charge.clone());
             // The headers refer to the connection's read buffer.
             drop((headers, body));
             handler(server, credentials, request).await

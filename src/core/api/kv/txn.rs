@@ -35,7 +35,7 @@ use crate::{
     },
     runtime::clock,
     security::audit::Change,
-    server::{Account, Charge, PinnedRecords, SMALL_BYTES, ServerHandle, Stage},
+    server::{Charge, Phase, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Unavailable},
 };
 
 /// Limit for the operations of a read-only transaction on a thread that serves clients.
@@ -70,7 +70,7 @@ async fn write_txn(
 ) -> Result<UnaryBody, Status> {
     server.metrics.activity.txn(credentials.address(), &request);
     validate::txn(&request, server.limits.txn_ops_max)?;
-    let _charge = charge_decoded(credentials.memory(&server), &request)?;
+    let _charge = charge_decoded(&server, &credentials, &request)?;
     let _space = check_space(&server, txn_cost(&request)).await?;
     check_kept_values(&server, &request).await?;
     let _slot = if returns_list(&request) {
@@ -99,7 +99,7 @@ async fn read_txn(
 ) -> Result<UnaryBody, Status> {
     let timer = server.metrics.time_request("ReadonlyTxn", clock::now());
     validate::txn(&request, server.limits.txn_ops_max)?;
-    let _charge = charge_decoded(credentials.memory(&server), &request)?;
+    let _charge = charge_decoded(&server, &credentials, &request)?;
     server.metrics.activity.txn(credentials.address(), &request);
     if !operations(&request).all(is_serializable_range) {
         server.linearizable().await?;
@@ -166,10 +166,20 @@ async fn run_within_limits(
 }
 
 /// Charges the lists of a transaction, which take many times their encoded size.
-fn charge_decoded(memory: &Arc<Account>, request: &TxnRequest) -> Result<Option<Charge>, Status> {
+fn charge_decoded(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    request: &TxnRequest,
+) -> Result<Option<Charge>, Unavailable> {
     let bytes = decoded_bytes(request);
-    let charge = (bytes > UNCHARGED_BYTES_MAX).then(|| memory.charge_request(bytes));
-    Ok(charge.transpose()?)
+    if bytes <= UNCHARGED_BYTES_MAX {
+        return Ok(None);
+    }
+    let memory = credentials.memory(server);
+    if !memory.may_take_beside(Phase::Request, bytes, credentials.message_bytes()) {
+        return Err(Unavailable::TooManyRequests);
+    }
+    Ok(Some(memory.charge(Phase::Request, bytes)))
 }
 
 fn decoded_bytes(request: &TxnRequest) -> usize {
@@ -351,5 +361,18 @@ mod tests {
             let reply = run_read_txn(&state, &request, &reads).unwrap().unwrap();
             assert_eq!(reply.is_none(), is_cancelled);
         }
+    }
+
+    #[test]
+    fn transaction_is_not_refused_for_its_own_message() {
+        let server = isolated_server_with_users();
+        let message = Arc::new(server.memory.charge(Phase::Request, 2 << 20));
+        let own = RequestCredentials::default().with_message(Some(message));
+        let request = TxnRequest {
+            success: vec![RequestOp::default(); 1000],
+            ..Default::default()
+        };
+        assert!(charge_decoded(&server, &own, &request).unwrap().is_some());
+        assert!(charge_decoded(&server, &RequestCredentials::default(), &request).is_err());
     }
 }

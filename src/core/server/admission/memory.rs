@@ -16,9 +16,12 @@
 //! already; it is refused. The client port closes connections that do not read while memory is
 //! short.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicUsize, Ordering::SeqCst},
+use std::{
+    fmt,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::SeqCst},
+    },
 };
 
 use quorate_state::mvcc::RangeBudget;
@@ -150,13 +153,22 @@ impl Account {
     /// Whether the connection may take `bytes` more. Its share is as much as is free, and half of
     /// that for unread responses.
     pub(crate) fn may_take(&self, phase: Phase, bytes: usize) -> bool {
-        let held = self.held(phase);
+        self.may_take_beside(phase, bytes, 0)
+    }
+
+    /// Like [`Self::may_take`], but does not count `own_bytes`, which the same call holds already.
+    pub(crate) fn may_take_beside(&self, phase: Phase, bytes: usize, own_bytes: usize) -> bool {
+        let held = self.held(phase) - own_bytes;
+        let free = || {
+            let used = self.budget.used(phase) - own_bytes;
+            self.budget.bytes_max(phase).saturating_sub(used)
+        };
         if held < SHARE_BYTES_MIN {
-            return bytes <= SMALL_BYTES || self.budget.free(phase) > 0;
+            return bytes <= SMALL_BYTES || free() > 0;
         }
         match phase {
-            Phase::Request | Phase::Result => held < self.budget.free(phase),
-            Phase::Unread => held < self.budget.free(phase) / 2,
+            Phase::Request | Phase::Result => held < free(),
+            Phase::Unread => held < free() / 2,
         }
     }
 
@@ -223,6 +235,20 @@ pub struct Charge {
     pub(crate) account: Arc<Account>,
     phase: Phase,
     bytes: usize,
+}
+
+impl Charge {
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
+
+impl fmt::Debug for Charge {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Charge")
+            .field("bytes", &self.bytes)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Drop for Charge {
