@@ -192,7 +192,7 @@ impl Assembly {
             transport: Arc::clone(&transport),
             auth,
             memory,
-            write_queue: WriteQueue::new(limits.calls_bytes_max),
+            write_queue: WriteQueue::default(),
             overdue_index: 0.into(),
             shared_reads: SharedReads::default(),
             shared_renewals: SharedReads::default(),

@@ -112,7 +112,7 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
         transport: Arc::new(NoPeers),
         auth: Arc::default(),
         memory: MemoryBudget::new(1 << 20, 1 << 20).account(),
-        write_queue: super::admission::write_queue::WriteQueue::new(1 << 20),
+        write_queue: super::admission::write_queue::WriteQueue::default(),
         overdue_index: 0.into(),
         shared_reads: Default::default(),
         shared_renewals: Default::default(),

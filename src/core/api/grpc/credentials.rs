@@ -210,6 +210,7 @@ impl RequestCredentials {
         Writer {
             account: self.usage().map(|usage| usage.writes()),
             memory: self.usage().map(|usage| &usage.memory),
+            is_charged: self.message.is_some(),
             timeout: self.timeout,
         }
     }

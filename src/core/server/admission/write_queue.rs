@@ -15,7 +15,8 @@
 //!    (Demers, Keshav and Shenker, 1989). Smaller writes pass a large one only until their deposits
 //!    add up to its own.
 //!
-//! A write waits until its deadline. It is refused earlier only if there is no memory for it.
+//! A write waits until its deadline. It is refused earlier only if the
+//! [budget](super::memory) for requests has no memory for it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,19 +31,15 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
 use super::{
-    memory::Account,
+    memory::{Account, Charge},
     write_deposit::{CAPACITY, Deposit, WORK_PER_BYTE, Work},
 };
 use crate::{runtime::clock::Clock, server::unavailable::Unavailable};
 
-/// When the memory for waiting writes is used up, the connections share this part of it (1/8) in
-/// addition. So a connection that has filled it does not lock out the others.
-const RESERVE_PART: usize = 8;
-
 /// The writes of a member that wait or are in progress.
+#[derive(Default)]
 pub struct WriteQueue {
     state: Arc<Mutex<State>>,
-    waiting_bytes_max: usize,
     /// The account for writes from inside this process, which have no connection.
     local: WriteAccount,
 }
@@ -56,6 +53,8 @@ pub struct WriteAccount(Arc<AtomicU64>);
 pub(crate) struct Writer<'a> {
     pub account: Option<&'a WriteAccount>,
     pub memory: Option<&'a Arc<Account>>,
+    /// Whether `memory` counts the message already. Otherwise it is charged while the write waits.
+    pub is_charged: bool,
     /// How long the client waits for the response, if it has announced that.
     pub timeout: Option<Duration>,
 }
@@ -70,18 +69,6 @@ pub struct WritePermit {
 }
 
 impl WriteQueue {
-    /// Creates a queue whose waiting writes take about `waiting_bytes_max` of memory.
-    ///
-    /// Most writes are in the [budget](super::memory) for requests, which has the same size. This
-    /// limit also covers the others, such as audited writes whose client has disconnected.
-    pub(crate) fn new(waiting_bytes_max: usize) -> Self {
-        Self {
-            state: Arc::default(),
-            waiting_bytes_max,
-            local: WriteAccount::default(),
-        }
-    }
-
     /// Waits until a write may be proposed.
     ///
     /// # Errors
@@ -103,10 +90,11 @@ impl WriteQueue {
                 state.forget_idle_time(account);
                 return Ok(state.begin(&self.state, account.clone(), deposit));
             }
-            if !state.has_memory_for(account, deposit.bytes, self.waiting_bytes_max) {
-                return Err(Unavailable::TooManyRequests);
-            }
-            state.push(account, deposit)
+            let memory = writer.memory.filter(|_| !writer.is_charged);
+            let charge = memory
+                .map(|memory| memory.charge_request(deposit.bytes))
+                .transpose()?;
+            state.push(account, deposit, charge)
         };
         let limit = match writer.timeout {
             Some(timeout) => request_timeout.min(timeout / 5 * 4),
@@ -179,7 +167,6 @@ struct State {
     /// The deposits of the writes that began since the least charged lane last had a turn.
     passed: Work,
     next_ticket: Ticket,
-    waiting_bytes: usize,
 }
 
 /// The waiting writes of one connection. It has at least one.
@@ -188,12 +175,12 @@ struct Lane {
     rank: Rank,
     rank_by_charge: Rank,
     writes: BTreeMap<Ticket, WaitingWrite>,
-    bytes: usize,
 }
 
 struct WaitingWrite {
     deposit: Deposit,
     turn: oneshot::Sender<WritePermit>,
+    _charge: Option<Charge>,
 }
 
 impl State {
@@ -202,30 +189,29 @@ impl State {
         account.0.fetch_max(self.fair_charge, Relaxed);
     }
 
-    fn has_memory_for(&self, account: &WriteAccount, bytes: usize, bytes_max: usize) -> bool {
-        let held = self.lanes.get(&account.id()).map_or(0, |lane| lane.bytes);
-        let share_of_reserve = bytes_max / RESERVE_PART / (self.lanes.len() + 1);
-        self.waiting_bytes < bytes_max || held + bytes <= share_of_reserve
-    }
-
     fn push(
         &mut self,
         account: &WriteAccount,
         deposit: Deposit,
+        charge: Option<Charge>,
     ) -> (Ticket, oneshot::Receiver<WritePermit>) {
         let (turn, receiver) = oneshot::channel();
         let ticket = self.next_ticket;
         self.next_ticket += 1;
-        self.waiting_bytes += deposit.bytes;
         let lane = self.lanes.entry(account.id()).or_insert_with(|| Lane {
             account: account.clone(),
             rank: Rank::default(),
             rank_by_charge: Rank::default(),
             writes: BTreeMap::new(),
-            bytes: 0,
         });
-        lane.bytes += deposit.bytes;
-        lane.writes.insert(ticket, WaitingWrite { deposit, turn });
+        lane.writes.insert(
+            ticket,
+            WaitingWrite {
+                deposit,
+                turn,
+                _charge: charge,
+            },
+        );
         if lane.writes.len() == 1 {
             self.forget_idle_time(account);
             self.reorder(account.id());
@@ -237,8 +223,6 @@ impl State {
     fn remove(&mut self, id: AccountId, ticket: Ticket) -> Option<WaitingWrite> {
         let lane = self.lanes.get_mut(&id)?;
         let write = lane.writes.remove(&ticket)?;
-        lane.bytes -= write.deposit.bytes;
-        self.waiting_bytes -= write.deposit.bytes;
         self.reorder(id);
         Some(write)
     }

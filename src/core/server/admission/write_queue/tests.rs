@@ -12,10 +12,13 @@ use quorate_state::apply::Command;
 use quorate_testing::SimulatedClock;
 
 use super::*;
-use crate::{runtime::clock::now, server::testing::isolated_server};
+use crate::{
+    runtime::clock::now,
+    server::{MemoryBudget, Phase, testing::isolated_server},
+};
 
 const TIMEOUT: Duration = Duration::from_secs(7);
-const BYTES_MAX: usize = 1000;
+const BYTES_MAX: usize = 1 << 20;
 
 type Write<'a> = Fuse<BoxFuture<'a, Result<WritePermit, Unavailable>>>;
 
@@ -25,14 +28,17 @@ struct Fixture {
     time: Arc<SimulatedClock>,
     clock: Clock,
     accounts: [WriteAccount; 50],
+    memory: [Arc<Account>; 50],
 }
 
 impl Fixture {
     fn new() -> Self {
+        let budget = MemoryBudget::new(BYTES_MAX, BYTES_MAX);
         let start = now();
         let time = Arc::new(SimulatedClock::new(start, 0));
         Self {
-            queue: WriteQueue::new(BYTES_MAX),
+            queue: WriteQueue::default(),
+            memory: std::array::from_fn(|_| budget.account()),
             start,
             clock: Clock::Custom(time.clone()),
             time,
@@ -44,7 +50,8 @@ impl Fixture {
         let writer = Writer {
             account: Some(&self.accounts[account]),
             timeout,
-            ..Writer::default()
+            memory: Some(&self.memory[account]),
+            is_charged: false,
         };
         self.queue
             .admit(deposit, writer, &self.clock, TIMEOUT)
@@ -192,7 +199,12 @@ fn connection_that_fills_the_memory_does_not_lock_out_others() {
     drop(full);
     drop(writes);
     let state = fixture.queue.state.lock();
-    assert_eq!((state.in_progress, state.waiting_bytes), (0, 0));
+    let held: usize = fixture
+        .memory
+        .iter()
+        .map(|memory| memory.held(Phase::Request))
+        .sum();
+    assert_eq!((state.in_progress, held), (0, 0));
     assert!(state.lanes.is_empty() && state.order.is_empty());
 }
 
