@@ -34,7 +34,13 @@ pub async fn view(collector: &mut StatusCollector) -> Result<View, Error> {
 /// cannot be reached from here.
 pub fn has_quorum(view: &View) -> bool {
     let mut voters = view.voters().filter_map(|member| member.status());
-    voters.any(|status| status.read_error.is_none())
+    // A cluster that only fails to commit still confirms reads, so it needs no recovery.
+    voters.any(|status| {
+        matches!(
+            status.read_error.as_deref(),
+            None | Some(quorate_proto::CANNOT_COMMIT)
+        )
+    })
 }
 
 /// Returns the active alarms as `(kind, member)`. They come from the members' status, because

@@ -109,7 +109,8 @@ pub(super) async fn probe_endpoint(
 
     let read_error = match role {
         Role::Voter if status.errors.iter().any(|error| error == CANNOT_COMMIT) => {
-            Some(CANNOT_COMMIT.to_owned())
+            let failed_read = check_read(&client, deadline).await;
+            failed_read.or_else(|| Some(CANNOT_COMMIT.to_owned()))
         }
         Role::Voter => check_read(&client, deadline).await,
         Role::Learner => None,

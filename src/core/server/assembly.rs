@@ -5,7 +5,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -23,6 +23,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use super::{
     admission::{memory::MemoryBudget, write_queue::WriteQueue},
     apply::{apply_loop::ApplyLoop, apply_progress::ApplyProgress},
+    commit_check::announce_overdue,
     consensus::{
         group_writer::StartWriter,
         node_loop::{LoopOptions, NodeLoop, OnEffects, Wiring},
@@ -162,7 +163,13 @@ impl Assembly {
             limits.election_timeout,
             clock.now(),
         ));
-        raft.on_effects = inform_leases(Arc::clone(&leases), Arc::clone(&progress), clock.clone());
+        let overdue_index = Arc::<AtomicU64>::default();
+        raft.on_effects = on_effects(
+            Arc::clone(&leases),
+            Arc::clone(&overdue_index),
+            Arc::clone(&progress),
+            clock.clone(),
+        );
         let (flush, woken) = FlushSignal::new(slow_apply);
         let StoredRevisions { compact, swept, .. } =
             StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
@@ -193,7 +200,7 @@ impl Assembly {
             auth,
             memory,
             write_queue: WriteQueue::default(),
-            overdue_index: 0.into(),
+            overdue_index,
             shared_reads: SharedReads::default(),
             shared_renewals: SharedReads::default(),
             reserved_space: 0.into(),
@@ -277,9 +284,16 @@ fn send_tasks(
     })
 }
 
-/// Returns a function that attaches renewals to heartbeats, and notes committed changes of leases.
-fn inform_leases(leases: Arc<LeaseClock>, progress: Arc<ApplyProgress>, clock: Clock) -> OnEffects {
+/// Returns a function that attaches renewals and the overdue index to heartbeats, and notes
+/// committed changes of leases.
+fn on_effects(
+    leases: Arc<LeaseClock>,
+    overdue_index: Arc<AtomicU64>,
+    progress: Arc<ApplyProgress>,
+    clock: Clock,
+) -> OnEffects {
     Box::new(move |effects| {
+        announce_overdue(&mut effects.send, &overdue_index, progress.index());
         leases.sending(&mut effects.send, || clock.now());
         if !effects.committed.is_empty() {
             leases.committed(&effects.committed, progress.index());

@@ -4,18 +4,43 @@
 //! write has waited for an election timeout without any commit, this member proposes a command
 //! without effect. If that fails too, the member is unhealthy until the commit index moves. It
 //! repeats the command meanwhile, because a load balancer sends it no more writes.
+//!
+//! An idle follower knows of no waiting write. It learns of the failure from the heartbeats.
 
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use quorate_proto::etcdserverpb::AlarmRequest;
+use quorate_proto::{etcdserverpb::AlarmRequest, peer as wire};
 use quorate_state::apply::Command;
 
 use super::handle::ServerHandle;
+use crate::peer::message_type::HEARTBEAT;
 
 /// Returns whether the last check has failed, and nothing was committed since.
 pub(crate) fn cannot_commit(server: &ServerHandle) -> bool {
     let status = server.node.status();
     status.leader != 0 && status.committed < server.overdue_index.load(Relaxed)
+}
+
+/// Attaches the overdue index to the heartbeats among outgoing `messages`, until it is applied.
+pub(super) fn announce_overdue(messages: &mut [wire::Message], overdue: &AtomicU64, applied: u64) {
+    let index = overdue.load(Relaxed);
+    if index > applied {
+        for message in messages.iter_mut().filter(|sent| sent.r#type == HEARTBEAT) {
+            message.overdue_index = index;
+        }
+    }
+}
+
+/// Adopts the overdue index in incoming `messages`. It holds until this member's next commit.
+pub(super) fn note_overdue(server: &ServerHandle, messages: &[wire::Message]) {
+    for message in messages.iter().filter(|sent| sent.overdue_index > 0) {
+        let status = server.node.status();
+        if message.from == status.leader && message.overdue_index > status.committed {
+            server
+                .overdue_index
+                .fetch_max(status.committed + 1, Relaxed);
+        }
+    }
 }
 
 /// Checks the commits once in each election timeout. Never returns.

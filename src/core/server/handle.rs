@@ -117,7 +117,7 @@ pub struct ServerParts {
     pub memory: Arc<Account>,
     pub write_queue: WriteQueue,
     /// The last index that was not committed in time; 0 if there was none.
-    pub overdue_index: AtomicU64,
+    pub overdue_index: Arc<AtomicU64>,
     pub shared_reads: SharedReads,
     /// The groups of renewals, which wait for a read index but not for its entries.
     pub shared_renewals: SharedReads<Result<u64, Unavailable>>,

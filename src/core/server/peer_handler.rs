@@ -11,6 +11,7 @@ use quorate_raft::AppliedState;
 use quorate_state::{alarm::AlarmKind, apply::Command, refusal::Refusal};
 
 use super::{
+    commit_check::note_overdue,
     corruption::{Comparison, hashes::hash_here},
     disk::received_snapshots::ReceivedSnapshots,
     handle::ServerHandle,
@@ -51,6 +52,7 @@ impl Inbound for PeerHandler {
         drop(members);
         let now = || self.server.clock.now();
         self.server.leases.received(&messages, is_etcd_mode, now);
+        note_overdue(&self.server, &messages);
         for batch in messages.chunk_by(|a, b| a.from == b.from) {
             let bytes = batch.iter().map(Message::encoded_len).sum();
             self.link_event(batch[0].from, LinkEvent::Received { bytes });

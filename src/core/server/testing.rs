@@ -113,7 +113,7 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
         auth: Arc::default(),
         memory: MemoryBudget::new(1 << 20, 1 << 20).account(),
         write_queue: super::admission::write_queue::WriteQueue::default(),
-        overdue_index: 0.into(),
+        overdue_index: Arc::default(),
         shared_reads: Default::default(),
         shared_renewals: Default::default(),
         reserved_space: 0.into(),

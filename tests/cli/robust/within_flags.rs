@@ -61,6 +61,17 @@ async fn cluster_is_unhealthy_while_a_slow_link_delays_all_commits() {
     assert_eq!(get(&leader, "/readyz").await.0, 503);
     assert_eq!(get(&leader, "/livez").await.0, 200);
     assert_eq!(clients.status().await.unwrap().errors, [CANNOT_COMMIT]);
+    for member in &cluster.members {
+        let endpoint = member.endpoint();
+        wait_until("each member is unhealthy", async || {
+            get(&endpoint, "/health")
+                .await
+                .1
+                .to_string()
+                .contains(CANNOT_COMMIT)
+        })
+        .await;
+    }
     let status = run(&cluster, "status").await.unwrap();
     assert!(status.starts_with("Degraded") && status.contains(CANNOT_COMMIT));
 
