@@ -1,8 +1,8 @@
 //! Lets one member of a healthy cluster fail, and checks how long clients wait.
 
-use quorate_verify::history::{Call, Operation, Outcome};
+use quorate_verify::history::{Answer, Call, Operation, Outcome};
 
-use super::{Cluster, Event, nemesis::FaultEvent};
+use super::{Cluster, Event, Phase, nemesis::FaultEvent};
 use crate::{
     network::Nanos,
     plan::{MILLIS, SECONDS},
@@ -37,6 +37,9 @@ impl Cluster {
     }
 
     pub(super) fn begin_outage(&mut self) {
+        if self.phase != Phase::Faults {
+            return;
+        }
         let victim = self.victim();
         let failure = self.fault_random.pick(&[
             Failure::Killed,
@@ -94,7 +97,12 @@ impl Cluster {
         let millis = (operation.ended - operation.begun.max(outage.began)) / MILLIS;
         let has_failed = matches!(operation.outcome, Outcome::Failed(_) | Outcome::Unknown(_));
         let may_fail = is_at_victim && outage.failure == Failure::Isolated;
-        if millis > millis_max || (has_failed && !may_fail) {
+        // Even without a fault, the renewal of an expired lease waits for the next check of leases.
+        let usual_wait = match &operation.outcome {
+            Outcome::Answered(Answer::LeaseKeepAlive(renewed)) if renewed.ttl == 0 => 250,
+            _ => 0,
+        };
+        if millis > millis_max + usual_wait || (has_failed && !may_fail) {
             self.finding(format!("{outage:?} took {millis} ms for {operation:?}"));
         }
     }
