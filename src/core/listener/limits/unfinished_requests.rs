@@ -3,7 +3,7 @@
 //! The first part of a message stays in memory until the rest arrives, which may never happen. Two
 //! limits apply:
 //!
-//! - A message must be complete within two minutes. The time starts with its first byte, or with
+//! - A message must grow by 16 KiB every two minutes. The time starts with its first byte, or with
 //!   the call if the method takes a single message.
 //! - All unfinished messages together may take a part of the memory. Above that, the oldest are
 //!   cancelled. A single message may have any size that the flags allow.
@@ -25,8 +25,10 @@ use tokio::{
 };
 use tonic::Status;
 
-/// Time within which a message must be complete.
-const COMPLETE_WITHIN: Duration = Duration::from_secs(120);
+/// Time within which a message must be complete, or grow by [`PROGRESS_BYTES_MIN`].
+const PROGRESS_WITHIN: Duration = Duration::from_secs(120);
+/// The size of one HTTP/2 frame.
+const PROGRESS_BYTES_MIN: usize = 16 * 1024;
 /// Cost of an unfinished message besides its bytes: the call and its stream.
 const CALL_BYTES: usize = 4096;
 
@@ -34,7 +36,7 @@ const CALL_BYTES: usize = 4096;
 pub(crate) struct UnfinishedRequests {
     table: Mutex<Table>,
     bytes_max: usize,
-    complete_within: Duration,
+    progress_within: Duration,
 }
 
 /// The requests by age, and the sum of their bytes.
@@ -57,6 +59,8 @@ pub(crate) struct UnfinishedRequest {
     id: u64,
     cancelled: oneshot::Receiver<()>,
     timeout: Pin<Box<Sleep>>,
+    /// The bytes that had arrived when `timeout` was last renewed.
+    renewed_at_bytes: usize,
 }
 
 impl UnfinishedRequests {
@@ -65,7 +69,7 @@ impl UnfinishedRequests {
         Self {
             table: Mutex::default(),
             bytes_max,
-            complete_within: COMPLETE_WITHIN,
+            progress_within: PROGRESS_WITHIN,
         }
     }
 
@@ -74,7 +78,7 @@ impl UnfinishedRequests {
         Self {
             table: Mutex::default(),
             bytes_max,
-            complete_within: Duration::MAX,
+            progress_within: Duration::MAX,
         }
     }
 
@@ -95,7 +99,8 @@ impl UnfinishedRequests {
             all: Arc::clone(self),
             id,
             cancelled,
-            timeout: Box::pin(sleep(self.complete_within)),
+            timeout: Box::pin(sleep(self.progress_within)),
+            renewed_at_bytes: 0,
         }
     }
 }
@@ -104,14 +109,24 @@ impl UnfinishedRequest {
     /// Records that `bytes` have arrived. Returns an error when the request is cancelled.
     pub(crate) fn poll_cancelled(&mut self, bytes: usize, cx: &mut Context<'_>) -> Poll<Status> {
         self.resize(bytes + CALL_BYTES);
-        if Pin::new(&mut self.cancelled).poll(cx).is_pending()
-            && self.timeout.as_mut().poll(cx).is_pending()
-        {
+        if Pin::new(&mut self.cancelled).poll(cx).is_pending() && !self.is_stalled(bytes, cx) {
             return Poll::Pending;
         }
         Poll::Ready(Status::resource_exhausted(
             "quorate: the request took too long to arrive, or too many requests are incomplete",
         ))
+    }
+
+    /// Whether the time has ended without enough progress. With progress, the time starts again.
+    fn is_stalled(&mut self, bytes: usize, cx: &mut Context<'_>) -> bool {
+        while self.timeout.as_mut().poll(cx).is_ready() {
+            if bytes < self.renewed_at_bytes + PROGRESS_BYTES_MIN {
+                return true;
+            }
+            self.renewed_at_bytes = bytes;
+            self.timeout.set(sleep(self.all.progress_within));
+        }
+        false
     }
 
     /// Sets the size of this request, and cancels the oldest requests while the sum is too large.
@@ -170,9 +185,21 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn request_gets_more_time_while_it_grows() {
+        let mut request = Arc::new(UnfinishedRequests::new(1 << 20)).add();
+        for (frames, is_cancelled) in [(1, false), (2, false), (2, true)] {
+            request.timeout.set(sleep(Duration::ZERO));
+            request.timeout.as_mut().await;
+            let mut cx = Context::from_waker(Waker::noop());
+            let polled = request.poll_cancelled(frames * PROGRESS_BYTES_MIN, &mut cx);
+            assert_eq!(polled.is_ready(), is_cancelled);
+        }
+    }
+
+    #[tokio::test]
     async fn slow_request_is_cancelled_after_the_timeout() {
         let all = Arc::new(UnfinishedRequests {
-            complete_within: Duration::from_millis(1),
+            progress_within: Duration::from_millis(1),
             ..UnfinishedRequests::new(1 << 20)
         });
         let mut request = all.add();
