@@ -21,7 +21,7 @@ use crate::listener::{
     yielding::Yield,
 };
 
-/// The size of a [`DecompressionBudget`].
+/// The default size of a [`DecompressionBudget`], for a process without a memory budget.
 const GROWTH_BYTES_MAX: usize = 128 << 20;
 /// Growth that is not charged. The decoder of each call has a buffer of this size anyway.
 const FREE_GROWTH_BYTES: usize = 8 * 1024;
@@ -30,18 +30,23 @@ const BYTES_PER_TURN: usize = 256 * 1024;
 /// They also run after this many messages, however small.
 const MESSAGES_PER_TURN: usize = 32;
 
-/// Lets the messages of all open calls grow by 128 MiB. Clones share that limit.
+/// Limits the growth of the messages of all open calls. Clones share that limit.
 ///
 /// A call is charged for its largest message, because the decoder keeps a buffer of that size.
 /// Above the limit, the oldest calls are cancelled.
 #[derive(Clone)]
 pub struct DecompressionBudget(Arc<UnfinishedRequests>);
 
+impl DecompressionBudget {
+    /// Lets the messages grow by `bytes_max` together.
+    pub(crate) fn new(bytes_max: usize) -> Self {
+        Self(Arc::new(UnfinishedRequests::of_open_calls(bytes_max)))
+    }
+}
+
 impl Default for DecompressionBudget {
     fn default() -> Self {
-        Self(Arc::new(UnfinishedRequests::of_open_calls(
-            GROWTH_BYTES_MAX,
-        )))
+        Self::new(GROWTH_BYTES_MAX)
     }
 }
 
@@ -210,13 +215,13 @@ mod tests {
 
     #[tokio::test]
     async fn open_calls_share_a_limit_for_decompressed_bytes() {
-        let message = compressed_zeros(16 << 20);
-        let budget = DecompressionBudget::default();
+        let message = compressed_zeros(1 << 20);
+        let budget = DecompressionBudget::new(8 << 20);
         let mut calls = Vec::new();
         for _ in 0..9 {
             let frames = stream::iter([Ok::<_, Status>(Frame::data(message.clone()))])
                 .chain(stream::pending());
-            let mut call = Decompressed::new(StreamBody::new(frames), 16 << 20, budget.clone());
+            let mut call = Decompressed::new(StreamBody::new(frames), 1 << 20, budget.clone());
             call.frame().await.unwrap().unwrap();
             assert!(call.frame().now_or_never().is_none());
             calls.push(call);

@@ -90,6 +90,7 @@ impl ConnectionLimits {
             configured => configured,
         };
         let unfinished = Arc::new(UnfinishedRequests::new(arriving_bytes));
+        let decompression = DecompressionBudget::new(budget.bytes_max(Phase::Request));
         let connections = Arc::new(Connections::new(budget));
         let close_idlest = {
             let connections = Arc::clone(&connections);
@@ -101,7 +102,7 @@ impl ConnectionLimits {
             streams_max: config.max_concurrent_streams.min(STREAMS_MAX),
             ping_interval: config.grpc_keepalive_interval,
             ping_timeout: config.grpc_keepalive_timeout,
-            decompression: DecompressionBudget::default(),
+            decompression,
             rejections: Arc::default(),
             reports: Arc::new(CallReports::new(
                 config.warning_unary_request_duration,
