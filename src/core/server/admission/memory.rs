@@ -38,6 +38,9 @@ const SHARE_BYTES_MIN: usize = 64 * 1024;
 const PART_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// A part takes what is left of its connection's share, divided by this.
 const PARTS_PER_SHARE: usize = 16;
+/// A write that returns lists begins while its connection holds less than its share for results,
+/// divided by this.
+const LISTING_SHARE_DIVISOR: usize = 8;
 
 /// What a call uses memory for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -192,6 +195,13 @@ impl Account {
         share
             .max(SHARE_BYTES_MIN)
             .saturating_sub(self.held(Phase::Unread))
+    }
+
+    /// Whether a write that returns lists may begin. Most of the share for results must be left,
+    /// because the write loses its response if that does not fit.
+    pub(super) fn may_begin_listing_write(&self) -> bool {
+        let held_max = self.budget.free(Phase::Result) / LISTING_SHARE_DIVISOR;
+        self.held(Phase::Result) < held_max.max(SHARE_BYTES_MIN)
     }
 
     /// Limits what one write may read for its response. Writes are applied in order and cannot

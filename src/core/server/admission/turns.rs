@@ -108,10 +108,11 @@ impl Account {
         self.wait_until(|| self.may_read()).await;
     }
 
-    /// Waits for one of [`LISTING_WRITES_MAX`] slots. The caller holds it until its result is
-    /// charged.
+    /// Waits for one of [`LISTING_WRITES_MAX`] slots, and for memory for the result. The caller
+    /// holds the slot until its result is charged.
     pub(crate) async fn listing_write_slot(&self) -> SemaphorePermit<'_> {
         let slot = self.turns.listing_writes.acquire().await;
+        self.wait_until(|| self.may_begin_listing_write()).await;
         slot.expect("the semaphore is never closed")
     }
 
@@ -238,6 +239,17 @@ mod tests {
         );
         drop(unread);
         assert!(part.now_or_never().is_some());
+    }
+
+    #[test]
+    fn listing_write_waits_while_its_share_is_nearly_full() {
+        let account = MemoryBudget::new(MIB, 512 * MIB).account();
+        let results = account.charge(Phase::Result, 127 * MIB);
+        assert!(account.may_read());
+        let mut slot = account.listing_write_slot().boxed();
+        assert!((&mut slot).now_or_never().is_none());
+        drop(results);
+        assert!(slot.now_or_never().is_some());
     }
 
     #[test]
