@@ -179,9 +179,13 @@ impl Client {
     async fn dial(&self, endpoint: &str) -> Result<Dialed, String> {
         self.debug(|| format!("dialing {endpoint}"));
         let connector = self.connector(endpoint)?;
-        let channel = self
-            .options
-            .channel_settings(&connector, Windows::CLIENT)
+        let mut settings = self.options.channel_settings(&connector, Windows::CLIENT);
+        // A channel connects again after a failure. Without a limit, one unanswered attempt would
+        // block all requests for two minutes. The shorter limit in `attempt` ends the first one.
+        if !self.options.dial_timeout.is_zero() {
+            settings = settings.connect_timeout(self.options.dial_timeout.saturating_mul(2));
+        }
+        let channel = settings
             .connect_with_connector(connector)
             .await
             .map_err(|error| root_cause(&error).to_string())?;

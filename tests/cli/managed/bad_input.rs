@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::group::Group;
-use crate::common::Cluster;
+use crate::common::{Cluster, LONG_ELECTION_TIMEOUT};
 
 #[tokio::test]
 async fn wrong_secret_and_taken_name_are_refused() {
@@ -50,6 +50,18 @@ async fn urls_of_two_clusters_join_neither() {
     group.at(1).kill();
     group.logs(2, "would list too few of the members").await;
     group.check(1).await;
+}
+
+#[tokio::test]
+async fn wiped_member_with_an_outdated_list_notices_the_calls_of_its_cluster() {
+    let mut group = Group::running(2, 2, &[]).await;
+    group.wipe(0);
+    group.join(0, 0..1);
+    group.at(0).add_flags(&[LONG_ELECTION_TIMEOUT]);
+    group.start(0..1);
+    group
+        .logs(0, "a member of an earlier cluster has called")
+        .await;
 }
 
 #[tokio::test]

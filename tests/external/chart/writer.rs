@@ -102,15 +102,18 @@ async fn write(options: Options, shared: &Arc<Mutex<Progress>>) {
         tokio::time::sleep(PAUSE).await;
         let mut progress = shared.lock();
         let began = *first_attempt.get_or_insert_with(Instant::now);
-        if let Ok(revision) = client.put(format!("/app/{}", progress.written), "").await {
-            assert!(
-                revision > progress.revision,
-                "an older or empty store has answered"
-            );
-            progress.revision = revision;
-            progress.written += 1;
-            progress.longest = progress.longest.max(began.elapsed());
-            first_attempt = None;
+        match client.put(format!("/app/{}", progress.written), "").await {
+            Ok(revision) => {
+                assert!(
+                    revision > progress.revision,
+                    "an older or empty store has answered"
+                );
+                progress.revision = revision;
+                progress.written += 1;
+                progress.longest = progress.longest.max(began.elapsed());
+                first_attempt = None;
+            }
+            Err(error) => println!("  {:.1} a write failed: {error}", jiff::Timestamp::now()),
         }
     }
 }

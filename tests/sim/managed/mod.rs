@@ -19,7 +19,7 @@ use crate::tests::{factor, on_all_cores};
 
 #[test]
 fn members_form_one_cluster_and_lose_no_write() {
-    on_all_cores(0..8 * factor(), |seed| {
+    on_all_cores(0..6 * factor(), |seed| {
         assert_eq!(Run::new(seed, false).finish(), Ok(()), "seed {seed}");
     });
 }

@@ -37,8 +37,8 @@ pub enum Standing {
 pub struct NewcomerReport {
     /// Whether it has data that is damaged, outdated or set aside.
     pub has_old_data: bool,
-    /// How often members have tried to connect to it. Each call shows that a cluster exists.
-    pub calls: u64,
+    /// Whether a member has tried to connect to it, which shows that a cluster exists.
+    pub was_called: bool,
     /// The id of the cluster that it wants to be added to.
     pub applies_to: Option<u64>,
 }

@@ -17,7 +17,7 @@ use super::{
     rules::{
         leaderless::{Diagnosis, diagnose},
         leading::{Change, Leader},
-        stopping::may_stop,
+        stopping::{StopEffect, effect_of_stop},
         survey::{Survey, overlap},
     },
 };
@@ -125,22 +125,33 @@ impl Manager {
     /// time.
     pub async fn wait_until_dispensable(&self) {
         let mut repetition = Repetition::default();
+        let mut unknown_since = None;
         loop {
             // This is announced before the survey. Of two members that stop together, at least one
             // therefore sees that the other is leaving.
             self.state.lock().stopping = Stopping::Leaving;
             let survey = self.survey(Vec::new()).await;
-            if may_stop(&survey) {
-                return;
+            match effect_of_stop(&survey) {
+                StopEffect::Harmless => return,
+                // One lost answer must not end the wait. But when a whole cluster is uninstalled,
+                // the addresses of its members may vanish while their links last.
+                StopEffect::Unknown => {
+                    if self.is_long_ago(*unknown_since.get_or_insert(self.server.clock.now())) {
+                        return;
+                    }
+                }
+                StopEffect::CostsQuorum { staying } => {
+                    unknown_since = None;
+                    // The leader needs the newest list, which a stopping pod no longer gets.
+                    if self.server.is_leader() {
+                        self.server.node.transfer_leader(staying);
+                    }
+                }
             }
             self.state.lock().stopping = Stopping::Waiting;
             let text = "this member delays its stop, because the others would have no quorum";
             if repetition.is_due(text, self.server.clock.now()) {
                 tracing::warn!("{text}");
-            }
-            // Kubernetes no longer updates the list of a pod that stops.
-            if self.server.is_leader() {
-                self.server.node.hand_over();
             }
             // Different pauses keep two members from blocking each other again.
             let is_before = |member: &&Member| member.id <= survey.own.id;

@@ -40,8 +40,8 @@ impl Newcomer {
     }
 
     /// Records that a member has tried to connect.
-    pub fn count_call(&self) {
-        self.state.lock().calls += 1;
+    pub fn record_call(&self) {
+        self.state.lock().was_called = true;
     }
 
     /// Waits until this process may become a member, and logs what it waits for.

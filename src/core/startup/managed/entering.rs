@@ -72,7 +72,7 @@ pub(crate) async fn enter(
     let page = JoinPage::new(join.secret.clone(), move |_| asked.report());
     tokio::select! {
         entered = entering => entered,
-        error = ports.serve_newcomer(page, move || called.count_call()) => Err(error),
+        error = ports.serve_newcomer(page, move || called.record_call()) => Err(error),
     }
 }
 

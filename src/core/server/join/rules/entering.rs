@@ -109,6 +109,12 @@ fn check_founder(url: &str, it: &Report, own: &Report, before: &[&Report]) -> Re
              the whole data directory of {name} away to begin again"
         ));
     }
+    if it.newcomer().is_some_and(|it| it.was_called) {
+        return Err(format!(
+            "a member of an earlier cluster has called {name}; list that member and start it, or \
+             stop it and restart {name} to begin again"
+        ));
+    }
     if !it.peer_urls.iter().any(|advertised| advertised == url) {
         let advertised = it.peer_urls.join(",");
         return Err(format!(

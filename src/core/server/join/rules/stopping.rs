@@ -5,17 +5,37 @@ use quorate_state::membership::quorum;
 use super::survey::Survey;
 use crate::peer::join::{MemberReport, Stopping};
 
-/// Returns whether the others keep their quorum, or waiting would not help.
-pub(crate) fn may_stop(survey: &Survey) -> bool {
+/// What the stop of a member would do.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum StopEffect {
+    /// The others keep their quorum, have already lost it, or all stop too.
+    Harmless,
+    /// It is harmless only if a connected voter that has not answered is gone.
+    Unknown,
+    /// The others would lose their quorum. `staying` has the most complete log of the voters that
+    /// were not told to stop.
+    CostsQuorum { staying: u64 },
+}
+
+pub(crate) fn effect_of_stop(survey: &Survey) -> StopEffect {
     let own = survey.own.id;
     let voters: Vec<u64> = survey.cluster().voters().map(|voter| voter.id).collect();
     let needed = quorum(voters.len());
-    let others = voters.iter().filter(|id| **id != own);
-    let others: Vec<_> = others.filter_map(|id| survey.peer(*id)).collect();
+    let others = voters.iter().copied().filter(|id| *id != own);
+    let answers = others.clone().filter_map(|id| Some((id, survey.peer(id)?)));
 
-    let has_no_quorum = others.len() + 1 < needed;
-    let do_all_stop = others.iter().all(|other| other.stopping != Stopping::No);
-    let stays = |other: &&MemberReport| other.has_caught_up && other.stopping != Stopping::Leaving;
-    let keeps_quorum = others.into_iter().filter(stays).count() >= needed;
-    !voters.contains(&own) || has_no_quorum || do_all_stop || keeps_quorum
+    let is_reliable =
+        |other: &MemberReport| other.has_caught_up && other.stopping != Stopping::Leaving;
+    let reliable = answers.clone().filter(|(_, other)| is_reliable(other));
+    if !voters.contains(&own) || reliable.count() >= needed {
+        return StopEffect::Harmless;
+    }
+    let answering = answers.clone().count();
+    let alive = others.filter(|id| survey.is_alive(*id)).count();
+    let staying = answers.filter(|(_, other)| other.stopping == Stopping::No);
+    match staying.max_by_key(|(_, other)| other.log_end) {
+        Some((staying, _)) if answering + 1 >= needed => StopEffect::CostsQuorum { staying },
+        _ if alive > answering => StopEffect::Unknown,
+        _ => StopEffect::Harmless,
+    }
 }

@@ -6,7 +6,7 @@ use super::{
     entering::{Decision, Entry, decide},
     leaderless::{Diagnosis, RECOVERY_BUMP, diagnose},
     leading::{Change, Leader},
-    stopping::may_stop,
+    stopping::{StopEffect, effect_of_stop},
     survey::Survey,
 };
 use crate::peer::join::{KnownMember, MemberReport, NewcomerReport, Report, Standing, Stopping};
@@ -127,11 +127,19 @@ fn member_is_removed_only_if_it_is_unlisted_and_leaving() {
 
 #[test]
 fn stop_relies_only_on_members_that_have_caught_up_and_stay() {
-    let beside = |third| may_stop(&survey(&[healthy(1), healthy(2), third]));
+    let beside =
+        |third| effect_of_stop(&survey(&[healthy(1), healthy(2), third])) == StopEffect::Harmless;
     assert!(beside(member(3, |it| it.stopping = Stopping::Waiting)));
     assert!(!beside(member(3, |it| it.stopping = Stopping::Leaving)));
     assert!(!beside(member(3, |it| it.has_caught_up = false)));
     assert!(!beside(newcomer(3)));
+}
+
+#[test]
+fn missing_answer_of_a_connected_voter_is_no_lost_quorum() {
+    assert_eq!(effect_of_stop(&survey(&[healthy(1)])), StopEffect::Harmless);
+    let connected = member(1, |it| it.members[1].is_connected = true);
+    assert_eq!(effect_of_stop(&survey(&[connected])), StopEffect::Unknown);
 }
 
 #[test]
