@@ -19,7 +19,7 @@ use super::{
 /// Work on a directory that takes several steps.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Mark {
-    /// The log is moved to `--wal-dir`.
+    /// The log is moved to or from `--wal-dir`. The next start collects its files there.
     Log,
     /// etcd's files are converted to ours.
     FromEtcd,
@@ -81,6 +81,17 @@ impl DataDir {
         move_files(&files, &self.log)?;
         Mark::Log.remove(&self.root)
     }
+
+    /// Moves a log in `--wal-dir` to `member/wal`. After a crash, [`Self::move_log`] undoes this.
+    pub(super) fn move_log_inside(&self) -> Result<()> {
+        let default = log_dir(&self.root, None);
+        if is_same_dir(&default, &self.log) {
+            return Ok(());
+        }
+        Mark::Log.set(&self.root)?;
+        move_files(&log_files(&self.log)?, &default)?;
+        Mark::Log.remove(&self.root)
+    }
 }
 
 pub(super) fn is_same_dir(left: &Path, right: &Path) -> bool {
@@ -110,7 +121,13 @@ pub(super) fn move_files(files: &[PathBuf], to: &Path) -> Result<()> {
 /// Gives a file a second name, or copies it if that is impossible. The caller syncs the folder.
 pub(super) fn link_or_copy(from: &Path, to: &Path) -> Result<()> {
     remove_file(to)?;
-    let linked = fs::hard_link(from, to).or_else(|_| fs::copy(from, to).map(drop));
+    let linked = fs::hard_link(from, to).or_else(|_| {
+        // An incomplete copy must not have the real name, or a move back would replace the source.
+        let partial = to.with_extension("part");
+        fs::copy(from, &partial)?;
+        File::open(&partial)?.sync_all()?;
+        fs::rename(&partial, to)
+    });
     linked
         .and_then(|()| File::open(to)?.sync_all())
         .map_err(io_error(to))

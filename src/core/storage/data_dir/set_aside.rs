@@ -15,8 +15,7 @@ use super::{
     error::{DataDirError, Result},
     files::{io_error, make_dir, sync_dir},
     locked::DataDir,
-    moves::move_files,
-    paths::{log_dir, log_files, member_dir},
+    paths::member_dir,
 };
 
 /// How many directories are kept. At the limit, the member stops until an operator removes one.
@@ -44,7 +43,7 @@ pub fn next_place(root: &Path) -> Result<PathBuf> {
 pub fn set_aside(root: &Path, wal_dir: Option<&Path>) -> Result<()> {
     let place = next_place(root)?;
     let dir = DataDir::lock(root, wal_dir)?;
-    move_files(&log_files(dir.log())?, &log_dir(root, None))?;
+    dir.move_log_inside()?;
     make_dir(&place)?;
     move_member(root, &place)?;
     tracing::warn!(to = %place.display(), "set the old data of this member aside");

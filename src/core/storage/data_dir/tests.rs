@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::MetadataExt};
 
 use super::{
     identity::{LAYOUT, parse_identity},
-    paths::state_file,
+    paths::{DURABLE_MARK, state_file},
     unchanged::{DamagedDir, ReadOnlyDir},
     *,
 };
@@ -177,4 +177,22 @@ fn mangled_identity_is_refused() {
             assert_eq!(identity, written);
         }
     });
+}
+
+#[test]
+fn interrupted_setting_aside_leaves_one_log() {
+    let folder = tempfile::tempdir().unwrap();
+    let root = folder.path().join("data");
+    let wal = folder.path().join("wal");
+    drop(DataDir::open(&root, Some(&wal)).unwrap());
+    fs::write(wal.join("1.raftlog"), "entries").unwrap();
+    fs::write(wal.join(DURABLE_MARK), "mark").unwrap();
+    // A folder is in the way of the last file.
+    let obstacle = paths::log_dir(&root, None).join(DURABLE_MARK);
+    fs::create_dir(&obstacle).unwrap();
+    set_aside::set_aside(&root, Some(&wal)).unwrap_err();
+    fs::remove_dir(&obstacle).unwrap();
+
+    let dir = DataDir::open(&root, Some(&wal)).unwrap();
+    assert_eq!(fs::read(dir.log().join("1.raftlog")).unwrap(), b"entries");
 }
