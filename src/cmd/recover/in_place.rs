@@ -62,7 +62,8 @@ impl Args {
             Progress::Running => return Err(unmet("the member has not finished; see its log")),
             Progress::Dropped => {
                 return Err(unmet(
-                    "nothing was recovered, because the state of the cluster has changed",
+                    "nothing was recovered: the cluster has changed, or the member has logged an \
+                     error",
                 ));
             }
         }

@@ -82,6 +82,13 @@ pub fn rebuild(wanted: &Rebuild, dry_run: bool) -> Result<Rebuilt, OfflineError>
     rebuild_in_steps(wanted, dry_run, &mut |_| Ok(()))
 }
 
+/// Checks that a survivor can be read, and that its own disk has space for the new directory.
+pub(crate) fn check_rebuild_in_place(from: &DataPaths) -> Result<(), OfflineError> {
+    let survivor = Survivor::open(from)?;
+    let facts = Facts::of(&survivor)?;
+    disk_space::check(&DataPaths::of(&from.data_dir), new_state_bytes(&facts))
+}
+
 /// Like [`rebuild`], and calls `done` after each step. Tests interrupt the work there.
 pub(super) fn rebuild_in_steps(
     wanted: &Rebuild,
@@ -107,7 +114,7 @@ pub(super) fn rebuild_in_steps(
         &token,
     )?;
     refuse_old_ids(&cluster, &facts)?;
-    let state_bytes = facts.state_bytes + facts.tail_bytes * STATE_PER_LOG;
+    let state_bytes = new_state_bytes(&facts);
     let mut rebuilt = Rebuilt {
         cluster_id: cluster.cluster_id,
         member_id: cluster.own,
@@ -147,6 +154,11 @@ pub(super) fn rebuild_in_steps(
     };
     rebuilt.revision = Some(directory.build(write_data, done)?);
     Ok(rebuilt)
+}
+
+/// Estimates the size of the state after the whole log is applied.
+fn new_state_bytes(facts: &Facts) -> u64 {
+    facts.state_bytes + facts.tail_bytes * STATE_PER_LOG
 }
 
 /// Refuses a new cluster that shares an id with the old one.

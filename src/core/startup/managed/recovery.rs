@@ -11,14 +11,23 @@ use crate::{
     config::ServerConfig,
     offline::{
         DataPaths,
-        recovery::{Rebuild, rebuild},
+        recovery::{Rebuild, check_rebuild_in_place, rebuild},
     },
     server::join::rules::leaderless::RECOVERY_BUMP,
     startup::error::ServeError,
 };
 
-/// Sets the data of the stopped member aside, as the source of a recovery.
+/// Sets the data of the stopped member aside, as the source of a recovery. If the recovery would
+/// fail, the request is dropped instead, and the member can start as before.
 pub(crate) fn begin(config: &ServerConfig) -> Result<(), ServeError> {
+    let survivor = DataPaths {
+        data_dir: config.data_dir.clone(),
+        wal_dir: config.wal_dir.clone(),
+    };
+    if let Err(error) = check_rebuild_in_place(&survivor) {
+        tracing::error!(%error, "the recovery cannot begin; the data stays in place");
+        return Ok(recovery_offer::withdraw(&config.data_dir)?);
+    }
     recovery_offer::accept(&config.data_dir)?;
     Ok(set_aside::set_aside(
         &config.data_dir,
