@@ -14,7 +14,7 @@ use super::{
 
 /// The origin of every converted cluster. etcd's log has no entry by which members could agree on
 /// another.
-const ORIGIN_IN_ETCD: u64 = 1;
+pub const ORIGIN_IN_ETCD: u64 = 1;
 
 /// A member of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -20,7 +20,7 @@ mod version;
 pub use change::{MemberChange, Operation};
 pub use format::{FORMAT, FormatChange, OLDEST_FORMAT, format_of};
 pub use ids::{added_member_id, cluster_id, member_id};
-pub use members::{Member, Membership};
+pub use members::{Member, Membership, ORIGIN_IN_ETCD};
 pub use quorum::quorum;
 pub use urls::{ParsedUrl, UrlAddress, UrlError, check_peer_urls, parse_url};
 pub use version::{

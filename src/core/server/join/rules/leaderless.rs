@@ -1,8 +1,8 @@
 //! Finds out why a member has no leader.
 
-use quorate_state::membership::quorum;
+use quorate_state::membership::{ORIGIN_IN_ETCD, quorum};
 
-use super::survey::Survey;
+use super::survey::{Survey, overlap};
 use crate::peer::join::{KnownMember, MemberReport};
 
 /// A recovery raises the revision by this amount, so that clients never see it decrease.
@@ -74,5 +74,11 @@ pub(crate) fn diagnose(survey: &Survey) -> Option<Diagnosis> {
 fn replaces(other: &MemberReport, own: &MemberReport) -> bool {
     let has_same_origin = own.origin.is_some() && own.origin == other.origin;
     let is_raised = other.revision > own.revision.saturating_add(RECOVERY_BUMP / 2);
-    (has_same_origin && is_raised) || own.log_end == (0, 0)
+    // All converted clusters have one origin. A recovery also keeps the survivor's name and URLs.
+    let is_kept = |old: &KnownMember| {
+        let mut members = other.members.iter();
+        members.any(|new| new.name == old.name && overlap(&new.peer_urls, &old.peer_urls))
+    };
+    let is_stranger = own.origin == Some(ORIGIN_IN_ETCD) && !own.members.iter().any(is_kept);
+    (has_same_origin && is_raised && !is_stranger) || own.log_end == (0, 0)
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_state::membership::ORIGIN_IN_ETCD;
+
 use super::{
     entering::{Decision, Entry, decide},
     leaderless::{Diagnosis, RECOVERY_BUMP, diagnose},
@@ -191,4 +193,25 @@ fn learner_that_is_cut_off_does_not_take_the_others_for_lost() {
         silent: vec![url(2), url(3)],
     };
     assert_eq!(alone((1, 1)), Some(expected));
+}
+
+#[test]
+fn converted_survivor_yields_only_to_a_cluster_with_one_of_its_members() {
+    let yields_to = |host| {
+        let own = member(2, |it| {
+            it.leader = 0;
+            it.origin = Some(ORIGIN_IN_ETCD);
+        });
+        let other = member(host, |it| {
+            it.cluster_id = 9;
+            it.origin = Some(ORIGIN_IN_ETCD);
+            it.revision = RECOVERY_BUMP;
+            it.members.truncate(1);
+            it.members[0].peer_urls = vec![url(host)];
+        });
+        let diagnosis = diagnose(&survey(&[own, other]));
+        matches!(diagnosis, Some(Diagnosis::Outdated(_)))
+    };
+    assert!(yields_to(1));
+    assert!(!yields_to(4));
 }
