@@ -57,13 +57,19 @@ pub(crate) async fn enter(
     ));
 
     let entering = async {
-        let entry = newcomer.enter().await;
+        let mut entry = newcomer.enter().await;
+        let mut file = None;
+        if let Some(fetch) = snapshot.filter(|_| entry == Entry::Found) {
+            file = Some(run_blocking(move || fetch().map_err(ServeError::InitialRestore)).await?);
+            // A member with data may have returned during the download.
+            entry = newcomer.enter().await;
+        }
         let config = config.clone();
         run_blocking(move || {
             if unusable.is_some() {
                 set_aside::set_aside(&config.data_dir, config.wal_dir.as_deref())?;
             }
-            new_member(config, id, entry, snapshot)
+            new_member(config, id, entry, file)
         })
         .await
     };
@@ -80,7 +86,7 @@ fn new_member(
     mut config: ServerConfig,
     id: u64,
     entry: Entry,
-    snapshot: Option<FetchSnapshot>,
+    snapshot: Option<File>,
 ) -> Result<Option<NewMember>, ServeError> {
     if let Entry::Join {
         cluster_id,
@@ -104,13 +110,12 @@ fn new_member(
     // The ids then differ from those of each earlier cluster with these flags.
     config.initial_cluster_token = format!("{id:x}");
     match snapshot {
-        Some(fetch) => restore_first(&config, &fetch).map(|()| None),
+        Some(file) => restore_first(&config, &file).map(|()| None),
         None => Ok(Some(NewMember::from_flags(&config)?)),
     }
 }
 
-fn restore_first(config: &ServerConfig, fetch: &FetchSnapshot) -> Result<(), ServeError> {
-    let file = fetch().map_err(ServeError::InitialRestore)?;
+fn restore_first(config: &ServerConfig, file: &File) -> Result<(), ServeError> {
     let cluster = NewCluster::derive(
         &config.name,
         &config.initial_cluster,
