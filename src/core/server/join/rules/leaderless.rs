@@ -21,8 +21,8 @@ pub enum Diagnosis {
     NoQuorum {
         /// The id and the name of the answering member with the most complete log.
         best: (u64, String),
-        /// The names of the members at whose URLs no process answers, and further listed URLs
-        /// without an answer. They may have newer data.
+        /// The names of the members at whose URLs no process answers, those of newcomers with old
+        /// data, and further listed URLs without an answer. They may have newer data.
         silent: Vec<String>,
     },
 }
@@ -56,6 +56,13 @@ pub(crate) fn diagnose(survey: &Survey) -> Option<Diagnosis> {
     let is_silent = |member: &&KnownMember| !survey.has_answer_at(member);
     let silent = cluster.members.iter().filter(is_silent);
     let mut silent: Vec<String> = silent.map(|member| member.name.clone()).collect();
+    // A damaged member answers as a newcomer, but may have the only copy of the last writes.
+    for report in survey.answers.values().flatten() {
+        let name = format!("{} (it runs, but has damaged or old data)", report.name);
+        if report.newcomer().is_some_and(|it| it.has_old_data) && !silent.contains(&name) {
+            silent.push(name);
+        }
+    }
     // A survivor that is far behind does not know all members.
     for url in &survey.own.listed {
         let is_known = cluster.members.iter().any(|it| it.peer_urls.contains(url));

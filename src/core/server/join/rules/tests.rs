@@ -215,3 +215,17 @@ fn converted_survivor_yields_only_to_a_cluster_with_one_of_its_members() {
     assert!(yields_to(1));
     assert!(!yields_to(4));
 }
+
+#[test]
+fn recovery_without_a_damaged_member_needs_consent() {
+    let mut reports = [member(1, |it| it.leader = 0), newcomer(2), newcomer(3)];
+    reports[2].standing = Standing::Newcomer(NewcomerReport {
+        has_old_data: true,
+        ..NewcomerReport::default()
+    });
+    let expected = Diagnosis::NoQuorum {
+        best: (1, "m1".into()),
+        silent: vec!["m3 (it runs, but has damaged or old data)".into()],
+    };
+    assert_eq!(diagnose(&survey(&reports)), Some(expected));
+}
