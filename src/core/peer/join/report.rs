@@ -58,6 +58,8 @@ pub struct MemberReport {
     /// The term and the index of its last log entry. An election prefers the highest pair.
     pub log_end: (u64, u64),
     pub members: Vec<KnownMember>,
+    /// The ids of the members that it reaches only through a relay.
+    pub relayed: Vec<u64>,
     /// Whether it has applied all that was committed before its start.
     pub has_caught_up: bool,
     pub stopping: Stopping,

@@ -273,6 +273,7 @@ impl Manager {
         };
         // A member whose log has failed is about to stop. It must not rank as a survivor.
         let last = self.log.state().map(|log| log.last).unwrap_or_default();
+        let detours = server.transport.detours();
         let state = self.state.lock();
         let report = MemberReport {
             cluster_id: server.identity.cluster_id,
@@ -284,6 +285,7 @@ impl Manager {
             applied: server.progress.index(),
             log_end: (last.term, last.index),
             members: membership.iter().map(known).collect(),
+            relayed: detours.iter().map(|detour| detour.to).collect(),
             has_caught_up: state.has_caught_up,
             stopping: state.stopping,
             is_caller_removed: membership.is_removed(caller),

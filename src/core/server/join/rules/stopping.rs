@@ -27,7 +27,14 @@ pub(crate) fn effect_of_stop(survey: &Survey) -> StopEffect {
     let is_reliable =
         |other: &MemberReport| other.has_caught_up && other.stopping != Stopping::Leaving;
     let reliable = answers.clone().filter(|(_, other)| is_reliable(other));
-    if !voters.contains(&own) || reliable.count() >= needed {
+    // This member may be the only relay, so one of the others must reach a quorum directly.
+    let keeps_quorum = reliable.clone().any(|(candidate, report)| {
+        let direct = reliable.clone().filter(|(id, other)| {
+            !report.relayed.contains(id) && !other.relayed.contains(&candidate)
+        });
+        direct.count() >= needed
+    });
+    if !voters.contains(&own) || keeps_quorum {
         return StopEffect::Harmless;
     }
     let answering = answers.clone().count();

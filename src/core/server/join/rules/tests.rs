@@ -134,6 +134,7 @@ fn stop_relies_only_on_members_that_have_caught_up_and_stay() {
     assert!(beside(member(3, |it| it.stopping = Stopping::Waiting)));
     assert!(!beside(member(3, |it| it.stopping = Stopping::Leaving)));
     assert!(!beside(member(3, |it| it.has_caught_up = false)));
+    assert!(!beside(member(3, |it| it.relayed = vec![2])));
     assert!(!beside(newcomer(3)));
 }
 
