@@ -15,7 +15,7 @@ const BATCH_BYTES_MIN: usize = 4096;
 /// The largest batch, which also limits the memory that a damaged one can claim.
 const BATCH_BYTES_MAX: usize = 2 << 20;
 /// zstd's negative levels only replace repetitions, which takes the least time.
-const LEVEL: i32 = -1;
+const LEVEL: i32 = -3;
 /// Each failure in a row doubles the number of batches that are skipped, up to this one.
 const SKIPPED_MAX: u32 = 64;
 

@@ -42,7 +42,7 @@ const REGION: u64 = 1;
 const HARD_STATE_KEY: &[u8] = b"hard_state";
 const START_KEY: &[u8] = b"start";
 /// The buffer of a larger write is freed.
-const KEPT_BUFFER_BYTES_MAX: usize = 4 * 1024 * 1024;
+const KEPT_BUFFER_BYTES_MAX: usize = 12 * 1024 * 1024;
 
 /// Limits for the size of the log's files.
 #[derive(Clone, Copy, Debug)]

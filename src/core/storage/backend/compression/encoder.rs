@@ -5,7 +5,7 @@ use std::io;
 use zstd::{bulk, zstd_safe::CParameter};
 
 use super::limits::{
-    HEADER_BYTES, LEVEL, PROBED_BYTES_MIN, PROBES, RATIO_MAX, RECORD_BYTES_MIN, SAMPLE_BYTES,
+    HEADER_BYTES, LEVEL, PROBE_BYTES, PROBED_BYTES_MIN, PROBES, RATIO_MAX, RECORD_BYTES_MIN,
     TRAILER_BYTES,
 };
 use crate::backend::{Batch, Result, Table};
@@ -64,7 +64,7 @@ impl Encoder {
         }
         let parts = record.chunks_exact(record.len() / PROBES);
         let samples = parts
-            .map(|part| &part[..SAMPLE_BYTES])
+            .map(|part| &part[..PROBE_BYTES])
             .collect::<Vec<_>>()
             .concat();
         let frame = self.context.compress(&samples);

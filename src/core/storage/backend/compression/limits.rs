@@ -15,7 +15,8 @@ pub(super) const DICTIONARY_BYTES: usize = 48 * 1024;
 /// At most this many bytes from the start of a record are taken as a sample.
 pub(super) const SAMPLE_BYTES: usize = 8 * 1024;
 /// From this size on, [`PROBES`] samples of a record are compressed first.
-pub(super) const PROBED_BYTES_MIN: usize = 4 * PROBES * SAMPLE_BYTES;
+pub(super) const PROBED_BYTES_MIN: usize = 4 * PROBES * PROBE_BYTES;
+pub(super) const PROBE_BYTES: usize = 2 * 1024;
 pub(super) const PROBES: usize = 8;
 /// A dictionary is trained as soon as this many bytes of samples are collected.
 pub(super) const TRAINING_BYTES: usize = 1024 * 1024;

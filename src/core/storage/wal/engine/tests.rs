@@ -573,7 +573,15 @@ fn similar_entries_are_compressed_and_read_within_the_limit() {
             .sum::<u64>()
     };
     let part = &entries[50..70];
-    assert_eq!(log.entries(51, 201, bytes(part)).unwrap(), part);
+    assert_eq!(
+        log.entries(
+            51,
+            201,
+            part.iter().map(LogEntry::weight).sum::<usize>() as u64
+        )
+        .unwrap(),
+        part
+    );
     assert_eq!(log.entries(51, 201, 0).unwrap(), part[..1]);
     drop(log);
     assert!(newest_file(dir.path()).metadata().unwrap().len() < bytes(&entries) / 5);
