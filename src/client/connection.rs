@@ -93,6 +93,10 @@ impl Connection {
         let mut request = Request::new(StatusRequest {});
         require_leader(&mut request);
         let status = self.clone().maintenance().status(request).await?;
+        // Unlike etcd, Quorate accepts the call while an election may still end soon.
+        if status.get_ref().leader == 0 {
+            return Err(Status::unavailable(NO_LEADER));
+        }
         Ok(status.into_inner())
     }
 

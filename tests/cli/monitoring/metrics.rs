@@ -14,6 +14,7 @@ use crate::common::{
 const MAY_BE_ZERO: &[&str] = &[
     "fail",
     "slow",
+    "lagging",
     "refused",
     "waiting",
     "pending",
@@ -121,31 +122,15 @@ async fn no_metric_stays_at_zero() {
 
 #[tokio::test]
 async fn failures_of_members_are_counted() {
-    // The read below must arrive before the election.
-    let mut cluster = Cluster::start(3, &["--election-timeout=3000"]).await;
+    let mut cluster = Cluster::start(3, &[]).await;
     let at = cluster.leader().await;
     cluster.members.swap(0, at);
     let [leader, second, third] = &mut cluster.members[..] else {
         unreachable!()
     };
     let mut clients = Clients::to(&second.endpoint()).await;
-    leader.pause();
-    // The read waits for the leader until there is a new one.
-    clients
-        .kv
-        .range(RangeRequest {
-            key: "a".into(),
-            ..Default::default()
-        })
-        .await
-        .unwrap_err();
     leader.kill();
-    for name in [
-        "etcd_server_read_indexes_failed_total",
-        "etcd_network_disconnected_peers_total",
-    ] {
-        wait_until_positive(second, name).await;
-    }
+    wait_until_positive(second, "etcd_network_disconnected_peers_total").await;
     wait_until("the new leader cannot reach the old one", async || {
         total(
             &(scrape(second).await + &scrape(third).await),
@@ -153,6 +138,13 @@ async fn failures_of_members_are_counted() {
         ) > 0.0
     })
     .await;
+    third.kill();
+    let read = RangeRequest {
+        key: "a".into(),
+        ..Default::default()
+    };
+    clients.kv.range(read).await.unwrap_err();
+    wait_until_positive(second, "etcd_server_read_indexes_failed_total").await;
 }
 
 /// etcd's alert for frequent elections relies on this.

@@ -12,7 +12,7 @@ use crate::common::{
     Clients, Cluster, Member, ServerCommand,
     doctor::{assert_has, examine},
     faults::network::{From, Network, Rule},
-    wait_until_writable,
+    wait_for, wait_until_writable,
 };
 
 /// Starts three members whose messages take `delay` in each direction.
@@ -130,8 +130,13 @@ async fn doctor_finds_a_link_that_is_silent_in_both_directions() {
             ..Rule::default()
         },
     );
+    let findings = wait_for("both ends report their detour", async || {
+        let findings = examine(&cluster, &[]).await;
+        (findings.matches("warning detour").count() == 2).then_some(findings)
+    })
+    .await;
     assert_has(
-        &examine(&cluster, &[]).await,
+        &findings,
         &[
             "warning quorum",
             "warning links no working link between m2 and m3\n",

@@ -105,6 +105,7 @@ fn set_leader(server: &ServerHandle, leader: u64) {
     server.node.published.update(
         &quorate_raft::Status {
             leader,
+            is_cut_off: leader == 0,
             ..Default::default()
         },
         false,
