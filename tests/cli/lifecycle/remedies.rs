@@ -211,15 +211,16 @@ async fn only_member_in_etcd_mode_is_salvaged_and_clients_notice_the_loss() {
     let before = revision(member).await;
     member.terminate().await;
     falsify(&data_dir.join(DATABASE), "a-right-value", "a-wrong-value");
-    // A check in the background finds the damage, before or after the member is ready.
-    member.start();
-    assert!(fault(member).await.contains("`quorate recover salvage`"));
     refused_step(
         &cluster,
         &["migrate", "export", "--in-place", text(&data_dir)],
         "`quorate recover salvage`",
     )
     .await;
+    let member = &mut cluster.members[0];
+    // A check in the background finds the damage, before or after the member is ready.
+    member.start();
+    assert!(fault(member).await.contains("`quorate recover salvage`"));
 
     let file = cluster.dir().join("salvaged");
     let salvage = [
