@@ -26,8 +26,8 @@ use crate::{
         inbound::{Inbound, LinkEvent},
         introduction::OTHER_CLUSTER,
         link_limits::{
-            LINK_STABLE_AFTER, QUICK_RETRY_AFTER, QUICK_RETRY_PAUSES_MS, RETRY_PAUSE_MAX,
-            RETRY_PAUSE_MIN, RETRY_PAUSE_UNREACHABLE,
+            QUICK_RETRY_AFTER, QUICK_RETRY_PAUSES_MS, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN,
+            RETRY_PAUSE_UNREACHABLE,
         },
         message_type::Route,
     },
@@ -61,9 +61,7 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
             Ok(Opened::Quorate(dialled, responses)) => {
                 let reason = run_quorate_link(&peer, stream, *dialled, *responses, &*inbound).await;
                 on_lost(&peer, stream, &reason, &*inbound);
-                if since.elapsed() >= LINK_STABLE_AFTER {
-                    pause = RETRY_PAUSE_MIN;
-                }
+                pause = RETRY_PAUSE_MIN;
             }
             Err(error) => {
                 match &error {
@@ -73,7 +71,9 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
                     DialError::OtherDirectories { disagreement, .. } => {
                         inbound.directories_compared(peer.id, Err(disagreement));
                     }
-                    DialError::Connect { .. } => pause = pause.min(RETRY_PAUSE_UNREACHABLE),
+                    DialError::Connect { .. } | DialError::TimedOut { .. } => {
+                        pause = pause.min(RETRY_PAUSE_UNREACHABLE)
+                    }
                     _ => {}
                 }
                 // A proxy that restarts closes the port too, but not the peer's own connections.

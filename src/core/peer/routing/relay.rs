@@ -44,12 +44,14 @@ async fn pass_on(
     }
     let no_link = || format!("no direct link to member {to:x}");
     let receiver = outbox.peer(to).ok_or_else(no_link)?;
-    let shared = receiver.direct_channel.load_full().ok_or_else(no_link)?;
-    let mut channel = if BULK_CALLS.contains(&request.uri().path()) {
-        let dialled = receiver.dial_directly(KEEP_ALIVE_TIMEOUT_BULK).await;
-        dialled.map_err(|error| error.to_string())?.channel
-    } else {
-        Channel::clone(&shared)
+    let is_bulk = BULK_CALLS.contains(&request.uri().path());
+    let mut channel = match receiver.direct_channel.load_full() {
+        Some(shared) if !is_bulk => Channel::clone(&shared),
+        // The shared connection may just have been reset.
+        _ => {
+            let dialled = receiver.dial_directly(KEEP_ALIVE_TIMEOUT_BULK).await;
+            dialled.map_err(|error| error.to_string())?.channel
+        }
     };
     let ready = poll_fn(|context| channel.poll_ready(context)).await;
     ready.map_err(|error| causes(&error))?;
