@@ -277,6 +277,8 @@ fn fixed_bugs_stay_fixed() {
         // A member that was behind waited for the entry of a token. Authentication had been
         // disabled meanwhile, and it rejected the token.
         once(2184, Some(Scenario::Users)),
+        // Rejections that arrived late made a leader send one snapshot after the other.
+        once(12, Some(Scenario::Snapshots)),
     ];
     on_all_cores(found, |options| {
         let report = Simulator::default().run(&options);

@@ -52,6 +52,21 @@ impl Node {
         }
     }
 
+    /// Whether a follower asks for entries that it has acknowledged since, and that are removed
+    /// from the log. While it probes, the `raft` crate would answer with a needless snapshot.
+    pub(super) fn is_outdated_rejection(&self, response: &Message) -> bool {
+        let raft = &self.raw.raft;
+        let is_rejection =
+            response.get_msg_type() == MessageType::MsgAppendResponse && response.reject;
+        let has_acknowledged = |follower: &Progress| {
+            follower.state == ProgressState::Probe && response.reject_hint < follower.matched
+        };
+        is_rejection
+            && response.term == raft.term
+            && response.reject_hint < self.raw.store().start().index
+            && raft.prs().get(response.from).is_some_and(has_acknowledged)
+    }
+
     /// Sends entries to followers that need some, up to the limit of one turn.
     pub(super) fn send_more(&mut self) {
         let raft = &mut self.raw.raft;

@@ -49,7 +49,7 @@ impl Node {
         let Some(message) = self.deferred.defer(message, self.deferral()) else {
             return;
         };
-        if self.must_ignore(message.get_msg_type()) {
+        if self.must_ignore(message.get_msg_type()) || self.is_outdated_rejection(&message) {
             return;
         }
         let must_yield = self.order_candidates(&message);
