@@ -60,7 +60,10 @@ fn limited(group: Option<&Group>) -> Vec<String> {
 async fn member_with_128_mib_serves_400_mb_through_lists_snapshot_and_defragmentation() {
     let group = Group::create();
     let command = ServerCommand::under_test().behind(limited(group.as_ref()));
-    let cluster = Cluster::start_with(&command, 1, &[LONG_ELECTION_TIMEOUT]).await;
+    // Other tests keep their files in memory, which would count against the limit.
+    let disk = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let data_dir = format!("--data-dir={}", disk.path().join("data").display());
+    let cluster = Cluster::start_with(&command, 1, &[LONG_ELECTION_TIMEOUT, &data_dir]).await;
     let mut c = cluster.clients().await;
     // The values overlap, but so little of one is in a dictionary that they are not compressed.
     let mut random = vec![0u8; KEYS * 1000 + VALUE_BYTES];
