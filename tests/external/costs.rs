@@ -15,13 +15,13 @@ use crate::{
 /// The loads, each with its instructions and allocations per request. If a change needs more for a
 /// good reason, or needs fewer, commit the new values.
 const COSTS: [(&str, [f64; 2]); 4] = [
-    ("range --key-space-size 1000", [535_200.0, 16.4]),
-    ("put --val-size 256", [677_900.0, 32.5]),
+    ("range --key-space-size 1000", [547_200.0, 14.6]),
+    ("put --val-size 256", [693_700.0, 32.6]),
     (
         "txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys",
-        [1_365_000.0, 77.8],
+        [1_397_000.0, 78.6],
     ),
-    ("lease --ttl 3600", [576_900.0, 23.1]),
+    ("lease --ttl 3600", [594_500.0, 22.1]),
 ];
 const TOLERANCE: f64 = 0.05;
 /// The functions that allocate, each with its own instructions. Valgrind would also count their
