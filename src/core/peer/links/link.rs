@@ -72,7 +72,7 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
                         inbound.directories_compared(peer.id, Err(disagreement));
                     }
                     DialError::Connect { .. } | DialError::TimedOut { .. } => {
-                        pause = pause.min(RETRY_PAUSE_UNREACHABLE)
+                        pause = pause.min(RETRY_PAUSE_UNREACHABLE);
                     }
                     _ => {}
                 }
