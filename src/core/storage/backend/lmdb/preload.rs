@@ -18,7 +18,7 @@ use rustix::fs::{Advice, fadvise};
 
 use super::read_ahead::STEP_BYTES;
 
-/// Bytes that are read at a time. A sync of the log waits behind at most so many.
+/// Bytes that are read at a time. A sync of the log waits behind one such read.
 const CHUNK_BYTES: u64 = 1 << 20;
 
 /// The reading of one file. While it exists, reads of records also request their surroundings,
