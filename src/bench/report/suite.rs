@@ -24,4 +24,16 @@ pub struct LoadResult {
     pub arguments: &'static str,
     #[serde(flatten)]
     pub comparison: Comparison,
+    /// The memory of both sides after all rounds. `None` on systems other than Linux.
+    pub a_memory: Option<Memory>,
+    pub b_memory: Option<Memory>,
+}
+
+/// The resident memory of the processes that the suite has started for one side.
+#[derive(Clone, Copy, Default, Serialize)]
+pub struct Memory {
+    /// The sum of each member's highest value since its start. It includes mapped pages of files.
+    pub peak_bytes: u64,
+    /// The current value without pages of files, which the kernel can reclaim.
+    pub heap_bytes: u64,
 }

@@ -5,6 +5,7 @@
 //! long. The rounds of a load alternate between the sides.
 
 mod credentials;
+mod memory;
 pub(crate) mod plan;
 mod servers;
 
@@ -124,6 +125,8 @@ impl<'a> Runner<'a> {
             name: planned.name,
             arguments: planned.arguments,
             comparison,
+            a_memory: sides.ours.memory(),
+            b_memory: sides.theirs.memory(),
         });
         if matches!(load, Load::Objects(_)) {
             self.kept = Some(sides);

@@ -22,8 +22,9 @@ use tempfile::TempDir;
 
 use crate::{
     connection::{calls::Http2Connection, framing::frame, method, requests},
+    report::suite::Memory,
     settings::endpoint::Endpoint,
-    suite::credentials::Credentials,
+    suite::{credentials::Credentials, memory},
 };
 
 /// Attempts to start the cluster. Another program can take a free port before a server opens it.
@@ -82,6 +83,11 @@ impl Servers {
                 Err(error) => return Err(error.context(context())),
             }
         }
+    }
+
+    /// Returns the memory of all members, if the system reports it.
+    pub(crate) fn memory(&self) -> Option<Memory> {
+        memory::of_processes(self.members.iter().map(|member| member.process.id()))
     }
 
     /// Starts the processes of a new cluster on free ports. Does not wait until they are ready.
