@@ -1,10 +1,12 @@
 //! `help`: prints the help of a command or a topic.
 //!
 //! - [`examples`] adds examples to the commands.
+//! - [`groups`] lists the commands by task.
 //! - [`topics`] has the texts of the topics.
 //! - [`mod@reference`] writes all of it to `docs/cli.md`.
 
 mod examples;
+mod groups;
 pub(crate) mod reference;
 mod topics;
 
@@ -27,6 +29,9 @@ pub(crate) fn print(
     root.build();
     let path = if path == ["help"] { &[] } else { path };
     let mut command = command_line::command_at(&root, path).clone();
+    if is_quorate && path.is_empty() {
+        command = groups::with_groups(command);
+    }
     let text = if is_long {
         command.render_long_help()
     } else {
