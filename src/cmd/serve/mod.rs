@@ -10,6 +10,7 @@
 //! - [`settings`] holds their values, and reads the command line.
 //! - [`sources`] adds the environment or the configuration file.
 //! - [`config`] checks the values together, and converts them.
+//! - [`welcome`] has the text of a first start on a terminal.
 //! - [`signals`] stops the server, and [`restart`] starts it again for a repair.
 //!
 //! Exit codes: 0 after a normal stop, for help and for the version; 2 for a mistake on the command
@@ -26,6 +27,7 @@ mod settings;
 mod signals;
 mod sources;
 mod version;
+mod welcome;
 
 use std::{
     ffi::OsString,
@@ -124,8 +126,17 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
     let signalled = signals::watch(stop.clone())?;
     open_files::raise_limit();
     memory::keep_small();
+    let is_first_start = !server.data_dir.join("member").exists();
+    let shows_welcome = is_first_start && is_for_person && is_terminal(&LogOutput::Stderr);
+    let welcomed = shows_welcome.then(|| server.clone());
     let hooks = startup::Hooks {
-        ready: Box::new(|_client_urls| notify_ready()),
+        ready: Box::new(move |client_urls: Vec<String>| {
+            notify_ready();
+            if let Some(text) = welcomed.and_then(|server| welcome::text(&server, &client_urls)) {
+                // A paused terminal must not block the server's thread.
+                std::thread::spawn(move || print_error(&text));
+            }
+        }),
         set_log_level: Some(set_log_level),
         initial_snapshot: initial_restore::fetcher(&settings)?,
     };

@@ -1,5 +1,6 @@
 //! Runs commands in a pseudo-terminal, and tests the output that only terminals get.
 
+mod first_start;
 mod shell;
 
 use std::process::Stdio;

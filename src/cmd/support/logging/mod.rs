@@ -105,6 +105,11 @@ impl LogLayer {
         if !is_wanted && *metadata.level() != tracing::Level::ERROR {
             return false;
         }
+        // A person at a terminal sees the routine messages of Raft only at the level debug.
+        let is_raft_routine = target == "raft" && *metadata.level() == tracing::Level::INFO;
+        if is_raft_routine && matches!(self.format, LogFormat::Terminal { .. }) {
+            return *self.level.read() == Level::Debug;
+        }
         let shows_only_exits = *self.level.read() == Level::Fatal;
         !shows_only_exits && *metadata.level() <= self.filter()
     }
@@ -272,6 +277,19 @@ mod tests {
         });
         assert_eq!(text.lines().count(), 3);
         assert!(text.contains("trouble") && text.contains("became leader"));
+    }
+
+    #[test]
+    fn terminal_gets_routine_messages_of_raft_only_at_level_debug() {
+        let emit = || {
+            tracing::info!(target: "raft", "cannot campaign");
+            tracing::error!(target: "raft", "trouble");
+        };
+        let lines = |level, format| logged(level, format, emit).lines().count();
+        let terminal = LogFormat::Terminal { colour: false };
+        assert_eq!(lines(Level::Info, terminal), 1);
+        assert_eq!(lines(Level::Debug, terminal), 2);
+        assert_eq!(lines(Level::Info, LogFormat::Json), 2);
     }
 
     #[test]

@@ -30,13 +30,20 @@ const KEY_NAME: &str = "key.pem";
 pub(super) const BACKDATED: Duration = Duration::hours(1);
 const DAYS_PER_YEAR: i64 = 365;
 
+impl AutoTls {
+    /// Returns the paths of the generated certificate and its key.
+    pub fn files(&self) -> IdentityFiles {
+        IdentityFiles {
+            cert: self.dir.join(CERT),
+            key: self.dir.join(KEY_NAME),
+        }
+    }
+}
+
 /// Returns the certificate in the directory. Creates a new one if it is missing, unusable or about
 /// to expire.
 pub(crate) fn load_or_create(auto: &AutoTls) -> Result<IdentityFiles, TlsError> {
-    let files = IdentityFiles {
-        cert: auto.dir.join(CERT),
-        key: auto.dir.join(KEY_NAME),
-    };
+    let files = auto.files();
     let now = (clock::unix_millis() / 1000).cast_signed();
     if !is_usable(&files, now) {
         create(auto, &files, now)?;
