@@ -28,7 +28,7 @@ use super::{
 };
 use crate::{
     api::http::log_level::SetLogLevel,
-    config::ServerConfig,
+    config::{ListenUrl, ServerConfig},
     listener::{grpc::call_metrics, traces::Traces},
     peer::{Outbox, Transport},
     runtime::{background::return_free_memory, clock::now},
@@ -198,20 +198,15 @@ fn serve(
     let serving = ports.serve(config, &member, &monitoring, &is_open, stop, runtimes);
     let outbox = Arc::clone(member.outbox());
     let on_ready = Arc::clone(&hooks.ready);
-    let ready = move || on_ready(grpc_urls);
+    let stopping = stop.clone();
+    let listening = [
+        config.listen_client.clone(),
+        config.listen_client_http.clone(),
+    ]
+    .concat();
+    let open = move || announce_ready(&stopping, &opened, &listening, || on_ready(grpc_urls));
     let manager = managed.as_ref().map(|it| Arc::clone(&it.manager));
-    jobs.spawn(
-        open_for_clients(
-            config.clone(),
-            server,
-            outbox,
-            manager,
-            is_restart,
-            opened,
-            ready,
-        )
-        .boxed(),
-    );
+    jobs.spawn(open_for_clients(config.clone(), server, outbox, manager, is_restart, open).boxed());
 
     return_free_memory();
     let running = async {
@@ -295,8 +290,7 @@ async fn open_for_clients(
     outbox: Arc<Outbox>,
     manager: Option<Arc<Manager>>,
     is_restart: bool,
-    opened: watch::Sender<bool>,
-    ready: impl FnOnce(),
+    open: impl FnOnce(),
 ) {
     publish(
         &server,
@@ -333,19 +327,28 @@ async fn open_for_clients(
         ?client_urls,
         "published local member to cluster through raft"
     );
+    open();
+}
+
+/// Opens the client ports and reports it, unless a fault or a signal has begun the stop.
+fn announce_ready(
+    stop: &CancellationToken,
+    opened: &watch::Sender<bool>,
+    listening: &[ListenUrl],
+    ready: impl FnOnce(),
+) {
+    if stop.is_cancelled() {
+        return;
+    }
     opened.send_replace(true);
     tracing::info!("ready to serve client requests");
-    log_client_addresses(&config);
+    log_client_addresses(listening);
     ready();
 }
 
 /// Logs etcd's line for each client address. Scripts wait for these lines.
-fn log_client_addresses(config: &ServerConfig) {
-    for url in config
-        .listen_client
-        .iter()
-        .chain(&config.listen_client_http)
-    {
+fn log_client_addresses(listening: &[ListenUrl]) {
+    for url in listening {
         let address = url
             .text
             .split_once("://")
@@ -363,5 +366,24 @@ fn log_client_addresses(config: &ServerConfig) {
                 "serving client traffic insecurely; this is strongly discouraged!"
             );
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stopping_member_does_not_become_ready() {
+        let stop = CancellationToken::new();
+        let announce = || {
+            let (opened, is_open) = watch::channel(false);
+            let mut is_reported = false;
+            announce_ready(&stop, &opened, &[], || is_reported = true);
+            (*is_open.borrow(), is_reported)
+        };
+        assert_eq!(announce(), (true, true));
+        stop.cancel();
+        assert_eq!(announce(), (false, false));
     }
 }
