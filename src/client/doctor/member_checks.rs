@@ -1,5 +1,7 @@
 //! The checks of a single member. Times are in seconds. `docs/doctor.md` lists the thresholds.
 
+use quorate_net::tls::check::relative_time;
+
 use super::{
     facts::{Certificate, Facts},
     finding::{Finding, Verdict, millis},
@@ -234,7 +236,7 @@ fn certificates(member: &Facts) -> Option<Verdict> {
     let evidence = if days < 0.0 {
         format!("{file} has expired")
     } else {
-        format!("{file} expires in {days:.0} days")
+        format!("{file} expires {}", relative_time(*time_left as i64))
     };
     let remedy = "Replace the file with a renewed one. `quorate cert check` tests it.";
     Some(

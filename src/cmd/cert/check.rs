@@ -7,7 +7,7 @@ use quorate_core::{
     config::{UrlAddress, parse_url},
     runtime::clock,
 };
-use quorate_net::tls::check::{CheckRequest, Report, check};
+use quorate_net::tls::check::{CheckRequest, Report, check, relative_time};
 use serde_json::{Value, json};
 
 use crate::cmd::support::{
@@ -118,7 +118,7 @@ fn text(report: &Report, now: i64) -> String {
         } else {
             "certificate"
         };
-        let days = (certificate.not_after - now).div_euclid(SECS_PER_DAY);
+        let when = relative_time(certificate.not_after - now);
         let names = if certificate.names.is_empty() {
             String::new()
         } else {
@@ -126,7 +126,7 @@ fn text(report: &Report, now: i64) -> String {
         };
         let _ = writeln!(
             text,
-            "{}: {kind} \"{}\"{names}, by \"{}\", until {} ({days} days)",
+            "{}: {kind} \"{}\"{names}, by \"{}\", until {} ({when})",
             certificate.file.display(),
             certificate.subject,
             certificate.issuer,

@@ -32,17 +32,34 @@ pub(crate) fn check_dates(report: &mut Report, unix_secs: i64, usable: Usable) {
             DateWarning::Expired => "expired",
         };
         let what = describe(&report.certificates, expiry, warning);
-        let days = (expiry.until - unix_secs).div_euclid(24 * 3600);
+        let when = relative_time(expiry.until - unix_secs);
         let text = match warning {
             DateWarning::NotYetValid => format!("{what} is not valid yet"),
-            DateWarning::ExpiresSoon => format!("{what} expires in {days} days"),
-            DateWarning::Expired => format!("{what} has expired {} days ago", -days),
+            DateWarning::ExpiresSoon => format!("{what} expires {when}"),
+            DateWarning::Expired => format!("{what} expired {when}"),
         };
         report.findings.push(Finding {
             is_error,
             problem,
             text,
         });
+    }
+}
+
+/// Describes the time `secs` from now in its largest whole unit: "in 2 days" or "1 hour ago".
+pub fn relative_time(secs: i64) -> String {
+    let distance = secs.unsigned_abs();
+    let (count, unit) = match distance {
+        0..60 => (distance, "second"),
+        60..3600 => (distance / 60, "minute"),
+        3600..86_400 => (distance / 3600, "hour"),
+        _ => (distance / 86_400, "day"),
+    };
+    let plural = if count == 1 { "" } else { "s" };
+    if secs < 0 {
+        format!("{count} {unit}{plural} ago")
+    } else {
+        format!("in {count} {unit}{plural}")
     }
 }
 
@@ -61,5 +78,19 @@ fn describe(certificates: &[CertificateFacts], expiry: &Expiry, warning: DateWar
     match found {
         Some(found) if of_file.len() > 1 => format!("the {kind} \"{}\" in {file}", found.subject),
         _ => format!("the {kind} in {file}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_have_their_largest_whole_unit() {
+        assert_eq!(relative_time(-1), "1 second ago");
+        assert_eq!(relative_time(-86_401), "1 day ago");
+        assert_eq!(relative_time(60), "in 1 minute");
+        assert_eq!(relative_time(86_399), "in 23 hours");
+        assert_eq!(relative_time(2 * 86_400), "in 2 days");
     }
 }

@@ -19,6 +19,7 @@ use self::{
     revocation::{check_list_without_bundle, check_revoked},
 };
 pub use self::{
+    dates::relative_time,
     report::{CertificateFacts, Finding, Report},
     request::CheckRequest,
 };
