@@ -214,6 +214,46 @@ async fn candidate_with_expired_lease_does_not_lead() {
 }
 
 #[tokio::test]
+async fn failed_campaign_revokes_its_lease() {
+    if ServerCommand::is_reference_server() {
+        return;
+    }
+    let cluster = Cluster::single().await;
+    let mut client = RecordingClient::new(&cluster.members[0].endpoint()).await;
+    client.grant(&[0x11]).await;
+    client.campaign("first", "e", 0x11, "v").await.unwrap();
+    let mut election = client.election.clone();
+    let request = CampaignRequest {
+        name: "e".into(),
+        ..Default::default()
+    };
+    let waiting = tokio::spawn(async move { election.campaign(request).await });
+    wait_until("the second candidate waits", async || {
+        client.all().await.kvs.len() == 2
+    })
+    .await;
+    let mut queue = client.all().await.kvs;
+    // The candidate's key is deleted first. The next revision then ends its wait.
+    queue.sort_by_key(|kv| -kv.create_revision);
+    for kv in queue {
+        client
+            .unlock("any key", &String::from_utf8_lossy(&kv.key))
+            .await;
+    }
+    let ended = tokio::time::timeout(DEADLINE, waiting).await.unwrap();
+    assert_eq!(
+        ended.unwrap().unwrap_err().message(),
+        "election: session is expired"
+    );
+    let left = client
+        .clients
+        .lease
+        .lease_leases(LeaseLeasesRequest {})
+        .await;
+    assert_eq!(left.unwrap().into_inner().leases.len(), 1);
+}
+
+#[tokio::test]
 async fn cancelled_lock_request_revokes_its_lease() {
     let cluster = Cluster::single().await;
     let mut client = RecordingClient::new(&cluster.members[0].endpoint()).await;

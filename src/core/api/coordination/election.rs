@@ -101,7 +101,7 @@ impl election_server::Election for ElectionService {
 
 /// Runs a campaign until the client is the leader.
 ///
-/// The key remains only if the client receives the response, or was the leader before.
+/// The key remains only if the client learns that it leads, or was the leader before.
 async fn campaign(
     client: CallerClient,
     request: CampaignRequest,
@@ -128,17 +128,18 @@ async fn campaign(
         rev: revision,
         lease: entry.lease,
     };
-    let answer = |()| CampaignResponse {
+    let answer = CampaignResponse {
         header: Some(header),
         leader: Some(leader),
     };
-    let delivered = match outcome {
-        Some(outcome) => responder.send(outcome.map(answer)),
-        None => false,
+    let withdraw = async {
+        if !was_leader {
+            queue::leave(&client, &entry, revision, LeaseOwner::of_request(lease)).await;
+        }
     };
-    if !delivered && !was_leader {
-        queue::leave(&client, &entry, revision, LeaseOwner::of_request(lease)).await;
-    }
+    responder
+        .finish(outcome.map(|won| won.map(|()| answer)), withdraw)
+        .await;
 }
 
 /// Waits until the key is the first in the queue. If the key existed before, updates its value

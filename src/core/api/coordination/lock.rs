@@ -64,26 +64,23 @@ async fn lock(client: CallerClient, request: LockRequest, mut responder: Respond
     let outcome = responder
         .unless_disconnected(wait_until_first(&client, &entry, joined))
         .await;
-    let client_has_lock = match outcome {
-        Some(Ok(header)) => responder.send(Ok(LockResponse {
-            header: Some(header),
-            key: entry.key.clone(),
-        })),
-        Some(Err(status)) => {
-            responder.send(Err(status));
-            false
-        }
-        None => false,
+    let answer = |header| LockResponse {
+        header: Some(header),
+        key: entry.key.clone(),
     };
-    if !client_has_lock && !was_holder {
-        queue::leave(
-            &client,
-            &entry,
-            revision,
-            LeaseOwner::of_request(request.lease),
-        )
-        .await;
-    }
+    let outcome = outcome.map(|acquired| acquired.map(answer));
+    let withdraw = async {
+        if !was_holder {
+            queue::leave(
+                &client,
+                &entry,
+                revision,
+                LeaseOwner::of_request(request.lease),
+            )
+            .await;
+        }
+    };
+    responder.finish(outcome, withdraw).await;
 }
 
 /// Waits until the key is the first in the queue.

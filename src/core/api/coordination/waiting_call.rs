@@ -25,6 +25,29 @@ impl<T> Responder<T> {
     pub(crate) fn send(self, answer: Result<T, Status>) -> bool {
         self.0.send(answer).is_ok()
     }
+
+    /// Sends the outcome of [`Self::unless_disconnected`]. Runs `undo` unless the client receives a
+    /// success.
+    ///
+    /// An error is sent after `undo`, which could otherwise undo the client's next attempt.
+    pub(crate) async fn finish(
+        self,
+        outcome: Option<Result<T, Status>>,
+        undo: impl Future<Output = ()>,
+    ) {
+        match outcome {
+            Some(Ok(answer)) => {
+                if !self.send(Ok(answer)) {
+                    undo.await;
+                }
+            }
+            Some(Err(status)) => {
+                undo.await;
+                self.send(Err(status));
+            }
+            None => undo.await,
+        }
+    }
 }
 
 /// Runs a call on a separate task, so that it can clean up after the client has disconnected.
@@ -70,6 +93,20 @@ mod tests {
             "the call is dropped here"
         );
         seen.await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn failed_call_is_undone_before_the_client_gets_the_error() {
+        let (sender, mut answer) = oneshot::channel::<Result<(), Status>>();
+        let mut was_answered = None;
+        let undo = async {
+            was_answered = Some(answer.try_recv().is_ok());
+        };
+        Responder(sender)
+            .finish(Some(Err(Status::unknown("failed"))), undo)
+            .await;
+        assert_eq!(was_answered, Some(false));
+        assert_eq!(answer.await.unwrap().unwrap_err().message(), "failed");
     }
 
     #[tokio::test]
