@@ -38,6 +38,7 @@ mod client;
 mod commands;
 #[expect(dead_code, reason = "each suite uses only a part of the helpers")]
 mod common;
+mod compatibility;
 mod conformance;
 mod conformance_cli;
 mod crash;

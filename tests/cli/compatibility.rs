@@ -1,0 +1,119 @@
+//! Opens the files of each release, as `docs/compatibility.md` promises.
+//!
+//! `data/releases/make.py` has made the files, and has recorded the release's answers about their
+//! content. This build must give the same answers. It may add fields to them.
+
+use std::{collections::BTreeMap, fs, path::Path};
+
+use serde_json::{Value, json};
+
+use crate::common::{
+    Cluster, Member, ServerCommand,
+    blocking::{make_dir, quorate, run},
+};
+
+const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/data/releases");
+
+#[test]
+fn this_version_has_fixtures() {
+    let folder = Path::new(RELEASES).join(env!("CARGO_PKG_VERSION"));
+    assert!(folder.is_dir(), "run make.py in {RELEASES}");
+}
+
+#[tokio::test]
+async fn killed_directory_of_each_release_opens() {
+    check_releases(|files, member| fs::rename(files.join("killed"), &member.data_dir).unwrap())
+        .await;
+}
+
+#[tokio::test]
+async fn snapshot_of_each_release_is_restored() {
+    check_releases(|files, member| {
+        let snapshot = files.join("snapshot.db").display().to_string();
+        make_dir(&["snapshot", "restore", &snapshot], member);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn backup_of_each_release_is_restored() {
+    check_releases(|files, member| {
+        let backup = files.join("backup").display().to_string();
+        quorate(&["backup", "verify", &backup]);
+        make_dir(&["backup", "restore", &backup, "--keep-revision"], member);
+    })
+    .await;
+}
+
+#[test]
+fn answers_may_only_gain_fields() {
+    let recorded = json!([{"a": 1}]);
+    assert!(includes(&json!([{"a": 1, "b": 2}]), &recorded));
+    for changed in [json!([{"a": 2}]), json!([{"b": 1}]), json!([])] {
+        assert!(!includes(&changed, &recorded), "{changed}");
+    }
+}
+
+/// Starts a member for each release, and checks its content. `prepare` makes its data directory
+/// from the folder with the unpacked files.
+async fn check_releases(prepare: impl Fn(&Path, &Member)) {
+    let paths = fs::read_dir(RELEASES)
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    for release in paths.filter(|path| path.is_dir()) {
+        let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
+        let archive = release.join("files.tar.gz");
+        let folder = cluster.dir().to_str().unwrap();
+        run(
+            Path::new("tar"),
+            &["-xzf", archive.to_str().unwrap(), "-C", folder],
+        );
+        prepare(cluster.dir(), &cluster.members[0]);
+        cluster.members[0].restart().await;
+        check_answers(&release, &cluster.members[0]);
+    }
+}
+
+fn check_answers(release: &Path, member: &Member) {
+    let endpoints = format!("--endpoints={}", member.endpoint());
+    let ask = |line: &str| -> Value {
+        let mut words = vec![
+            endpoints.as_str(),
+            "--dial-timeout=60s",
+            "--command-timeout=60s",
+            "--write-out=json",
+        ];
+        words.extend(line.split(' '));
+        serde_json::from_str(&quorate(&words)).unwrap()
+    };
+    let text = fs::read_to_string(release.join("answers.json")).unwrap();
+    let answers: BTreeMap<String, Value> = serde_json::from_str(&text).unwrap();
+    assert!(!answers.is_empty());
+    for (line, recorded) in answers {
+        let found = ask(&line);
+        assert!(
+            includes(&found, &recorded),
+            "{}: `{line}` printed\n{found}\ninstead of\n{recorded}",
+            release.display()
+        );
+    }
+    let written = ask("--user=root:fixture put /last again --prev-kv");
+    assert_eq!(written["prev_kv"]["version"], 1);
+}
+
+/// Whether `found` equals `recorded`, except for additional fields.
+fn includes(found: &Value, recorded: &Value) -> bool {
+    match (found, recorded) {
+        (Value::Object(found), Value::Object(recorded)) => recorded
+            .iter()
+            .all(|(name, old)| found.get(name).is_some_and(|new| includes(new, old))),
+        (Value::Array(found), Value::Array(recorded)) => {
+            found.len() == recorded.len()
+                && found
+                    .iter()
+                    .zip(recorded)
+                    .all(|(new, old)| includes(new, old))
+        }
+        _ => found == recorded,
+    }
+}
