@@ -4,15 +4,16 @@
 //! an entry does gets the next format number, and behaves as before until the cluster has that
 //! format. One entry raises it, after every member has reported that it knows the format.
 //!
-//! A new command needs a new format too, because members that do not know it would stop.
+//! A new command needs a new format too, because members that do not know it would stop. So does
+//! a new field between members that the receiver must not ignore.
 
 use quorate_storage::backend::{BackendError, Result};
 
 /// The oldest format that this build applies. A cluster follows its rules until an entry sets a
 /// format. Members and states with a lower one are refused.
-pub const OLDEST_FORMAT: u32 = 4;
+pub const OLDEST_FORMAT: u32 = 5;
 /// The newest format that this build knows.
-pub const FORMAT: u32 = 4;
+pub const FORMAT: u32 = 5;
 
 /// The command that raises the format of the cluster.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -24,7 +25,7 @@ pub struct FormatChange {
     pub members: Vec<u64>,
 }
 
-/// Returns the format in the version that a member reports, such as `3.7.5+4`. 0 if it has none.
+/// Returns the format in the version that a member reports, such as `3.7.5+5`. 0 if it has none.
 pub fn format_of(version: &str) -> u32 {
     version
         .split_once('+')

@@ -10,8 +10,9 @@ use super::{
     paths::{IDENTITY, UNFINISHED, log_files, member_dir},
 };
 
-/// Version of the files in a data directory. Raise it whenever their meaning changes.
-pub(super) const LAYOUT: u32 = 7;
+/// Version of the files in a data directory. Raise it whenever their meaning changes, and keep
+/// reading those of all releases (`docs/compatibility.md`).
+pub(super) const LAYOUT: u32 = 8;
 
 /// The identity of this member. Written when the directory is first used, and never changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
