@@ -205,6 +205,8 @@ pub struct ServerConfig {
     pub auto_disarm_nospace: bool,
     /// Compress new records on disk.
     pub compression: bool,
+    /// Compress the batches of entries that are sent to other members.
+    pub peer_compression: bool,
     /// Record the latency of every gRPC call.
     pub metrics_extensive: bool,
     /// `None` sends no traces.
@@ -404,6 +406,7 @@ impl Default for ServerConfig {
             auto_repair: false,
             auto_disarm_nospace: true,
             compression: true,
+            peer_compression: true,
             lease_checkpoint: false,
             metrics_extensive: false,
             tracing: None,

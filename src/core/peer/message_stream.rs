@@ -103,8 +103,9 @@ impl MessageStream {
 
     fn poll_return_path(&mut self, context: &mut Context<'_>) -> Poll<wire::Batch> {
         self.open_return_path();
-        if let ReturnPath::Open(_, outgoing) = &mut self.return_path {
+        if let ReturnPath::Open(peer, outgoing) = &mut self.return_path {
             match std::task::ready!(Pin::new(outgoing).poll_next(context)) {
+                Some(batch) if !peer.dialer.compresses => return Poll::Ready(batch),
                 Some(batch) => return Poll::Ready(compress(batch, &mut self.compressor)),
                 None => self.close_return_path(),
             }

@@ -243,6 +243,7 @@ impl RunningMember {
             own_urls,
         )
         .with_source_address(config.peer_source_address)
+        .with_compression(config.peer_compression)
         .with_heartbeat_interval(config.heartbeat_interval)
         .with_election_timeout(config.election_timeout);
         let origin = if state.is_etcd_mode() {

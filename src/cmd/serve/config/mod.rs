@@ -202,6 +202,7 @@ fn config_without_tls(
         auto_repair: settings.get(flags::AUTO_REPAIR),
         auto_disarm_nospace: settings.get(flags::AUTO_DISARM_NOSPACE),
         compression: settings.get(flags::COMPRESSION),
+        peer_compression: settings.get(flags::PEER_COMPRESSION),
         metrics_extensive: settings.get(flags::METRICS) == "extensive",
         tracing: tracing(settings)?,
         auth: users::auth_config(settings, warnings)?,

@@ -350,6 +350,8 @@ flags! {
             "Replace damaged data by that of the other members, without an operator";
         AUTO_DISARM_NOSPACE: bool = "true", "Disarm the NOSPACE alarm when there is space again";
         COMPRESSION: bool = "true", "Compress new values on disk if that saves a third";
+        PEER_COMPRESSION: bool = "true",
+            "Compress the batches of entries that this member sends to other members";
         COMPACTION_BATCH_LIMIT: i64 = "0",
             "Limit the revisions that one step of a compaction removes; 0 means 1000",
             no_effect(COMPACTS_IN_STEPS);

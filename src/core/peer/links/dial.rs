@@ -53,6 +53,8 @@ pub(crate) struct Dialer {
     pub tls: Option<Arc<ClientTls>>,
     /// The local address of connections; `None` lets the system choose.
     pub source_address: Option<IpAddr>,
+    /// Whether this member compresses the batches that it sends. It always accepts such batches.
+    pub compresses: bool,
     pub directories: Arc<Directories>,
     pub moved_members: Arc<MovedMembers>,
 }

@@ -79,7 +79,14 @@ pub(super) async fn open_stream(
     let mut client = dialled.client.clone();
     let mut compressor = BatchCompressor::default();
     let batches = peer.queue(stream).attach();
-    let outgoing = batches.map(move |batch| compress(batch, &mut compressor));
+    let compresses = peer.dialer.compresses;
+    let outgoing = batches.map(move |batch| {
+        if compresses {
+            compress(batch, &mut compressor)
+        } else {
+            batch
+        }
+    });
     if stream == Route::Replicate {
         in_time(peer, &dialled.url, client.replicate(outgoing)).await
     } else {

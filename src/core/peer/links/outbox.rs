@@ -104,6 +104,7 @@ impl Outbox {
             attempt_timeout: ATTEMPT_TIMEOUT_MIN,
             tls: None,
             source_address: None,
+            compresses: true,
             directories: Arc::new(Directories::unknown()),
             moved_members: Arc::default(),
         };
@@ -126,6 +127,11 @@ impl Outbox {
 
     pub(crate) fn with_source_address(mut self, address: Option<IpAddr>) -> Self {
         self.dialer.source_address = address;
+        self
+    }
+
+    pub(crate) fn with_compression(mut self, compresses: bool) -> Self {
+        self.dialer.compresses = compresses;
         self
     }
 

@@ -364,6 +364,7 @@ fn caller(ids: Ids) -> Dialer {
         attempt_timeout: super::link_limits::ATTEMPT_TIMEOUT_MIN,
         tls: None,
         source_address: None,
+        compresses: true,
         directories: Arc::new(Directories::unknown()),
         moved_members: Arc::default(),
     }
