@@ -23,6 +23,8 @@ use crate::revision::Revision;
 
 /// Memory of a version besides its record, in bytes.
 const VERSION_BYTES: usize = 260;
+/// Memory of a changed row of a small table besides its key and value, in bytes.
+const SMALL_ROW_BYTES: usize = 80;
 /// Words of a [`KeyFilter`]. With 50,000 keys, it takes about 3 % of the others for changed.
 const FILTER_WORDS: usize = 8192;
 
@@ -250,20 +252,29 @@ impl Generation {
     pub fn delete_small_rows(&self, table: Table, keys: impl Iterator<Item = impl AsRef<[u8]>>) {
         let mut small = self.small.lock();
         for key in keys {
-            small.insert((table, key.as_ref().into()), None);
+            self.change_small(&mut small, table, key.as_ref(), None);
         }
     }
 
     /// Sets a row of a small table.
     pub fn put_small(&self, table: Table, key: &[u8], value: &[u8]) {
-        self.small
-            .lock()
-            .insert((table, key.into()), Some(value.into()));
+        self.change_small(&mut self.small.lock(), table, key, Some(value));
     }
 
     /// Removes a row of a small table.
     pub fn delete_small(&self, table: Table, key: &[u8]) {
-        self.small.lock().insert((table, key.into()), None);
+        self.change_small(&mut self.small.lock(), table, key, None);
+    }
+
+    /// Sets or removes a row, and counts its memory instead of that of an earlier change.
+    fn change_small(&self, small: &mut SmallRows, table: Table, key: &[u8], value: Option<&[u8]>) {
+        let bytes =
+            |value: Option<&[u8]>| SMALL_ROW_BYTES + key.len() + value.map_or(0, <[u8]>::len);
+        self.bytes.fetch_add(bytes(value), Atomic::Relaxed);
+        if let Some(earlier) = small.insert((table, key.into()), value.map(Box::from)) {
+            self.bytes
+                .fetch_sub(bytes(earlier.as_deref()), Atomic::Relaxed);
+        }
     }
 
     /// The layers, oldest first.
@@ -470,5 +481,16 @@ mod tests {
             ]
         );
         assert!(generation.get(&"j".into(), 9).is_none());
+    }
+
+    #[test]
+    fn each_small_row_counts_once_with_its_last_value() {
+        let generation = Generation::default();
+        generation.put_small(Table::Lease, b"a", &[0; 500]);
+        generation.put_small(Table::Lease, b"a", &[0; 20]);
+        assert_eq!(generation.bytes(), SMALL_ROW_BYTES + 21);
+        generation.delete_small(Table::Lease, b"a");
+        generation.delete_small_rows(Table::Attach, [b"a", b"b"].into_iter());
+        assert_eq!(generation.bytes(), 3 * (SMALL_ROW_BYTES + 1));
     }
 }
