@@ -36,10 +36,11 @@ impl Preload {
     }
 
     /// Reads the file until its end, or until the store is closed. Returns the number of bytes.
+    /// Calls `pause` after each chunk of 1 MiB.
     ///
     /// # Errors
     /// When the file cannot be read.
-    pub fn run(self) -> io::Result<u64> {
+    pub fn run(self, mut pause: impl FnMut()) -> io::Result<u64> {
         let length = self.file.metadata()?.len();
         let mut at = 0;
         while at < length && Arc::strong_count(&self.is_running) > 1 {
@@ -58,6 +59,7 @@ impl Preload {
                 break;
             }
             at = end;
+            pause();
         }
         Ok(at)
     }
@@ -82,8 +84,11 @@ mod tests {
         lmdb.commit(&mut |batch| batch.put(Table::Meta, b"k", &value))
             .unwrap();
         let [first, second] = [(); 2].map(|()| lmdb.preload().unwrap().unwrap());
-        assert_eq!(first.run().unwrap(), path.metadata().unwrap().len());
+        let mut pauses = 0;
+        let bytes = first.run(|| pauses += 1).unwrap();
+        assert_eq!(bytes, path.metadata().unwrap().len());
+        assert_eq!(pauses, bytes.div_ceil(super::CHUNK_BYTES));
         drop(lmdb);
-        assert_eq!(second.run().unwrap(), 0);
+        assert_eq!(second.run(|| {}).unwrap(), 0);
     }
 }

@@ -3,13 +3,16 @@
 //! A row's checksum shows that the row is right, but not that it is the right row. So a scan also
 //! checks the layout of each leaf, and the row before its start.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    cell::RefCell,
+    sync::{Arc, atomic::Ordering},
+};
 
 use super::{
     super::{BackendError, Dictionaries, DurableRead, NodeCache, Result, Row, Rows, Table, pages},
     environment::{Commit, Environment, OpenFile, Readers, fault, page_error},
     raw::{MappedRow, MappedRows, RawValue, ReadTxn, Tree},
-    read_ahead::{ReadAhead, read_around},
+    read_ahead::{ListReadAhead, ReadAhead, read_around},
     rows::{checked_joined_row, checked_row},
 };
 
@@ -20,6 +23,7 @@ pub(super) struct LmdbRead {
     readers: Arc<Readers>,
     /// Marks the commit as being read.
     commit: Arc<Commit>,
+    read_ahead: RefCell<ListReadAhead>,
 }
 
 impl Drop for LmdbRead {
@@ -47,11 +51,21 @@ impl LmdbRead {
             file: Arc::clone(file),
             readers: Arc::clone(readers),
             commit,
+            read_ahead: RefCell::default(),
         })
     }
 
     pub(super) fn txn(&self) -> &ReadTxn {
         self.txn.as_ref().expect("only dropping takes it")
+    }
+
+    /// Requests the pages near a record, if they are likely to be needed.
+    fn read_near(&self, record: &[u8]) {
+        if self.file.is_preloading.load(Ordering::Relaxed) {
+            read_around(record);
+        } else {
+            self.read_ahead.borrow_mut().visit(record);
+        }
     }
 
     /// Returns the rows of one tree from `from` on.
@@ -110,8 +124,8 @@ impl DurableRead for LmdbRead {
             let found =
                 RawValue::get(self.txn(), tree, key).map_err(fault(&self.file.place, "read"))?;
             if let Some(value) = found {
-                if table == Table::Record && self.file.is_preloading.load(Ordering::Relaxed) {
-                    read_around(value.bytes());
+                if table == Table::Record {
+                    self.read_near(value.bytes());
                 }
                 return self.file.checked_value(table, key, value).map(Some);
             }

@@ -1,4 +1,4 @@
-//! Reads ahead of a scan whose pages follow each other in the file.
+//! Reads ahead of a scan or a list whose pages follow each other in the file.
 //!
 //! The system's read-ahead is turned off, because it would slow down reads of single keys. Without
 //! any, a scan of data that is not cached waits for the disk at each page.
@@ -13,6 +13,11 @@ pub(super) const STEP_BYTES: usize = 128 << 10;
 const AHEAD_BYTES_MAX: usize = 2 << 20;
 /// The size of the blocks of [`read_around`].
 const AROUND_BYTES: usize = 512 << 10;
+/// Records within this distance are neighbours. On a disk with 3,000 operations and 125 MB a
+/// second, one operation costs as much as 40 KiB.
+const GAP_BYTES_MAX: usize = 16 << 10;
+/// A list reads ahead after this many neighbours in a row. So short lists make no system call.
+const NEIGHBOURS_MIN: usize = 32;
 
 /// The recent addresses of one scan.
 #[derive(Default)]
@@ -44,15 +49,51 @@ impl ReadAhead {
         if self.sequential < STEP_BYTES {
             return 0..0;
         }
-        if !self.requested.contains(&at) {
-            let start = at - at % STEP_BYTES;
-            self.requested = start..start;
-        }
-        let start = self.requested.end;
         let ahead = (4 * self.sequential).min(AHEAD_BYTES_MAX);
-        self.requested.end = start.max((at + ahead).next_multiple_of(STEP_BYTES));
-        start..self.requested.end
+        extend(&mut self.requested, at, at + ahead)
     }
+}
+
+/// The recent records that one transaction has looked up. A list does that in the order of
+/// revisions, so records that were written together follow each other.
+#[derive(Default)]
+pub(super) struct ListReadAhead {
+    end: usize,
+    neighbours: usize,
+    requested: Range<usize>,
+}
+
+impl ListReadAhead {
+    /// Notes a record in the memory map, and requests the block in which the next one is expected.
+    pub(super) fn visit(&mut self, record: &[u8]) {
+        let wanted = self.next_request(record.as_ptr().addr(), record.len());
+        for start in wanted.step_by(STEP_BYTES) {
+            request(start, STEP_BYTES);
+        }
+    }
+
+    /// Notes a read at address `at`, and returns the addresses to request now, which may be none.
+    fn next_request(&mut self, at: usize, bytes: usize) -> Range<usize> {
+        let is_neighbour = at.abs_diff(self.end) <= GAP_BYTES_MAX;
+        self.neighbours = if is_neighbour { self.neighbours + 1 } else { 0 };
+        // The length is not checked yet, and may be damaged.
+        self.end = at + bytes.min(AHEAD_BYTES_MAX);
+        if self.neighbours < NEIGHBOURS_MIN {
+            return 0..0;
+        }
+        extend(&mut self.requested, at, self.end + GAP_BYTES_MAX)
+    }
+}
+
+/// Makes `requested` cover the addresses from `at` to `end` in whole steps. Returns the new part.
+fn extend(requested: &mut Range<usize>, at: usize, end: usize) -> Range<usize> {
+    if !requested.contains(&at) {
+        let start = at - at % STEP_BYTES;
+        *requested = start..start;
+    }
+    let start = requested.end;
+    requested.end = start.max(end.next_multiple_of(STEP_BYTES));
+    start..requested.end
 }
 
 /// Requests the block of the memory map in which `bytes` begin.
@@ -89,5 +130,18 @@ mod tests {
         assert_eq!(requested(20, 4096), 0);
         assert_eq!(requested(1024, 1 << 20), 0);
         assert_eq!(requested(1024, 4096), 1024 * 4096 + AHEAD_BYTES_MAX);
+    }
+
+    #[test]
+    fn only_long_lists_of_neighbours_read_ahead() {
+        let requested = |records: usize, distance: usize| -> usize {
+            let mut list = ListReadAhead::default();
+            (0..records)
+                .map(|record| list.next_request(record * distance, 600).len())
+                .sum()
+        };
+        assert_eq!(requested(20, 1024), 0);
+        assert_eq!(requested(1024, 64 << 10), 0);
+        assert_eq!(requested(1024, 4096), 1024 * 4096 + STEP_BYTES);
     }
 }
