@@ -163,7 +163,15 @@ fn explain(wanted: &Restore, restored: &Restored) {
         revision,
         seen_revision,
         alarms,
+        is_from_state_file,
     } = restored;
+    if *is_from_state_file {
+        note(format_args!(
+            "Warning: this database file of a member ends at revision {data_revision}; if the \
+             member was running or had crashed, about the last 31 s of writes may be only in its \
+             log; `quorate recover` on its data directory keeps them"
+        ));
+    }
     for (kind, member) in alarms {
         if let Some(alarm) = kind.public_type() {
             note(format_args!(
