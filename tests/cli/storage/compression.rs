@@ -3,7 +3,9 @@
 use std::fs;
 
 use crate::common::{
-    Clients, Cluster, put, range_all,
+    Clients, Cluster, ServerCommand,
+    faults::network::Network,
+    put, range_all,
     storage::{compact_all, delete_op, put_op, run, txn},
 };
 
@@ -117,4 +119,24 @@ async fn deleted_values_are_gone_after_compaction_and_defragmentation() {
     write_objects(&mut clients, 0..10).await;
     compact_all(&mut clients).await;
     assert!(!has_secret());
+}
+
+#[tokio::test]
+async fn compression_between_members_can_be_turned_off() {
+    for compresses in [true, false] {
+        let flag = format!("--peer-compression={compresses}");
+        let mut network = Network::new(2).await;
+        let cluster = network
+            .start_cluster(
+                &ServerCommand::under_test(),
+                &["--election-timeout=3000", &flag],
+            )
+            .await;
+        let mut clients = cluster.clients().await;
+        for _ in 0..20 {
+            put(&mut clients, "key", vec![7_u8; 50_000]).await;
+        }
+        let bytes = network.carried_between_members();
+        assert_eq!(bytes < 900_000, compresses, "{bytes} bytes");
+    }
 }

@@ -36,11 +36,11 @@ mod tests {
 
     #[test]
     fn flag_counts_match_etcd() {
-        assert_eq!(shown().count(), 113 + 15);
+        assert_eq!(shown().count(), 113 + 16);
         assert_eq!(IGNORED.len(), 15);
         assert_eq!(
             all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(),
-            128 + 15 + former::ALL.len()
+            128 + 16 + former::ALL.len()
         );
     }
 

@@ -284,7 +284,7 @@ async fn connect(
         let (far_read, far_write) = reached.split();
         tokio::select! {
             _ = carry(near_read, far_write, rule.clone(), carried) => false,
-            _ = carry(far_read, near_write, rule.clone(), None) => false,
+            _ = carry(far_read, near_write, rule.clone(), carried) => false,
             _ = resets.changed() => true,
         }
     };

@@ -1,11 +1,15 @@
 //! Tests of when the flusher writes, and of what it reports.
 
 use std::{
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
 use quorate_proto::etcdserverpb::{DeleteRangeRequest, LeaseGrantRequest};
+use quorate_raft::LogFault;
 use quorate_state::{
     apply::{Command, read_applied},
     key_range::KeyRange,
@@ -229,4 +233,30 @@ fn deleted_keys_in_a_list_count_towards_a_flush() {
     let mut scan = view.scan(&KeyRange::new(&"a".into(), &"c".into())).unwrap();
     assert_eq!(scan.next_key().unwrap().unwrap().0, b"b");
     assert_eq!(state.active.read_steps(), before + 1);
+}
+
+#[test]
+fn entries_that_a_failing_log_has_not_synced_are_not_flushed() {
+    let world = World::new();
+    let (mut flusher, _signal) = world.flusher();
+    let mut on_disk = flusher.on_disk().unwrap();
+    world.apply([put(1, "a")]);
+    flusher.flush(&mut on_disk).unwrap();
+
+    // The log is behind at the first check, and has failed at the second.
+    let was_checked = AtomicBool::new(false);
+    flusher.is_logged = Box::new(move |_| {
+        if was_checked.swap(true, Ordering::SeqCst) {
+            return Err(LogFault::Corrupt {
+                place: "of the test".into(),
+                detail: "on purpose".into(),
+            });
+        }
+        Ok(false)
+    });
+    world.apply([put(2, "b")]);
+    let error = flusher.flush(&mut on_disk).unwrap_err().to_string();
+    assert!(error.contains("the raft log"), "{error}");
+    drop(flusher);
+    assert_eq!(world.keys_after_restart(), ["a"]);
 }
