@@ -12,7 +12,7 @@ const KNOWN: [&str; 57] = [
     "etcdserver: key not found",
     "etcdserver: value is provided",
     "etcdserver: lease is provided",
-    "etcdserver: too many operations in txn request",
+    TOO_MANY_OPS,
     "etcdserver: duplicate key given in txn request",
     "etcdserver: invalid sort option",
     REQUIRED_COMPACTED,
@@ -30,7 +30,7 @@ const KNOWN: [&str; 57] = [
     "etcdserver: can only promote a learner member which is in sync with leader",
     "etcdserver: too many learner members in cluster",
     "etcdserver: cluster ID mismatch",
-    "etcdserver: request is too large",
+    REQUEST_TOO_LARGE,
     "etcdserver: too many requests",
     "etcdserver: root user does not exist",
     "etcdserver: root user does not have root role",
@@ -75,6 +75,14 @@ pub const REQUIRED_FUTURE: &str = "etcdserver: mvcc: required revision is a futu
 pub const NO_LEADER: &str = "etcdserver: no leader";
 /// The lease does not exist, or no longer.
 pub const LEASE_NOT_FOUND: &str = "etcdserver: requested lease not found";
+const TOO_MANY_OPS: &str = "etcdserver: too many operations in txn request";
+const REQUEST_TOO_LARGE: &str = "etcdserver: request is too large";
+
+/// Whether a server or a proxy has refused a request for its bytes or its number of operations.
+pub(crate) fn is_too_large(status: &Status) -> bool {
+    let text = status.message();
+    matches!(text, TOO_MANY_OPS | REQUEST_TOO_LARGE) || text.contains("message larger than max")
+}
 
 /// The text printed after `Error: `.
 pub fn text(status: &Status) -> String {

@@ -14,6 +14,7 @@ use quorate_proto::{
 
 use super::{
     copy_tree::{Names, TreeCopy},
+    parts::Parts,
     requests::{self, BATCH_BYTES_MAX, BATCH_KEYS_MAX},
     scan::Scan,
     tree::{self, Tree},
@@ -92,12 +93,16 @@ impl CopyJob<'_> {
     pub async fn write(&self, on_written: &mut (dyn FnMut(u64) + Send)) -> Result<u64, Error> {
         let mut scan = Scan::start(self.client, self.range()).await?;
         let tree = self.plan_tree(scan.revision()).await?;
-        tree.create_targets(self.client).await?;
+        tree::write_entries(self.client, &tree.targets).await?;
 
         while let Some(batch) = self.next_batch(&mut scan).await? {
-            let count = batch.len() as u64;
-            self.write_batch(batch, &tree).await?;
-            on_written(count);
+            let mut parts = Parts::new(&batch, BATCH_KEYS_MAX);
+            while let Some(part) = parts.current() {
+                let written = self.write_batch(part.to_vec(), &tree).await;
+                if parts.record(written)?.is_some() {
+                    on_written(part.len() as u64);
+                }
+            }
         }
 
         if self.mode == Mode::Move && self.is_recursive {
@@ -149,7 +154,7 @@ impl CopyJob<'_> {
     }
 
     /// Checks in one transaction that no target exists. If one does, it finds out which.
-    async fn check_targets(&self, batch: &Batch) -> Result<(), Error> {
+    async fn check_targets(&self, batch: &[(KeyValue, Bytes)]) -> Result<(), Error> {
         let absent = batch
             .iter()
             .map(|(_, target)| requests::modified_at(target, 0))
@@ -247,7 +252,10 @@ impl Check<'_> {
             return Ok(None);
         };
         if !self.job.overwrite {
-            self.job.check_targets(&batch).await?;
+            let mut parts = Parts::new(&batch, BATCH_KEYS_MAX);
+            while let Some(part) = parts.current() {
+                parts.record(self.job.check_targets(part).await)?;
+            }
         }
         self.tree.entries_for(&batch)?;
         Ok(Some(batch))

@@ -12,6 +12,7 @@ use quorate_proto::{
 };
 
 use super::{
+    parts::Parts,
     range::prefix_end,
     requests::{self, BATCH_KEYS_MAX},
     tree::{self, ExpiringDirectories, Tree},
@@ -92,13 +93,6 @@ impl TreeCopy {
         Ok(entries)
     }
 
-    pub(super) async fn create_targets(&self, client: &Client) -> Result<(), Error> {
-        for entries in self.targets.chunks(BATCH_KEYS_MAX) {
-            tree::run_if(client, Vec::new(), Vec::new(), entries.to_vec()).await?;
-        }
-        Ok(())
-    }
-
     /// Removes the directories of the source, the inner ones first, while no key has the prefix
     /// `source`.
     pub(super) async fn remove_sources(
@@ -110,13 +104,16 @@ impl TreeCopy {
             range_end: prefix_end(source),
             ..requests::modified_at(source, 0)
         };
-        for keys in self.sources.rchunks(BATCH_KEYS_MAX) {
+        let inner_first: Vec<Bytes> = self.sources.iter().rev().cloned().collect();
+        let mut parts = Parts::new(&inner_first, BATCH_KEYS_MAX);
+        while let Some(keys) = parts.current() {
             let entries = keys
                 .iter()
+                .rev()
                 .map(|key| tree::entry(Action::Remove, key.clone(), None))
                 .collect();
-            let removal = tree::run_if(client, vec![is_empty.clone()], Vec::new(), entries).await?;
-            if !removal.succeeded {
+            let removal = tree::run_if(client, vec![is_empty.clone()], Vec::new(), entries).await;
+            if parts.record(removal)?.is_some_and(|reply| !reply.succeeded) {
                 return Err(Error::Conflict(format!(
                     "another client has created a key below {}",
                     quote(source)

@@ -18,7 +18,10 @@ use quorate_proto::{
 };
 use tonic::Code;
 
-use super::requests;
+use super::{
+    parts::Parts,
+    requests::{self, BATCH_KEYS_MAX},
+};
 use crate::{call, client::Client, error::Error, gotext::quote, rpc_error::REQUIRED_COMPACTED};
 
 /// The directories and TTLs of some keys at one revision. It also has the directories above them
@@ -270,6 +273,15 @@ pub async fn run_if(
         entries,
     };
     Box::pin(call!(client, AtMostOnce, storage.write_tree(request))).await
+}
+
+/// Writes entries in their order, in as many transactions as the server needs.
+pub async fn write_entries(client: &Client, entries: &[TreeEntry]) -> Result<(), Error> {
+    let mut parts = Parts::new(entries, BATCH_KEYS_MAX);
+    while let Some(part) = parts.current() {
+        parts.record(run_if(client, Vec::new(), Vec::new(), part.to_vec()).await)?;
+    }
+    Ok(())
 }
 
 /// Writes a value if the compare holds. A key that exists keeps its lease and its TTL.

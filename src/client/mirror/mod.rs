@@ -28,7 +28,8 @@ use crate::{
     client::Client,
     error::Error,
     keys::{
-        requests::with_prefix,
+        parts::Parts,
+        requests::{BATCH_KEYS_MAX, with_prefix},
         scan,
         tree::{self, Tree, TreeChanges},
     },
@@ -115,7 +116,10 @@ impl Mirror {
             .iter()
             .map(|(key, ttl)| tree::entry(Action::Set, key.clone(), *ttl))
             .collect();
-        self.destination.write(Vec::new(), &directories).await?;
+        let mut parts = Parts::new(&directories, BATCH_KEYS_MAX);
+        while let Some(part) = parts.current() {
+            parts.record(self.destination.write(Vec::new(), part).await)?;
+        }
 
         loop {
             self.copy_page(&page.kvs, &tree).await?;
@@ -135,12 +139,13 @@ impl Mirror {
     async fn copy_page(&self, page: &[KeyValue], tree: &Tree) -> Result<(), Error> {
         let largest = page.iter().map(Message::encoded_len).max().unwrap_or(1);
         let batch_keys = BATCH_BYTES / (largest + self.destination.new_prefix.len());
-        for batch in page.chunks(batch_keys.max(1)) {
+        let mut parts = Parts::new(page, batch_keys.min(self.destination.operations_max));
+        while let Some(batch) = parts.current() {
             let writes = batch
                 .iter()
                 .map(|kv| self.destination.copy_of(EventType::Put, kv, tree.ttl(kv)))
                 .collect();
-            self.destination.write(writes, &[]).await?;
+            parts.record(self.destination.write(writes, &[]).await)?;
         }
         Ok(())
     }

@@ -15,6 +15,7 @@ use quorate_client::{
     Client,
     gotext::quote,
     keys::{
+        parts::Parts,
         requests,
         requests::{BATCH_BYTES_MAX, BATCH_KEYS_MAX},
         tree,
@@ -22,7 +23,7 @@ use quorate_client::{
     },
 };
 use quorate_proto::{
-    etcdserverpb::{RangeRequest, request_op::Request, response_op::Response},
+    etcdserverpb::{ResponseOp, request_op::Request, response_op::Response},
     storage::tree_entry::Action,
 };
 
@@ -323,7 +324,7 @@ impl Import<'_> {
         }
         let count = entries.len() as u64;
         if count > 0 && !self.args.dry_run {
-            tree::run_if(self.client, Vec::new(), Vec::new(), entries).await?;
+            tree::write_entries(self.client, &entries).await?;
         }
         self.counts.written_directories += count;
         Ok(())
@@ -331,24 +332,15 @@ impl Import<'_> {
 
     /// Writes the keys that differ from the cluster's, unless another client changes one meanwhile.
     async fn write_keys(&mut self, batch: Vec<Line>) -> Result<(), CliError> {
-        let read = |line: &Line| {
-            Request::RequestRange(RangeRequest {
-                key: line.put.key.clone(),
-                ..Default::default()
-            })
-        };
-        let reply =
-            requests::run_if(self.client, Vec::new(), batch.iter().map(read).collect()).await?;
+        let mut responses = read_keys(self.client, &batch).await?.into_iter();
         let paths = batch
             .iter()
             .map(|line| line.put.key.clone())
             .filter(|key| tree::is_path(key));
         let present_ttls = Tree::of_keys(self.client, paths.collect(), 0).await?;
-        let mut responses = reply.responses.into_iter();
-        let mut compares = Vec::new();
-        let mut writes = Vec::new();
-        let mut entries = Vec::new();
-        for Line { put, ttl, .. } in batch {
+        let mut changes = Vec::new();
+        for line in batch {
+            let (put, ttl) = (&line.put, line.ttl);
             let Some(Response::ResponseRange(present)) =
                 responses.next().and_then(|op| op.response)
             else {
@@ -383,27 +375,61 @@ impl Import<'_> {
                 check_can_expire(&put.key, &present_ttls)?;
             }
             let revision = present.map_or(0, |kv| kv.mod_revision);
-            compares.push(requests::modified_at(&put.key, revision));
-            entries.extend(tree::file_entry(&put.key, ttl));
-            writes.push(Request::RequestPut(put));
+            changes.push((line, revision));
         }
-        entries.extend(
-            self.directories
-                .guards(compares.iter().map(|compare| &compare.key)),
-        );
-        let count = writes.len() as u64;
-        if count > 0 && !self.args.dry_run {
-            let reply = tree::run_if(self.client, compares, writes, entries).await?;
+        if self.args.dry_run {
+            self.counts.written += changes.len() as u64;
+            return Ok(());
+        }
+        self.write_changes(&changes).await
+    }
+
+    /// Writes lines whose keys must still have these revisions.
+    async fn write_changes(&mut self, changes: &[(Line, i64)]) -> Result<(), CliError> {
+        let mut parts = Parts::new(changes, BATCH_KEYS_MAX);
+        while let Some(part) = parts.current() {
+            let mut compares = Vec::new();
+            let mut writes = Vec::new();
+            let mut entries = Vec::new();
+            for (Line { put, ttl, .. }, revision) in part {
+                compares.push(requests::modified_at(&put.key, *revision));
+                entries.extend(tree::file_entry(&put.key, *ttl));
+                writes.push(Request::RequestPut(put.clone()));
+            }
+            entries.extend(
+                self.directories
+                    .guards(compares.iter().map(|compare| &compare.key)),
+            );
+            let result = tree::run_if(self.client, compares, writes, entries).await;
+            let Some(reply) = parts.record(result)? else {
+                continue;
+            };
             if !reply.succeeded {
                 return Err(CliError::new(
                     Kind::Unmet,
                     "another client has changed one of the keys",
                 ));
             }
+            self.counts.written += part.len() as u64;
         }
-        self.counts.written += count;
         Ok(())
     }
+}
+
+/// Reads the present version of each line's key.
+async fn read_keys(client: &Client, lines: &[Line]) -> Result<Vec<ResponseOp>, CliError> {
+    let mut responses = Vec::new();
+    let mut parts = Parts::new(lines, BATCH_KEYS_MAX);
+    while let Some(part) = parts.current() {
+        let reads = part
+            .iter()
+            .map(|line| Request::RequestRange(requests::with_key(&line.put.key)))
+            .collect();
+        if let Some(reply) = parts.record(requests::run_if(client, Vec::new(), reads).await)? {
+            responses.extend(reply.responses);
+        }
+    }
+    Ok(responses)
 }
 
 fn exists(text: String) -> CliError {

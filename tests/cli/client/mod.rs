@@ -12,6 +12,7 @@ mod grpc_proxy;
 mod keep_alive;
 mod lock;
 mod lost_responses;
+mod low_limits;
 mod make_mirror;
 mod ranges;
 mod retries;

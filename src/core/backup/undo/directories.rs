@@ -11,7 +11,7 @@ use quorate_client::{
     Client,
     gotext::quote,
     keys::{
-        requests::{BATCH_KEYS_MAX, with_prefix},
+        requests::with_prefix,
         scan::Scan,
         tree::{self, ExpiringDirectories, Tree},
     },
@@ -217,8 +217,6 @@ impl TreeUndo {
 }
 
 async fn write(client: &Client, entries: &[TreeEntry]) -> Result<()> {
-    for batch in entries.chunks(BATCH_KEYS_MAX) {
-        tree::run_if(client, Vec::new(), Vec::new(), batch.to_vec()).await?;
-    }
+    tree::write_entries(client, entries).await?;
     Ok(())
 }

@@ -11,13 +11,14 @@ use quorate_client::{
     Client, call,
     gotext::quote,
     keys::{
+        parts::Parts,
         requests::{BATCH_BYTES_MAX, BATCH_KEYS_MAX, modified_at},
         tree::run_if,
     },
 };
 use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest, RequestOp,
-    TxnRequest, request_op::Request, response_op::Response,
+    TxnRequest, TxnResponse, request_op::Request, response_op::Response,
 };
 
 use super::{
@@ -164,22 +165,30 @@ impl<'c> Writer<'c> {
         Ok(())
     }
 
-    /// Sends one transaction for each operation of the batch, nested in one request.
+    /// Sends one transaction for each operation of the batch, nested in one request if they fit.
     async fn send(&mut self) -> Result<()> {
-        if self.batch.is_empty() {
-            return Ok(());
-        }
         let batch = std::mem::take(&mut self.batch);
         self.batch_bytes = 0;
-        let put_keys: Vec<_> = batch
-            .iter()
-            .filter(|operation| matches!(operation.request, Request::RequestPut(_)))
-            .map(|operation| operation.key.clone())
-            .collect();
-        let entries = self.plan.tree.entries_for(&put_keys);
-        let transactions = batch.iter().map(Operation::transaction).collect();
-        let reply = run_if(self.client, Vec::new(), transactions, entries).await?;
-        for (operation, answer) in batch.into_iter().zip(reply.responses) {
+        let mut parts = Parts::new(&batch, BATCH_KEYS_MAX);
+        while let Some(part) = parts.current() {
+            let put_keys: Vec<_> = part
+                .iter()
+                .filter(|operation| matches!(operation.request, Request::RequestPut(_)))
+                .map(|operation| operation.key.clone())
+                .collect();
+            let entries = self.plan.tree.entries_for(&put_keys);
+            let transactions = part.iter().map(Operation::transaction).collect();
+            let result = run_if(self.client, Vec::new(), transactions, entries).await;
+            if let Some(reply) = parts.record(result)? {
+                self.count(part, reply);
+            }
+        }
+        Ok(())
+    }
+
+    /// Counts the complete changes and the conflicts of one request.
+    fn count(&mut self, operations: &[Operation], reply: TxnResponse) {
+        for (operation, answer) in operations.iter().zip(reply.responses) {
             if matches!(answer.response, Some(Response::ResponseTxn(txn)) if txn.succeeded) {
                 if operation.completes {
                     self.done += 1;
@@ -191,9 +200,8 @@ impl<'c> Writer<'c> {
                 self.client
                     .warn(&format!("{} has changed meanwhile", quote(&operation.key)));
             }
-            self.changed.insert(operation.key);
+            self.changed.insert(operation.key.clone());
         }
-        Ok(())
     }
 
     /// Returns the lease `id` if it still exists, or else a new one with its TTL.
