@@ -79,6 +79,12 @@ pub const OLDEST_ETCD_VERSION: &str = "3.5.0";
 /// this size of its database, it is asked for a hash only if the operator requests that.
 pub const ETCD_HASH_BYTES_MAX: u64 = 16 << 20;
 
+/// Returns the limit for one generation of changes that are not on disk yet. There are two at a
+/// time. Together they may take as much memory as the calls of clients, and at most 1 GiB.
+pub(crate) fn generation_bytes_max(calls_bytes_max: usize) -> usize {
+    (calls_bytes_max / 2).min(512 * 1024 * 1024)
+}
+
 const _: () = assert!(
     quorate_state::membership::FORMAT == 5,
     "PEER_VERSION ends with the format"

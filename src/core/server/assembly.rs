@@ -46,7 +46,10 @@ use super::{
     peer_handler::PeerHandler,
     watch::{handle::WatchHandle, history::StoreHistory, watch_loop::WatchLoop},
 };
-use crate::{peer::SharedTransport, runtime::clock::Clock, security::users::Authenticator};
+use crate::{
+    config::limits::generation_bytes_max, peer::SharedTransport, runtime::clock::Clock,
+    security::users::Authenticator,
+};
 
 /// What a member is built from.
 pub struct Parts {
@@ -179,6 +182,7 @@ impl Assembly {
         let (compact_hashes, hash_jobs) = CompactHashes::new(Arc::clone(&sweep), flush.clone());
         let compact_hashes = Arc::new(compact_hashes);
         let memory = MemoryBudget::new(limits.calls_bytes_max, limits.unread_bytes_max).account();
+        let generation_bytes_max = generation_bytes_max(limits.calls_bytes_max);
 
         // The entry points for clients and for other members.
         let removed = Arc::<AtomicBool>::default();
@@ -221,6 +225,7 @@ impl Assembly {
         let applier = Arc::new(Mutex::new(applier));
         let apply = ApplyLoop {
             tasks: task_queue,
+            generation_bytes_max,
             applier: Arc::clone(&applier),
             backend: Arc::clone(&backend),
             node: node.clone(),

@@ -42,7 +42,7 @@ pub(super) fn memory_bytes() -> u64 {
 }
 
 /// Returns the part of the memory that clients may use.
-pub(crate) fn client_memory_bytes() -> usize {
+pub fn client_memory_bytes() -> usize {
     usize::try_from(memory_bytes()).unwrap_or(usize::MAX) / limits::CLIENT_MEMORY_DIVISOR
 }
 

@@ -38,6 +38,7 @@ mod upkeep;
 
 pub use error::{JoinError, ServeError};
 pub use managed::entering::FetchSnapshot;
+pub use memory::client_memory_bytes;
 pub use opening::{OpenedMember, open_member};
 pub use repair::replace_state_and_log;
 pub(crate) use run::wait_until_closed;

@@ -21,8 +21,6 @@ use crate::listener::{
     yielding::Yield,
 };
 
-/// The default size of a [`DecompressionBudget`], for a process without a memory budget.
-const GROWTH_BYTES_MAX: usize = 128 << 20;
 /// Growth that is not charged. The decoder of each call has a buffer of this size anyway.
 const FREE_GROWTH_BYTES: usize = 8 * 1024;
 /// Other connections of the thread run after this many decompressed bytes.
@@ -39,14 +37,8 @@ pub struct DecompressionBudget(Arc<UnfinishedRequests>);
 
 impl DecompressionBudget {
     /// Lets the messages grow by `bytes_max` together.
-    pub(crate) fn new(bytes_max: usize) -> Self {
+    pub fn new(bytes_max: usize) -> Self {
         Self(Arc::new(UnfinishedRequests::of_open_calls(bytes_max)))
-    }
-}
-
-impl Default for DecompressionBudget {
-    fn default() -> Self {
-        Self::new(GROWTH_BYTES_MAX)
     }
 }
 
@@ -205,7 +197,7 @@ mod tests {
         let mut call = Decompressed::new(
             Full::<Bytes>::from(compressed_zeros(BYTES_PER_TURN).repeat(2)),
             BYTES_PER_TURN,
-            DecompressionBudget::default(),
+            DecompressionBudget::new(8 << 20),
         );
         assert_eq!(
             [(); 3].map(|()| call.frame().now_or_never().is_some()),

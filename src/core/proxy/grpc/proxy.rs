@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use parking_lot::Mutex;
-use quorate_core::client_port::DecompressionBudget;
+use quorate_core::{client_port::DecompressionBudget, startup::client_memory_bytes};
 
 use super::{cache::Cache, config::Config, feeds::Feeds, namespace::Namespace, upstream::Upstream};
 
@@ -35,7 +35,7 @@ impl Proxy {
             feeds: Arc::default(),
             revision: AtomicI64::new(0),
             violations: AtomicU64::new(0),
-            decompression: DecompressionBudget::default(),
+            decompression: DecompressionBudget::new(client_memory_bytes()),
             config,
         })
     }

@@ -35,9 +35,6 @@ use crate::{
     },
 };
 
-/// Memory for changes that are not on disk yet. Above it, apply waits for the flusher.
-const OVERLAY_BYTES_MAX: usize = 512 * 1024 * 1024;
-
 /// Longest time to apply a batch before its outcomes are delivered. So early entries of a large
 /// batch do not wait for the later ones.
 const BATCH_TIME_MAX: Duration = Duration::from_millis(20);
@@ -58,6 +55,8 @@ pub struct ApplyLoop {
     pub progress: Arc<ApplyProgress>,
     pub leases: Arc<LeaseClock>,
     pub flush: FlushSignal,
+    /// Above this size of the active generation, apply waits for the flusher.
+    pub generation_bytes_max: usize,
     pub sweep: Arc<SweepProgress>,
     pub watch: WatchHandle,
     pub compact_hashes: Arc<CompactHashes>,
@@ -366,9 +365,12 @@ impl ApplyLoop {
 
     /// Waits for the flusher if the `bytes` of the active generation are too many.
     fn wait_for_flusher(&self, bytes: usize) {
-        if bytes > OVERLAY_BYTES_MAX {
+        if bytes <= self.generation_bytes_max {
+            return;
+        }
+        self.flush.now();
+        if self.backend.state().closed.is_some() {
             tracing::warn!(overlay_bytes = bytes, "apply waits for the disk");
-            self.flush.now();
             self.backend.wait_flushed(|| self.flush.is_stopped());
         }
     }
