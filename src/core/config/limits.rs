@@ -62,9 +62,9 @@ pub(crate) const CLIENT_MEMORY_DIVISOR: usize = 4;
 /// The default limit for unread responses on a machine with much memory. Large ranges are sent in
 /// parts, so a higher limit would not make them faster.
 pub(crate) const UNREAD_BYTES_DEFAULT: usize = 512 * 1024 * 1024;
-/// Keys that the ranges of a write transaction may visit together. They block all writes for about
-/// 0.1 s.
-pub(crate) const WRITE_TXN_KEYS_MAX: usize = 1_000_000;
+/// Keys that the ranges of a write transaction may visit together, besides two scans of the whole
+/// store. They block all writes for about 0.1 s.
+pub(crate) const WRITE_TXN_EXTRA_KEYS: usize = 1_000_000;
 
 /// etcd version that this server reports and is compatible with.
 pub const SERVER_VERSION: &str = "3.7.5";

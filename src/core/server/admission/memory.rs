@@ -206,11 +206,13 @@ impl Account {
 
     /// Limits what one write may read for its response. Writes are applied in order and cannot
     /// wait, so they get what is left of the connection's share, and always a minimum.
-    pub(crate) fn range_budget_for_write(&self) -> RangeBudget {
+    ///
+    /// The keys to visit grow with `stored_keys`, so that a range over all of them is served.
+    pub(crate) fn range_budget_for_write(&self, stored_keys: usize) -> RangeBudget {
         let free = self.budget.free(Phase::Result);
         let left = free.saturating_sub(self.held(Phase::Result)) / 2;
         RangeBudget {
-            keys_max: limits::WRITE_TXN_KEYS_MAX,
+            keys_max: 2 * stored_keys + limits::WRITE_TXN_EXTRA_KEYS,
             bytes_max: SMALL_BYTES,
             memory_max: left.max(SHARE_BYTES_MIN),
         }
@@ -323,12 +325,19 @@ mod tests {
     }
 
     #[test]
+    fn write_may_visit_all_keys_but_not_many_times() {
+        let account = MemoryBudget::new(MIB, MIB).account();
+        let keys = 5_000_000;
+        assert!((keys..3 * keys).contains(&account.range_budget_for_write(keys).keys_max));
+    }
+
+    #[test]
     fn writes_of_one_connection_leave_results_for_others() {
         let budget = MemoryBudget::new(MIB, 512 * MIB);
         let (greedy, other) = (budget.account(), budget.account());
-        let take = |()| greedy.charge(Phase::Result, greedy.range_budget_for_write().memory_max);
+        let take = |()| greedy.charge(Phase::Result, greedy.range_budget_for_write(0).memory_max);
         let _results = [(); 32].map(take);
         assert!(!greedy.may_read());
-        assert!(other.range_budget_for_write().memory_max > 60 * MIB);
+        assert!(other.range_budget_for_write(0).memory_max > 60 * MIB);
     }
 }

@@ -228,7 +228,9 @@ impl ApplyLoop {
             let mut memory = None;
             let applied = applier.apply(entry, |id| {
                 memory = self.pending_requests.memory_of(id);
-                let budget = memory.as_deref().map(Account::range_budget_for_write);
+                let budget = memory
+                    .as_deref()
+                    .map(|account| account.range_budget_for_write(self.flush.stored_keys()));
                 budget.map_or(Reads::NONE, Reads::within)
             })?;
             let finished = self.clock.now();

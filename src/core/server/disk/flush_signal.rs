@@ -57,6 +57,7 @@ struct Shared {
     charged: AtomicU64,
     peak_charged: AtomicU64,
     usable: AtomicU64,
+    stored_keys: AtomicUsize,
     changes_per_flush: AtomicUsize,
     /// Whether a flush was requested for the size of the active generation.
     is_full: AtomicBool,
@@ -100,6 +101,11 @@ impl FlushSignal {
     /// Bytes that new data may take on the disk, as of the last flush.
     pub(crate) fn usable_bytes(&self) -> u64 {
         self.shared.usable.load(Ordering::Relaxed)
+    }
+
+    /// The number of keys, as of the last flush.
+    pub(crate) fn stored_keys(&self) -> usize {
+        self.shared.stored_keys.load(Ordering::Relaxed)
     }
 
     /// Sends a request. It is dropped when the queue is full.
@@ -166,6 +172,10 @@ impl FlushSignal {
         self.shared
             .changes_per_flush
             .store(changes, Ordering::Relaxed);
+    }
+
+    pub(super) fn set_stored_keys(&self, keys: usize) {
+        self.shared.stored_keys.store(keys, Ordering::Relaxed);
     }
 
     pub(super) fn set_usable_bytes(&self, bytes: u64) {

@@ -33,6 +33,7 @@ impl Flusher {
         let grown = durable.grown_under_reader();
         let changes = changes_per_flush(keys.entries, history.entries, grown);
         self.signal.set_changes_per_flush(changes);
+        self.signal.set_stored_keys(keys.entries as usize);
 
         // Space stays reserved, so that all keys can still be deleted on a full disk. A delete
         // writes its key to a record, to the history and to a copy of its leaf.
