@@ -30,6 +30,8 @@ const WORK_PER_SCANNED_KEY: Work = 250;
 const WORK_OF_LONG_SCAN: Work = CAPACITY / 16;
 /// The work for a value whose size is not known. About 128 of them are in progress at most.
 const WORK_OF_UNKNOWN_VALUE: Work = CAPACITY / 128;
+/// The steps for counting the keys of a long scan. The index needs few, however many keys it has.
+const COUNT_STEPS_MAX: usize = 4096;
 /// The trial run ends here, and the scan counts as long.
 const TRIAL: RangeBudget = RangeBudget {
     keys_max: 1024,
@@ -166,13 +168,22 @@ impl Trial<'_> {
             let result = run_range_within(&view, options, &mut left).ok()?;
             result.map(|_| left)
         });
-        if self.left.is_none() {
+        if self.left.is_none() && self.unknown_work < CAPACITY {
             self.unknown_work += if matches!(options.range, KeyRange::One(_)) {
                 WORK_OF_UNKNOWN_VALUE
             } else {
-                WORK_OF_LONG_SCAN
+                WORK_OF_LONG_SCAN + self.visited_keys(options).unwrap_or(0) * WORK_PER_SCANNED_KEY
             };
         }
+    }
+
+    /// Estimates the keys that a range visits. It may miss those that are not on disk yet. `None`
+    /// after an error, as in [`Self::scan`].
+    fn visited_keys(&self, options: &RangeOptions) -> Option<u64> {
+        let (view, _) = self.store.view_at(0).ok()?;
+        let mut steps_left = COUNT_STEPS_MAX;
+        let keys = view.count(&options.range, &mut steps_left).ok()?;
+        u64::try_from(options.visited_of(keys)).ok()
     }
 }
 
@@ -224,6 +235,8 @@ mod tests {
             })
         };
         assert_eq!(["k0003", "l"].map(compare).map(is_long), [false, true]);
+        let [shorter, longer] = ["k1500", "l"].map(|end| deposit(compare(end)).unwrap().work);
+        assert!(longer > shorter + 400 * WORK_PER_SCANNED_KEY);
         assert!(deposit(Command::LeaseRevoke(LeaseRevokeRequest { id: 1 })).is_none());
     }
 

@@ -71,6 +71,18 @@ impl RangeOptions {
         kvs.push_version(view, self.shown(), key, found)
     }
 
+    /// Estimates how many keys the request visits if its range has `keys` keys.
+    pub fn visited_of(&self, keys: i64) -> i64 {
+        let stops_at_limit = self.limit > 0 && self.sort_by == SortBy::Key && !self.is_filtered();
+        if self.count_only {
+            0
+        } else if stops_at_limit {
+            keys.min(self.limit)
+        } else {
+            keys
+        }
+    }
+
     fn shown(&self) -> Shown {
         if self.keys_only {
             let with_lease = self.keys_have_leases || self.sort_by == SortBy::Value;
