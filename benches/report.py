@@ -39,25 +39,28 @@ def table(loads):
         yield "| " + " | ".join(cells) + " |"
 
 
-def plot(loads):
+def plot(loads, members):
     """One panel of bars for each ratio, with a line for etcd."""
-    left, top, row, panel, bars = 130, 44, 20, 180, 130
+    left, top, row, panel, bars = 130, 74, 20, 180, 120
     width, bottom = left + panel * len(RATIOS), top + row * len(loads)
     yield f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {bottom + 24}" font-family="sans-serif" font-size="12">'
     yield '<rect width="100%" height="100%" fill="white"/>'
+    cluster = "one member" if members == 1 else f"{members} members"
+    yield f'<text x="12" y="22" font-size="14" font-weight="bold">Quorate as a multiple of etcd, with {cluster}</text>'
+    yield f'<text x="{width - 12}" y="22" text-anchor="end" fill="#555">A bar is orange where etcd is better.</text>'
     for at, load in enumerate(loads):
         yield f'<text x="{left - 8}" y="{top + row * at + 14}" text-anchor="end">{load["name"]}</text>'
     for column, (name, title, higher_is_better) in enumerate(RATIOS):
         x, ratios = left + panel * column, [load["ratio"][name] for load in loads]
         scale = bars / max(ratios + [1])
-        yield f'<text x="{x}" y="18" font-weight="bold">{title}</text>'
-        yield f'<text x="{x}" y="34" fill="#555">{"longer" if higher_is_better else "shorter"} is better</text>'
-        yield f'<path d="M{x + scale:.0f} {top}V{bottom + 4}" stroke="#888" stroke-dasharray="3"/>'
+        yield f'<text x="{x}" y="{top - 24}" font-weight="bold">{title}</text>'
+        yield f'<text x="{x}" y="{top - 8}" fill="#555">{"longer" if higher_is_better else "shorter"} is better</text>'
         yield f'<text x="{x + scale:.0f}" y="{bottom + 17}" text-anchor="middle" fill="#555">etcd = 1</text>'
         for at, ratio in enumerate(ratios):
             y, colour = top + row * at, "#2a6fb0" if round(ratio, 2) == 1 or (ratio > 1) == higher_is_better else "#d0661a"
             yield f'<rect x="{x}" y="{y + 3}" width="{ratio * scale:.0f}" height="14" fill="{colour}"/>'
-            yield f'<text x="{x + bars + 6}" y="{y + 14}">{ratio:.2f}</text>'
+            yield f'<text x="{x + bars + 6}" y="{y + 14}">{ratio:.2f}×</text>'
+        yield f'<path d="M{x + scale:.0f} {top}V{bottom + 4}" stroke="#222" stroke-dasharray="3"/>'
     yield "</svg>"
 
 
@@ -69,5 +72,5 @@ if "incomplete" in results:
     sys.exit(results["incomplete"])
 print("\n".join(table(results["loads"])))
 if len(sys.argv) == 3:
-    with open(sys.argv[2], "w") as file:
-        file.write("\n".join(plot(results["loads"])) + "\n")
+    with open(sys.argv[2], "w", encoding="utf-8") as file:
+        file.write("\n".join(plot(results["loads"], results["members"])) + "\n")

@@ -14,10 +14,10 @@ import (
 
 // Sizes are in pixels.
 const (
-	panelsPerLine           = 3
-	panelWidth, panelHeight = 310, 180
-	areaWidth, areaHeight   = 240.0, 120.0
-	leftMargin, topMargin   = 60, 85
+	panelsPerLine           = 4
+	panelWidth, panelHeight = 212, 155
+	areaWidth, areaHeight   = 150.0, 100.0
+	leftMargin, topMargin   = 52, 76
 	callsPerPoint           = 10
 )
 
@@ -37,14 +37,15 @@ func plot(outcomes []outcome) string {
 	panels := groupBy(outcomes, func(o outcome) string { return o.Row })
 	lines := (len(panels) + panelsPerLine - 1) / panelsPerLine
 	var d drawing
-	d.add(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="11">`,
-		panelsPerLine*panelWidth+15, topMargin+lines*panelHeight-25)
+	d.add(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="11">`,
+		panelsPerLine*panelWidth+10, topMargin+lines*panelHeight-25)
 	d.add(`<rect width="100%%" height="100%%" fill="white"/>`)
-	d.add(`<text x="%d" y="22" font-size="13">The slowest put of each 100 ms, by the time of its start, `+
-		`in the median run. Dots mark failed puts. The fault is shaded.</text>`, leftMargin)
+	d.add(`<text x="12" y="22" font-size="14" font-weight="bold">Latency of puts during a fault (lower is better)</text>`)
+	d.add(`<text x="12" y="41" font-size="12" fill="#555">The slowest put of each 100 ms, by the time of its start, ` +
+		`in the median run. Dots mark failed puts. The fault is shaded.</text>`)
 	for i, runs := range groupBy(outcomes, byServer) {
-		d.add(`<text x="%d" y="45" font-size="13" font-weight="bold" fill="%s">— %s</text>`,
-			leftMargin+140*i, colours[i%len(colours)], html.EscapeString(runs[0].Server))
+		d.add(`<text x="%d" y="22" font-size="13" font-weight="bold" fill="%s">— %s</text>`,
+			leftMargin+2*panelWidth+100*i, colours[i%len(colours)], html.EscapeString(runs[0].Server))
 	}
 	for at, panel := range panels {
 		d.add(`<g transform="translate(%d %d)">`,
@@ -60,7 +61,7 @@ func plot(outcomes []outcome) string {
 }
 
 func (d *drawing) axes(r row) {
-	d.add(`<text y="-10" font-size="12" font-weight="bold">%s</text>`, r.name)
+	d.add(`<text y="-10" font-weight="bold">%s</text>`, r.name)
 	from, to := faultBegin, loadEnd
 	switch {
 	case r.disk == slowDisk:
@@ -76,7 +77,7 @@ func (d *drawing) axes(r row) {
 		d.add(`<path d="M0 %.0fh%.0f" stroke="#ccc"/>`, height, areaWidth)
 		d.add(`<text x="-5" y="%.0f" text-anchor="end">%s</text>`, height+4, label)
 	}
-	for at := time.Duration(0); at <= loadEnd; at += 2 * time.Second {
+	for at := time.Duration(0); at <= loadEnd; at += 5 * time.Second {
 		d.add(`<text x="%.0f" y="%.0f" text-anchor="middle">%.0f s</text>`, x(at), areaHeight+17, at.Seconds())
 	}
 }
