@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. Each cluster is one job, with "quorate" in its name.
-# docs/operations.md says what to do for each alert.
+# docs/alerts.md says what to do for each alert.
 groups:
   - name: quorate
     rules:

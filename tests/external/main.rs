@@ -15,6 +15,7 @@
 //! | `image` | root, `unshare` of util-linux, and curl |
 //! | `little_memory` | root, and control groups of version 1 or systemd |
 //! | `loads` | Go for etcd, and strace |
+//! | `manual` | Python, iproute2, `unshare`, and root or user namespaces; micromamba to install `mdbook` |
 //! | `networks` | root, iproute2, `/dev/net/tun` and Prometheus |
 //! | `prometheus` | Prometheus, or apt to download it; strace |
 //! | `terminal` | `script` of util-linux |
@@ -58,6 +59,7 @@ mod faults;
 mod image;
 mod little_memory;
 mod loads;
+mod manual;
 mod networks;
 mod programs;
 mod prometheus;

@@ -349,6 +349,13 @@ pub async fn valgrind() -> PathBuf {
     conda_program("valgrind", "valgrind=3.27.1").await
 }
 
+/// The pinned `mdbook`. An installed one is not used, because anchors differ between versions.
+pub async fn mdbook() -> PathBuf {
+    conda_packages("mdbook", &["mdbook=0.5.2"])
+        .await
+        .join("mdbook")
+}
+
 pub async fn seaweed() -> PathBuf {
     conda_program("weed", "seaweedfs=4.18").await
 }
