@@ -26,8 +26,8 @@ pub(crate) struct Connectivity {
 struct State {
     replicate: Sides,
     control: Sides,
-    /// Whether the current outage has been logged.
-    is_outage_logged: bool,
+    /// Attempts to connect that have failed in the current outage.
+    failures: u64,
 }
 
 /// The streams of one kind, by the side that made the connection.
@@ -61,7 +61,7 @@ impl Connectivity {
             .get_or_insert_with(clock::now);
         let is_active = state.active_since().is_some();
         if is_active {
-            state.is_outage_logged = false;
+            state.failures = 0;
         }
         is_active && !was_active
     }
@@ -84,9 +84,17 @@ impl Connectivity {
         std::mem::replace(&mut self.state.lock().slot(stream, made_by).via, via) != via
     }
 
-    /// Returns whether this is the first failed attempt since the peer was last connected.
+    /// Counts a failed attempt. Returns whether it is the first since the peer was last connected.
     pub(crate) fn first_failure(&self) -> bool {
-        !std::mem::replace(&mut self.state.lock().is_outage_logged, true)
+        let mut state = self.state.lock();
+        state.failures += 1;
+        state.failures == 1
+    }
+
+    /// Returns the number of failed attempts since the peer was last connected.
+    #[cfg(test)]
+    pub(crate) fn failures(&self) -> u64 {
+        self.state.lock().failures
     }
 }
 

@@ -14,6 +14,7 @@ use tonic::Streaming;
 use tracing::{debug, info, warn};
 
 use super::{
+    backoff::Backoff,
     connectivity::Side,
     dial::{DialError, Dialled, Removal, causes},
     open::{Opened, connect, open, open_stream},
@@ -25,10 +26,7 @@ use crate::{
         etcd::{client::HttpPeer, link::EtcdLink},
         inbound::{Inbound, LinkEvent},
         introduction::OTHER_CLUSTER,
-        link_limits::{
-            QUICK_RETRY_AFTER, QUICK_RETRY_PAUSES_MS, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN,
-            RETRY_PAUSE_UNREACHABLE,
-        },
+        link_limits::{QUICK_RETRY_AFTER, QUICK_RETRY_PAUSES_MS, RETRY_PAUSE_UNREACHABLE},
         message_type::Route,
     },
     runtime::clock,
@@ -40,7 +38,7 @@ const ROUND_TRIP_INTERVAL: Duration = Duration::from_secs(5);
 /// Keeps one stream to a peer connected until the task is aborted. `stream` is [`Route::Replicate`]
 /// or [`Route::Control`].
 pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<dyn Inbound>) {
-    let mut pause = RETRY_PAUSE_MIN;
+    let mut backoff = Backoff::new();
     let mut quick_pauses = [].iter();
     // Whether the peer has been connected since it was last reported as stopped.
     let mut was_running = false;
@@ -56,12 +54,12 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
         match opened {
             Ok(Opened::Etcd(client)) => {
                 run_etcd_link(&peer, stream, &client, &*inbound).await;
-                pause = RETRY_PAUSE_UNREACHABLE;
+                backoff.on_lost_to_etcd();
             }
             Ok(Opened::Quorate(dialled, responses)) => {
                 let reason = run_quorate_link(&peer, stream, *dialled, *responses, &*inbound).await;
                 on_lost(&peer, stream, &reason, &*inbound);
-                pause = RETRY_PAUSE_MIN;
+                backoff.on_lost();
             }
             Err(error) => {
                 match &error {
@@ -70,9 +68,6 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
                     }
                     DialError::OtherDirectories { disagreement, .. } => {
                         inbound.directories_compared(peer.id, Err(disagreement));
-                    }
-                    DialError::Connect { .. } | DialError::TimedOut { .. } => {
-                        pause = pause.min(RETRY_PAUSE_UNREACHABLE);
                     }
                     _ => {}
                 }
@@ -86,6 +81,7 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
                     }
                 }
                 on_failed(&peer, stream, &error, &*inbound);
+                backoff.on_failed(&error);
             }
         }
         if peer.queue(stream).detach() {
@@ -99,10 +95,9 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
             continue;
         }
         tokio::select! {
-            () = wait(&peer, pause) => {}
+            () = wait(&peer, backoff.next_pause()) => {}
             () = peer.route_differs_from(via) => {}
         }
-        pause = (pause * 2).min(RETRY_PAUSE_MAX);
     }
 }
 

@@ -6,11 +6,13 @@
 //! | [`remote`] | the state of one peer |
 //! | [`queue`] | the messages that wait for one link |
 //! | [`link`] | the task that keeps one link connected |
+//! | [`backoff`] | the pause between its attempts |
 //! | [`open`] | the steps that open a link |
 //! | [`dial`] | one attempt to connect |
 //! | [`connectivity`] | since when a peer has been connected |
 //! | [`moved_members`] | further URLs of a peer, as third members report them |
 
+mod backoff;
 pub(super) mod connectivity;
 pub(super) mod dial;
 pub(super) mod link;

@@ -124,6 +124,24 @@ async fn only_calls_between_members_are_relayed() {
     }
 }
 
+/// Regression: the relay refused calls after a proxy had reset the connection of its pings.
+#[tokio::test]
+async fn relay_connects_if_it_has_no_shared_connection() {
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
+    let three = Member::start(3).await;
+    introduce(&[&one, &two, &three]);
+    let receiver = three.outbox.peer(2).unwrap();
+    until("the shared connection is taken away", || {
+        receiver.direct_channel.swap(None).is_some()
+    })
+    .await;
+    let dialer = caller(one.ids);
+    dial_via(&[three.url()], &dialer, 2, Some(3), KEEP_ALIVE_TIMEOUT)
+        .await
+        .unwrap();
+}
+
 #[tokio::test]
 async fn closed_port_is_reported_as_a_stop_but_closed_connections_are_not() {
     let one = Member::start_hidden(1).await;
@@ -176,8 +194,10 @@ async fn closed_port_is_no_stop_while_the_peer_is_connected() {
     drop(proxy);
     drop(carried);
     until("the link is lost", || peer.client().is_none()).await;
-    // Several attempts to connect are refused in this time.
-    tokio::time::sleep(QUICK_RETRY_AFTER).await;
+    until("several attempts to connect are refused", || {
+        peer.connectivity.failures() >= 6
+    })
+    .await;
     exchange(&one, &two, 1).await;
     assert!(one.recorded.0.lock().stopped.is_empty());
 
