@@ -28,6 +28,11 @@ pub trait Transport: Send + Sync + 'static {
     fn detours(&self) -> Vec<Detour> {
         Vec::new()
     }
+
+    /// Returns whether two other members report that they need a relay between them.
+    fn is_link_cut(&self, _one: u64, _other: u64) -> bool {
+        false
+    }
 }
 
 pub(crate) type SharedTransport = Arc<dyn Transport>;

@@ -91,6 +91,11 @@ impl Transport for LateOutbox {
         self.outbox().is_some_and(|outbox| outbox.runs_etcd(member))
     }
 
+    fn is_link_cut(&self, one: u64, other: u64) -> bool {
+        self.outbox()
+            .is_some_and(|outbox| outbox.is_link_cut(one, other))
+    }
+
     fn detours(&self) -> Vec<Detour> {
         self.outbox()
             .map(|outbox| outbox.detours())

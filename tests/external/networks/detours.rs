@@ -3,7 +3,8 @@
 //! `benches/failover` measures how long requests wait meanwhile.
 
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, MemberRemoveRequest,
+    LeaseGrantRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, MemberAddRequest,
+    MemberListRequest, MemberRemoveRequest,
 };
 
 use super::{
@@ -153,6 +154,57 @@ fn member_restarts_behind_a_cut_and_survives_its_relay() {
         assert_eq!(scenario.leader().await, 0);
         scenario.restart(2);
         scenario.finish().await;
+    });
+}
+
+/// Regression: the relay saw only its own links, which work, and left the others without a quorum.
+#[test]
+fn relay_removes_itself_only_after_the_link_is_repaired() {
+    let network = TestNetwork::new(3);
+    network.run(async || {
+        let scenario = Scenario::start_by_address(&network, 3, &[]).await;
+        let remove = async |id: u64| {
+            let mut clients = Clients::to(&endpoint(2)).await;
+            let removal = clients.cluster.member_remove(MemberRemoveRequest { id });
+            removal
+                .await
+                .err()
+                .map(|status| status.message().to_owned())
+        };
+        // An addition passes the check of the links before its URL is compared with the others.
+        let mut clients = Clients::to(&endpoint(2)).await;
+        let listed = clients.cluster.member_list(MemberListRequest::default());
+        let duplicate = MemberAddRequest {
+            peer_ur_ls: listed
+                .await
+                .unwrap()
+                .into_inner()
+                .members
+                .remove(0)
+                .peer_ur_ls,
+            is_learner: true,
+        };
+        wait_until(
+            "the relay's links are old enough for a change",
+            async || {
+                let mut cluster = clients.cluster.clone();
+                let refusal = cluster.member_add(duplicate.clone()).await.unwrap_err();
+                refusal.message() == "etcdserver: Peer URLs already exists"
+            },
+        )
+        .await;
+
+        cut(&network, &[(0, 1)]);
+        wait_for_status(&detour_to(&scenario, 0)).await;
+        wait_for_status(&detour_to(&scenario, 1)).await;
+        let refusal = remove(scenario.ids[2]).await;
+        assert_eq!(refusal.as_deref(), Some("etcdserver: unhealthy cluster"));
+
+        network.heal();
+        wait_until("the relay is removed", async || {
+            remove(scenario.ids[2]).await.is_none()
+        })
+        .await;
     });
 }
 

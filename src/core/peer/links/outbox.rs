@@ -369,6 +369,10 @@ impl Transport for Outbox {
             .is_some_and(|links| links.peer.etcd.load().is_some())
     }
 
+    fn is_link_cut(&self, one: u64, other: u64) -> bool {
+        self.router.is_link_cut(one, other)
+    }
+
     fn detours(&self) -> Vec<Detour> {
         self.router.detours()
     }

@@ -61,6 +61,11 @@ impl Router {
         self.state.lock().routes.detours()
     }
 
+    /// See [`Routes::is_link_cut`].
+    pub(crate) fn is_link_cut(&self, one: u64, other: u64) -> bool {
+        self.state.lock().routes.is_link_cut(one, other)
+    }
+
     /// See [`Routes::respond`].
     pub(crate) fn respond(&self, ping: wire::Ping) -> wire::Pong {
         self.state.lock().routes.respond(ping)

@@ -59,6 +59,8 @@ struct Link {
     returns: u32,
     /// Recent detours that ended early, because the relay seemed lost while the direct link worked.
     lost_relays: u32,
+    /// The members that the peer reaches only through a relay, according to its last response.
+    peer_detours: Vec<u64>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -106,9 +108,14 @@ impl Routes {
             let is_current = self.now <= link.heard_at + 1 + link.round_trip;
             is_current && link.has_worked_for(OFFER_TICKS, self.now)
         });
+        let relayed = self.links.iter().filter(|(_, link)| {
+            link.relay
+                .is_some_and(|relay| relay.is_reported || link.is_silent(self.now))
+        });
         wire::Pong {
             tick: ping.tick,
             hears: offered.map(|(id, _)| *id).collect(),
+            relayed: relayed.map(|(id, _)| *id).collect(),
         }
     }
 
@@ -121,6 +128,7 @@ impl Routes {
         sender.heard_at = now;
         sender.round_trip = now.saturating_sub(pong.tick);
         sender.works_since.get_or_insert(now);
+        sender.peer_detours.clone_from(&pong.relayed);
         let patience = sender.patience();
 
         for (id, link) in &mut self.links {
@@ -167,6 +175,15 @@ impl Routes {
             Some(Detour { to, via })
         });
         reported.collect()
+    }
+
+    /// Returns whether one of two peers reports a detour to the other. Silent peers are ignored.
+    pub fn is_link_cut(&self, one: u64, other: u64) -> bool {
+        let reports = |from: u64, to: u64| {
+            let link = self.links.get(&from);
+            link.is_some_and(|link| !link.is_silent(self.now) && link.peer_detours.contains(&to))
+        };
+        reports(one, other) || reports(other, one)
     }
 }
 

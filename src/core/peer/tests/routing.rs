@@ -68,6 +68,7 @@ async fn messages_calls_and_snapshots_take_a_detour_and_return() {
         one.outbox.detours() == [Detour { to: 2, via: 3 }]
     })
     .await;
+    until("the relay knows of it", || three.outbox.is_link_cut(1, 2)).await;
     assert_eq!(three.recorded.0.lock().messages, []);
 
     cut.send_replace(false);

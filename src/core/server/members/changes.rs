@@ -118,6 +118,9 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     }
     let voters: Vec<u64> = members.voters().map(|member| member.id).collect();
     drop(members);
+    if id == server.identity.member_id && !others_have_direct_quorum(server, &voters) {
+        return Err(ChangeError::Unhealthy);
+    }
     // An unreachable member is not part of the current quorum.
     let is_down = id != server.identity.member_id && server.transport.active_since(id).is_none();
     // The connected voters must be one more than a majority of those that remain. Source: etcd 3.7,
@@ -131,6 +134,19 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     } else {
         Err(ChangeError::Unhealthy)
     }
+}
+
+/// Returns whether one of the other voters reaches a majority of them without a relay. This member
+/// may be their only relay, so its own links do not show that.
+fn others_have_direct_quorum(server: &ServerHandle, voters: &[u64]) -> bool {
+    let mut others = voters.to_vec();
+    others.retain(|id| *id != server.identity.member_id);
+    others.iter().any(|&candidate| {
+        let mut reached = others.clone();
+        reached.retain(|id| !server.transport.is_link_cut(candidate, *id));
+        let is_running = server.transport.active_since(candidate).is_some();
+        is_running && connected(server, &reached) >= quorum(others.len())
+    })
 }
 
 /// Counts those of `members` that have been connected long enough, including this one.

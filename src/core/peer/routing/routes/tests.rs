@@ -54,6 +54,16 @@ fn both_ends_choose_a_relay_after_three_ticks_and_return_after_ten() {
 }
 
 #[test]
+fn third_member_knows_which_link_is_cut() {
+    let mut network = Network::healthy(4);
+    network.run(20, &[(0, 1)]);
+    assert!(network.0[2].is_link_cut(0, 1));
+    assert!(!network.0[2].is_link_cut(0, 3));
+    network.run(20, &[]);
+    assert!(!network.0[2].is_link_cut(0, 1));
+}
+
+#[test]
 fn member_that_stops_and_starts_gets_no_relay() {
     let mut network = Network::healthy(3);
     assert_eq!(network.run(50, &[(0, 1), (2, 1)]), 0);
@@ -141,7 +151,7 @@ fn long_round_trips_delay_the_alarm() {
     let mut network = Network::healthy(3);
     let late = wire::Pong {
         tick: network.0[0].now - 4,
-        hears: Vec::new(),
+        ..wire::Pong::default()
     };
     network.0[0].on_response(1, &late);
     assert_eq!(network.run(10, &[(0, 1)]), 0);
