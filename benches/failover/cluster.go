@@ -152,11 +152,14 @@ func (c *cluster) elect(member int) error {
 
 // connect returns a client with default settings, which spreads its calls over these members.
 func connect(members ...int) (*etcd.Client, error) {
-	config := etcd.Config{Logger: zap.NewNop()}
+	return etcd.New(etcd.Config{Endpoints: endpoints(members), Logger: zap.NewNop()})
+}
+
+func endpoints(members []int) (urls []string) {
 	for _, member := range members {
-		config.Endpoints = append(config.Endpoints, url(clientPort+member))
+		urls = append(urls, url(clientPort+member))
 	}
-	return etcd.New(config)
+	return urls
 }
 
 func put(ctx context.Context, client *etcd.Client, key string) error {

@@ -24,7 +24,8 @@ const (
 	settleTime = 1500 * time.Millisecond
 	leaseSecs  = 3
 	readKey    = "read"
-	loadPrefix = "load/"
+	// Kubernetes stores ConfigMaps under such keys, so the same checks serve both targets.
+	loadPrefix = "/registry/configmaps/default/load-"
 )
 
 // A sample is one call. Its position in its list gives the time at which it was due.
@@ -43,6 +44,30 @@ type faultResult struct {
 	WrongWrites int
 	// WrongEvents are missing, repeated or out of order.
 	WrongEvents int
+}
+
+// A target receives the load.
+type target interface {
+	put(ctx context.Context, key string) error
+	get(ctx context.Context, key string) error
+}
+
+// direct is the target that calls the members.
+type direct struct{ client *etcd.Client }
+
+func (d direct) put(ctx context.Context, key string) error { return put(ctx, d.client, key) }
+
+func (d direct) get(ctx context.Context, key string) error {
+	_, err := d.client.Get(ctx, key)
+	return err
+}
+
+func (c *cluster) target(members []int) (target, error) {
+	if c.Apiserver != "" {
+		return c.startApiserver(members)
+	}
+	client, err := connect(members...)
+	return direct{client}, err
 }
 
 func loadKey(i int) string { return fmt.Sprint(loadPrefix, i) }
@@ -71,11 +96,11 @@ func measureFault(c *cluster, r row) (result faultResult, err error) {
 			observers = append(observers, observer)
 		}
 	}
-	client, err := connect(used...)
+	client, err := c.target(used)
 	if err != nil {
 		return result, err
 	}
-	if err := eventually(func(ctx context.Context) error { return put(ctx, client, readKey) }); err != nil {
+	if err := eventually(func(ctx context.Context) error { return client.put(ctx, readKey) }); err != nil {
 		return result, err
 	}
 	time.Sleep(settleTime)
@@ -105,7 +130,7 @@ func inject(c *cluster, r row) error {
 	return r.end(c)
 }
 
-func sendLoad(client *etcd.Client) (puts, gets []sample) {
+func sendLoad(client target) (puts, gets []sample) {
 	puts, gets = make([]sample, calls), make([]sample, calls)
 	var open sync.WaitGroup
 	measure := func(into *sample, call func(context.Context) error) {
@@ -120,11 +145,8 @@ func sendLoad(client *etcd.Client) (puts, gets []sample) {
 	start := time.Now()
 	for i := range calls {
 		time.Sleep(time.Until(start.Add(time.Duration(i) * interval)))
-		measure(&puts[i], func(ctx context.Context) error { return put(ctx, client, loadKey(i)) })
-		measure(&gets[i], func(ctx context.Context) error {
-			_, err := client.Get(ctx, readKey)
-			return err
-		})
+		measure(&puts[i], func(ctx context.Context) error { return client.put(ctx, loadKey(i)) })
+		measure(&gets[i], func(ctx context.Context) error { return client.get(ctx, readKey) })
 	}
 	open.Wait()
 	return puts, gets

@@ -27,6 +27,8 @@ type job struct {
 	Elections time.Duration
 	// Logs is the beginning of the paths of the members' logs.
 	Logs string
+	// Apiserver is the path of a kube-apiserver that receives the load. It may be empty.
+	Apiserver string
 }
 
 // An outcome is a job with its measurements.
@@ -55,7 +57,11 @@ func runAll() error {
 	pattern := flag.String("rows", "", "regular expression that selects rows")
 	out := flag.String("out", "failover-results", "directory for the table, the plot and the logs")
 	elections := flag.Duration("elections", 0, "count the elections of healthy clusters for this long")
+	apiserver := flag.String("apiserver", "", "path of a kube-apiserver through which the load is sent")
 	flag.Parse()
+	if *apiserver != "" && *elections > 0 {
+		return errors.New("-apiserver cannot be combined with -elections")
+	}
 	selection, err := regexp.Compile(*pattern)
 	if err != nil {
 		return err
@@ -70,7 +76,7 @@ func runAll() error {
 				}
 				if selection.MatchString(row) {
 					logs := fmt.Sprintf("%s/logs/%s-%s-%d", *out, row, server, run+1)
-					jobs = append(jobs, job{server, program, row, *elections, logs})
+					jobs = append(jobs, job{server, program, row, *elections, logs, *apiserver})
 				}
 			}
 		}
