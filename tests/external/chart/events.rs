@@ -119,6 +119,9 @@ impl<'a> Release<'a> {
             log.contains(&format!("`{command}`"))
         });
         assert!(!node.run("kubectl get pods db-0 db-1 db-2").contains("1/1"));
+        if survivor != 0 {
+            assert_size_is_refused(node, "upgrade");
+        }
         node.run(&format!("kubectl exec db-{survivor} -- {command}"));
         self.settled("two volumes lost", 3);
     }
@@ -135,7 +138,9 @@ impl<'a> Release<'a> {
                 row["state"] == "complete" && row["last_revision"].as_i64() >= Some(revision)
             })
         });
-        node.run("helm uninstall db && kubectl delete pvc,secret --all");
+        node.run("helm uninstall db && kubectl delete pvc data-db-0");
+        assert_size_is_refused(node, "install");
+        node.run("kubectl delete pvc,secret --all");
         node.run(&format!(
             "helm install db {CHART} --set restore.url=/backup/db,restore.history=newest"
         ));
@@ -202,6 +207,13 @@ fn apply_template_twice(node: &Node) {
         node.run("kubectl exec plain-0 -- quorate user list --command-timeout=1m"),
         "app\nroot\n"
     );
+}
+
+/// Checks that Helm does not list an empty `db-0` alone, which would found a cluster.
+fn assert_size_is_refused(node: &Node, action: &str) {
+    let line = format!("helm {action} db {CHART} --set replicas=1");
+    let refusal = node.try_run(&line).unwrap_err();
+    assert!(refusal.contains("may have the only data"), "{refusal}");
 }
 
 fn wait_for_voters(node: &Node, size: usize) {
