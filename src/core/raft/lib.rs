@@ -58,7 +58,7 @@ pub use effects::{
 pub use log_store::{
     HardState, LogEntry, LogFault, LogKind, LogPoint, LogState, LogStore, LogWrite,
 };
-pub use message_checks::term_max;
+pub use message_checks::{OLDER_COPY, term_max};
 pub use messages::APPEND_BYTES_MAX;
 pub use node::{Node, NodeOptions};
 pub use recover::{bootstrap, change_entry, is_logged, recover, start_after_repair};

@@ -8,6 +8,9 @@ use raft::eraftpb::MessageType;
 
 use crate::{LogKind, messages::InvalidMessage};
 
+/// A part of the fault of a member whose log lacks entries that it has acknowledged.
+pub const OLDER_COPY: &str = "an older copy of its data directory may have been put back";
+
 /// The lowest value of [`term_max`]. It applies on a machine whose clock is not set.
 const TERM_MAX_WITHOUT_CLOCK: u64 = 1 << 40;
 /// A term that is at most this far above the member's own is accepted, even with a wrong clock.
@@ -117,8 +120,8 @@ pub(super) fn assert_log_is_complete(message: &wire::Message, own_term: u64, las
     assert!(
         !is_heartbeat || message.commit <= last_index,
         "this member's log ends at index {last_index}, but the leader knows that it reached {}; \
-         an older copy of its data directory may have been put back; start this member again, \
-         and if it stops with the same error, remove it and add it again with an empty directory",
+         {OLDER_COPY}; start this member again, and if it stops with the same error, remove it \
+         and add it again with an empty directory",
         message.commit
     );
 }

@@ -3,6 +3,7 @@
 use std::fs;
 
 use rustix::process::Signal;
+use tokio::process::Command;
 
 use super::group::Group;
 use crate::common::{
@@ -64,6 +65,23 @@ async fn member_with_lost_or_damaged_files_returns_under_a_new_id() {
         assert!(kept.join("member/wal/durable").exists());
     }
     assert!(group.check(3).await.iter().all(|id| !before.contains(id)));
+}
+
+/// Regression: it ended at each start, for as long as the leader stayed the same.
+#[tokio::test]
+async fn member_with_an_older_copy_of_its_directory_serves_again() {
+    let mut group = Group::running(3, 3, &[]).await;
+    let root = group.at(2).data_dir.clone();
+    let copy = group.cluster.dir().join("copy");
+    group.at(2).kill();
+    stdout(Command::new("cp").arg("-a").args([&root, &copy])).await;
+    group.start(2..3);
+    group.check(3).await;
+
+    group.wipe(2);
+    fs::rename(copy, root).unwrap();
+    group.start(2..3);
+    group.check(3).await;
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use quorate_raft::OLDER_COPY;
 use quorate_storage::data_dir::{DataDirError, recovery_offer};
 use tokio_util::sync::CancellationToken;
 
@@ -28,6 +29,10 @@ pub(crate) enum Restart {
 impl Restart {
     /// Returns the restart that overcomes an error, if there is one.
     pub(crate) fn after(error: &ServeError) -> Option<Self> {
+        if matches!(error, ServeError::Fault(fault) if fault.contains(OLDER_COPY)) {
+            let reason = format!("its log lacks entries that it has acknowledged; {OLDER_COPY}");
+            return Some(Self::AsNewcomer(reason));
+        }
         let is_unusable = matches!(
             error,
             ServeError::DataDir(
