@@ -36,6 +36,15 @@ async fn cluster_without_the_flag_admits_no_member() {
 }
 
 #[tokio::test]
+async fn client_url_in_the_list_is_pointed_out() {
+    let mut group = Group::new(1, 1, &[]);
+    let url = format!("http://{}", group.at(0).endpoint());
+    group.file("list", &url);
+    group.start(0..1);
+    group.logs(0, "check that this is a peer URL").await;
+}
+
+#[tokio::test]
 async fn urls_of_two_clusters_join_neither() {
     let mut group = Group::new(3, 3, &[]);
     group.join(0, 0..1);

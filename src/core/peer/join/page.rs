@@ -48,7 +48,9 @@ impl JoinClient {
                 .ok_or_else(|| "its answer is not signed with this member's secret".into()),
             StatusCode::FORBIDDEN => Err("it has another secret; check --join-secret-file".into()),
             StatusCode::NOT_FOUND => Err("it is no peer port of a member with --join".into()),
-            status => Err(format!("it answered {status}")),
+            status => Err(format!(
+                "it answered {status}; check that this is a peer URL"
+            )),
         }
     }
 }

@@ -128,6 +128,11 @@ fn check_founder(url: &str, it: &Report, own: &Report, before: &[&Report]) -> Re
             "all founders need the same list, but {name} has {listed}"
         ));
     }
+    if before.iter().any(|other| other.id == it.id) {
+        return Err(format!(
+            "{name} is listed twice; list only one URL of each member"
+        ));
+    }
     if let Some(other) = before.iter().find(|other| other.name == *name) {
         let other = other.peer_urls.join(",");
         return Err(format!("the name {name} is used at both {other} and {url}"));

@@ -101,6 +101,16 @@ fn only_the_first_of_empty_founders_with_equal_lists_founds() {
 }
 
 #[test]
+fn founder_with_two_listed_urls_is_not_taken_for_two_with_one_name() {
+    let mut first = newcomer(1);
+    first.peer_urls.push(url(2));
+    let reason = "m1 is listed twice; list only one URL of each member";
+    let mut asked = survey(&[first.clone(), newcomer(3)]);
+    asked.answers.insert(url(2), Ok(first));
+    assert_eq!(decide(&asked), Decision::Wait(reason.into()));
+}
+
+#[test]
 fn member_that_only_a_follower_reaches_is_not_replaced() {
     let mut reports = [healthy(1), healthy(2), newcomer(3)];
     assert_eq!(changes(&reports, &[]), [Change::Remove(3)]);
