@@ -8,7 +8,7 @@ use std::{
 
 use futures_util::future::{BoxFuture, join_all};
 
-use super::rules::survey::Survey;
+use super::rules::survey::{Survey, TIMED_OUT};
 use crate::{
     peer::join::{Query, Report, Standing},
     runtime::clock::Clock,
@@ -76,7 +76,7 @@ impl Participant {
     async fn ask(&self, url: &str, query: &Query) -> Result<Report, String> {
         let limit = ANSWER_TIMEOUT.max(self.election_timeout);
         let answer = self.clock.timeout(limit, self.link.ask(url, query)).await;
-        answer.unwrap_or_else(|_| Err(format!("no answer within {limit:?}")))
+        answer.unwrap_or_else(|_| Err(format!("{TIMED_OUT} {limit:?}")))
     }
 }
 

@@ -32,6 +32,9 @@ use crate::{
 /// After this many election timeouts, a silent member counts as down, and a missing leader as a
 /// problem.
 const PATIENCE_ELECTIONS: u32 = 5;
+/// For this many election timeouts, a stop waits for a needed voter that may only be slow. Then the
+/// quorum counts as lost.
+const SLOW_VOTER_ELECTIONS: u32 = 30;
 /// Newcomers that the leader considers in one round. Further ones are ignored, and ask again.
 const APPLICANTS_MAX: usize = 16;
 
@@ -125,7 +128,7 @@ impl Manager {
     /// time.
     pub async fn wait_until_dispensable(&self) {
         let mut repetition = Repetition::default();
-        let mut unknown_since = None;
+        let mut unknown_since: Option<Instant> = None;
         loop {
             // This is announced before the survey. Of two members that stop together, at least one
             // therefore sees that the other is leaving.
@@ -133,10 +136,12 @@ impl Manager {
             let survey = self.survey(Vec::new()).await;
             match effect_of_stop(&survey) {
                 StopEffect::Harmless => return,
-                // One lost answer must not end the wait. But when a whole cluster is uninstalled,
-                // the addresses of its members may vanish while their links last.
+                // A stalled voter must not end the wait. But when a whole cluster is uninstalled,
+                // the addresses of its members may vanish, which looks the same.
                 StopEffect::Unknown => {
-                    if self.is_long_ago(*unknown_since.get_or_insert(self.server.clock.now())) {
+                    let now = self.server.clock.now();
+                    let since = *unknown_since.get_or_insert(now);
+                    if now >= since + self.participant.election_timeout * SLOW_VOTER_ELECTIONS {
                         return;
                     }
                 }

@@ -3,14 +3,15 @@
 use quorate_state::membership::quorum;
 
 use super::survey::Survey;
-use crate::peer::join::{MemberReport, Stopping};
+use crate::peer::join::{KnownMember, MemberReport, Stopping};
 
 /// What the stop of a member would do.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum StopEffect {
     /// The others keep their quorum, have already lost it, or all stop too.
     Harmless,
-    /// It is harmless only if a connected voter that has not answered is gone.
+    /// It is harmless only if a voter is gone that may just be slow: it has not answered, but it is
+    /// connected, or has not refused the query.
     Unknown,
     /// The others would lose their quorum. `staying` has the most complete log of the voters that
     /// were not told to stop.
@@ -22,7 +23,7 @@ pub(crate) fn effect_of_stop(survey: &Survey) -> StopEffect {
     let voters: Vec<u64> = survey.cluster().voters().map(|voter| voter.id).collect();
     let needed = quorum(voters.len());
     let others = voters.iter().copied().filter(|id| *id != own);
-    let answers = others.clone().filter_map(|id| Some((id, survey.peer(id)?)));
+    let answers = others.filter_map(|id| Some((id, survey.peer(id)?)));
 
     let is_reliable =
         |other: &MemberReport| other.has_caught_up && other.stopping != Stopping::Leaving;
@@ -38,11 +39,14 @@ pub(crate) fn effect_of_stop(survey: &Survey) -> StopEffect {
         return StopEffect::Harmless;
     }
     let answering = answers.clone().count();
-    let alive = others.filter(|id| survey.is_alive(*id)).count();
+    let may_be_slow = |voter: &KnownMember| {
+        let may_run = survey.is_alive(voter.id) || survey.has_timed_out(voter);
+        may_run && survey.peer(voter.id).is_none()
+    };
     let staying = answers.filter(|(_, other)| other.stopping == Stopping::No);
     match staying.max_by_key(|(_, other)| other.log_end) {
         Some((staying, _)) if answering + 1 >= needed => StopEffect::CostsQuorum { staying },
-        _ if alive > answering => StopEffect::Unknown,
+        _ if survey.cluster().voters().any(may_be_slow) => StopEffect::Unknown,
         _ => StopEffect::Harmless,
     }
 }

@@ -6,6 +6,9 @@ use quorate_client::cluster::view::{Answer, MemberStatus, MemberView, View};
 
 use crate::peer::join::{KnownMember, MemberReport, Report};
 
+/// The beginning of the reason for a missing report, if the query was neither answered nor refused.
+pub(crate) const TIMED_OUT: &str = "no answer within";
+
 /// What one process has found out.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Survey {
@@ -65,6 +68,14 @@ impl Survey {
     pub(crate) fn has_answer_at(&self, member: &KnownMember) -> bool {
         let has_answer = |url| self.answers.get(url).is_some_and(Result::is_ok);
         member.peer_urls.iter().any(has_answer)
+    }
+
+    /// Returns whether a query to this member has timed out. Its process may only be stalled.
+    pub(crate) fn has_timed_out(&self, member: &KnownMember) -> bool {
+        let mut urls = member.peer_urls.iter();
+        urls.any(
+            |url| matches!(self.answers.get(url), Some(Err(why)) if why.starts_with(TIMED_OUT)),
+        )
     }
 
     /// Returns the own cluster in the form that the planner of the `member` commands takes.

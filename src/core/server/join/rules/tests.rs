@@ -9,7 +9,7 @@ use super::{
     leaderless::{Diagnosis, RECOVERY_BUMP, diagnose},
     leading::{Change, Leader},
     stopping::{StopEffect, effect_of_stop},
-    survey::Survey,
+    survey::{Survey, TIMED_OUT},
 };
 use crate::peer::join::{KnownMember, MemberReport, NewcomerReport, Report, Standing, Stopping};
 
@@ -153,6 +153,13 @@ fn missing_answer_of_a_connected_voter_is_no_lost_quorum() {
     assert_eq!(effect_of_stop(&survey(&[healthy(1)])), StopEffect::Harmless);
     let connected = member(1, |it| it.members[1].is_connected = true);
     assert_eq!(effect_of_stop(&survey(&[connected])), StopEffect::Unknown);
+}
+
+#[test]
+fn stalled_voter_without_a_link_is_no_lost_quorum() {
+    let mut asked = survey(&[healthy(1)]);
+    asked.answers.insert(url(2), Err(format!("{TIMED_OUT} 3s")));
+    assert_eq!(effect_of_stop(&asked), StopEffect::Unknown);
 }
 
 #[test]
