@@ -3,6 +3,8 @@
 use std::{
     env,
     fs::{self, File},
+    future::pending,
+    io::{self, IsTerminal},
     os::unix::{fs::PermissionsExt, process::CommandExt},
     path::{Path, PathBuf},
     process::{Child, Command, ExitCode, Stdio},
@@ -11,7 +13,10 @@ use std::{
 
 use clap::Parser;
 use quorate_net::tls::authority::{Authority, Subject};
-use tokio::time::sleep;
+use tokio::{
+    signal::unix::{SignalKind, signal},
+    time::sleep,
+};
 
 use super::support::{
     error::{CliError, Kind, note},
@@ -75,6 +80,7 @@ impl Cli {
             tokio::select! {
                 biased;
                 () = signals.wait() => {}
+                closed = terminal_closed() => closed?,
                 failed = self.run_members(dir.path()) => failed?,
             }
             dir.close()?;
@@ -139,6 +145,15 @@ impl Cli {
             .map(|port| format!("{scheme}://{HOST}:{port}"))
             .collect()
     }
+}
+
+/// Waits for SIGHUP. Without a terminal it does not listen, so that `nohup` keeps its effect.
+async fn terminal_closed() -> io::Result<()> {
+    if !io::stdout().is_terminal() {
+        return pending().await;
+    }
+    signal(SignalKind::hangup())?.recv().await;
+    Ok(())
 }
 
 async fn wait_until_ready(members: &mut [Member]) -> Result<(), CliError> {

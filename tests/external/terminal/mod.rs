@@ -3,7 +3,7 @@
 mod first_start;
 mod shell;
 
-use std::process::Stdio;
+use std::{path::Path, process::Stdio};
 
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -13,7 +13,7 @@ use tokio::{
 
 use crate::{
     common::{
-        Cluster, DEADLINE,
+        Cluster, DEADLINE, free_ports,
         shell::{WRITE_INPUT, bash, run},
     },
     programs::require,
@@ -183,4 +183,21 @@ async fn password_prompt_leaves_the_echo_on() {
         terminal.expect(&format!("code={code}")).await;
         terminal.expect(" echo ").await;
     }
+}
+
+#[tokio::test]
+async fn dev_deletes_its_data_when_its_terminal_hangs_up() {
+    let cluster = Cluster::single().await;
+    let ports = free_ports(2);
+    let line = format!(
+        "echo $$ >pid; exec quorate dev --client-ports {} --peer-ports {}",
+        ports[0], ports[1]
+    );
+    let mut terminal = Terminal::start(&cluster, 200, &line);
+    terminal.expect("Data and logs: ").await;
+    let dir = terminal.expect("\n").await;
+    assert!(Path::new(&dir).exists());
+    run(&cluster, "kill -HUP $(cat pid)").await;
+    assert_eq!(terminal.exit_code().await, Some(0));
+    assert!(!Path::new(&dir).exists());
 }
