@@ -88,6 +88,7 @@ const CRATES: &[&str] = &[
     "src/bench/",
     "src/core/backup/",
     "src/core/net/",
+    "src/core/platform/",
     "src/core/proxy/",
     "src/core/raft/",
     "src/core/storage/",
@@ -117,6 +118,7 @@ const IMPURE_FILES: &[&str] = &[
 const IMPURE_PATHS: &[&str] = &[
     "crossbeam_channel",
     "hyper",
+    "quorate_platform",
     "rand",
     "rustix",
     "std::env",
@@ -182,6 +184,7 @@ const USERS: &[(&str, &[&str])] = &[
     (
         "prometheus",
         &[
+            "src/core/platform/",
             "src/core/server/metrics/",
             "src/core/listener/grpc/call_metrics.rs",
         ],
@@ -195,10 +198,13 @@ const USERS: &[(&str, &[&str])] = &[
         "opentelemetry_sdk",
         &["src/core/listener/traces/exporter.rs"],
     ),
+    // These are not durable on macOS, unlike the syncs of `File`.
+    ("libc::fsync", &[]),
+    ("rustix::fs::fsync", &[]),
     ("rustyline", &["src/cmd/shell/"]),
     (
         "std::env",
-        &["src/bench/suite/servers.rs", "src/cmd/", "src/bin/"],
+        &["src/bench/suite/servers.rs", "src/cmd/", "src/bin/", "src/core/platform/"],
     ),
     ("std::process::exit", &["src/cmd/serve/signals.rs"]),
     (
@@ -507,6 +513,7 @@ fn reached_by_modules() -> BTreeMap<String, Reach> {
         "src/core/lib.rs",
         "src/core/backup/lib.rs",
         "src/core/net/lib.rs",
+        "src/core/platform/lib.rs",
         "src/core/proxy/lib.rs",
         "src/core/raft/lib.rs",
         "src/core/state/lib.rs",
@@ -656,6 +663,26 @@ fn each_library_is_named_only_where_allowed() {
         }
     }
     assert_none(&violations);
+}
+
+/// A path of Linux compiles for macOS too, and fails only at run time.
+#[test]
+fn only_the_platform_crate_depends_on_the_system() {
+    let marks = ["\"/proc/", "\"/sys/", "os::linux", "target_os", "target_env"];
+    let mut violations = Vec::new();
+    for file in sources().filter(|file| crate_of(&file.name) != "src/core/platform/") {
+        let text = without_test_module(&file.text);
+        let found = marks.iter().filter(|mark| text.contains(**mark));
+        violations.extend(found.map(|mark| format!("{}: {mark}", file.name)));
+    }
+    assert_none(&violations);
+}
+
+/// Returns the text before the module of tests and its attributes.
+fn without_test_module(text: &str) -> &str {
+    text.split_once("\nmod tests {")
+        .and_then(|(before, _)| before.rsplit_once("#[cfg(test)]"))
+        .map_or(text, |(before, _)| before)
 }
 
 #[test]

@@ -7,4 +7,3 @@ pub(crate) mod clients;
 pub(crate) mod interrupt;
 pub(crate) mod progress;
 pub(crate) mod schedule;
-pub(crate) mod timer;

@@ -21,9 +21,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_platform::Timer;
+
 use crate::{
     data::random::fraction,
-    driver::timer::KernelTimer,
     settings::pace::{Arrivals, Pace},
 };
 
@@ -50,7 +51,7 @@ pub(crate) struct Schedule {
     stopped: Cell<bool>,
     /// Clients whose ticket is in the future, earliest first. Tickets are issued in order of time.
     sleepers: RefCell<VecDeque<(Instant, Waker)>>,
-    timer: KernelTimer,
+    timer: Timer,
 }
 
 impl Schedule {
@@ -70,7 +71,7 @@ impl Schedule {
             next_due: Cell::default(),
             stopped: Cell::new(false),
             sleepers: RefCell::default(),
-            timer: KernelTimer::new()?,
+            timer: Timer::new()?,
         })
     }
 

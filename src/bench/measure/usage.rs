@@ -3,7 +3,7 @@
 //! On a machine that both share, throughput alone says little about the server. The processor time
 //! for one request does.
 
-use std::{fs, time::Duration};
+use std::time::Duration;
 
 use anyhow::Context;
 
@@ -116,57 +116,14 @@ async fn read_servers(pool: &Pool, settings: &Settings) -> anyhow::Result<Resour
 }
 
 fn read_process(pid: u32) -> anyhow::Result<ServerUsage> {
-    let path = format!("/proc/{pid}/stat");
-    let stat = fs::read_to_string(&path)
+    let usage = quorate_platform::process_usage(pid)
         .with_context(|| format!("cannot read the processor time of process {pid}"))?;
-    let (ticks, pages) =
-        ticks_and_pages(&stat).with_context(|| format!("{path} is not as expected: {stat:?}"))?;
-    let cpu =
-        Duration::from_secs_f64(ticks as f64 / rustix::param::clock_ticks_per_second() as f64);
-    Ok(ServerUsage {
-        cpu,
-        memory_bytes: pages * rustix::param::page_size() as u64,
-    })
-}
-
-/// Returns `utime + stime` and `rss` of a `/proc/PID/stat` line. Fields are counted from the end of
-/// the process name, which may contain anything.
-fn ticks_and_pages(stat: &str) -> Option<(u64, u64)> {
-    let (_, after_name) = stat.rsplit_once(") ")?;
-    // The numbers are those of proc(5), where the name is field 2.
-    let field = |number: usize| after_name.split(' ').nth(number - 3)?.parse::<u64>().ok();
-    let user_ticks = field(14)?;
-    let system_ticks = field(15)?;
-    let resident_pages = field(24)?;
-    Some((user_ticks + system_ticks, resident_pages))
+    Ok(ServerUsage { cpu: usage.cpu, memory_bytes: usage.memory_bytes })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn process_name_may_contain_anything() {
-        let stat =
-            "42 (a) S 1) (b) R 1 42 42 0 -1 4194304 111 222 333 444 700 55 0 0 20 0 1 0 0 0 9";
-        assert_eq!(ticks_and_pages(stat), Some((755, 9)));
-        assert_eq!(ticks_and_pages("42 (a) R 1"), None);
-    }
-
-    #[test]
-    fn busy_process_uses_cpu_time() {
-        let read = || read_process(std::process::id()).unwrap();
-        let before = read();
-        let until = own_cpu() + Duration::from_millis(100);
-        while own_cpu() < until {
-            std::hint::black_box(do_some_work());
-        }
-        assert!(read().cpu > before.cpu && before.memory_bytes > 1 << 20);
-    }
-
-    fn do_some_work() -> u64 {
-        (0..10_000u64).fold(0, |sum, n| sum.rotate_left(5) ^ std::hint::black_box(n))
-    }
 
     #[test]
     fn missing_process_is_named() {

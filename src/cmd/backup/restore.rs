@@ -17,7 +17,6 @@ use super::{source::Source, undo::Dialogue};
 use crate::cmd::{
     snapshot::restore::RestoreTarget,
     support::{
-        backup::path_of,
         context::{Context, Session},
         error::{CliError, Kind, note},
         key,
@@ -139,7 +138,7 @@ impl Args {
             None => self.target.fill(
                 &output,
                 RestoreSource::Backup {
-                    path: path_of(&rebuilt.file),
+                    path: quorate_platform::path_of(&rebuilt.file),
                     skip_hash_check: true,
                 },
             ),

@@ -9,13 +9,8 @@ use std::{
 /// Executes the program again in this process, with the same arguments. Returns only if that fails.
 pub(crate) fn restart() -> io::Error {
     let mut args = env::args_os();
-    // If an upgrade has replaced the program's file, the running program is used again.
-    let program = env::current_exe()
-        .ok()
-        .filter(|path| path.exists())
-        .unwrap_or_else(|| "/proc/self/exe".into());
-    match close_files_on_exec() {
-        Ok(()) => Command::new(program)
+    match close_files_on_exec().and_then(|()| quorate_platform::own_program()) {
+        Ok(program) => Command::new(program)
             .arg0(args.next().unwrap_or_default())
             .args(args)
             .exec(),

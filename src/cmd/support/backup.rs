@@ -2,8 +2,6 @@
 
 use std::{
     ffi::OsString,
-    fs::File,
-    os::fd::AsRawFd,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -141,14 +139,9 @@ pub(crate) async fn with_file<T>(
             format!("{url} does not exist"),
         ));
     }
-    let local = path_of(&file);
+    let local = quorate_platform::path_of(&file);
     work(local.clone())
         .map_err(|error| error.wrapped(|text| text.replace(&*local.to_string_lossy(), &url)))
-}
-
-/// Returns a path for a temporary file that has no name.
-pub(crate) fn path_of(file: &File) -> PathBuf {
-    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
 }
 
 impl From<Error> for CliError {

@@ -6,14 +6,10 @@ use std::{
     env,
     ffi::OsStr,
     io,
-    os::{
-        linux::net::SocketAddrExt,
-        unix::{
-            ffi::OsStrExt,
-            net::{SocketAddr, UnixDatagram},
-        },
-    },
+    os::unix::{ffi::OsStrExt, net::{SocketAddr, UnixDatagram}},
 };
+
+use quorate_platform::abstract_socket;
 
 /// Sends `READY=1` to the socket in `NOTIFY_SOCKET`. A failure is only logged, because clients can
 /// reach the server all the same.
@@ -29,7 +25,7 @@ pub(crate) fn notify_ready() {
 /// Sends a message to the socket. A name that begins with `@` is in Linux's abstract namespace.
 fn send(socket: &OsStr, message: &[u8]) -> io::Result<()> {
     let address = match socket.as_bytes() {
-        [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
+        [b'@', name @ ..] => abstract_socket(name)?,
         _ => SocketAddr::from_pathname(socket)?,
     };
     UnixDatagram::unbound()?
@@ -38,6 +34,7 @@ fn send(socket: &OsStr, message: &[u8]) -> io::Result<()> {
 }
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use super::*;
 
@@ -45,7 +42,7 @@ mod tests {
     fn abstract_sockets_are_notified() {
         let name = format!("quorate-notify-{}", std::process::id());
         let systemd =
-            UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
+            UnixDatagram::bind_addr(&abstract_socket(name.as_bytes()).unwrap()).unwrap();
         send(OsStr::new(&format!("@{name}")), b"READY=1\n").unwrap();
         let mut message = [0; 16];
         let len = systemd.recv(&mut message).unwrap();

@@ -6,13 +6,14 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 /// number of client connections.
 pub(crate) fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    if current == maximum {
+    let highest = quorate_platform::open_files_max();
+    if current == highest {
         return;
     }
     if let Err(error) = setrlimit(
         Resource::Nofile,
         Rlimit {
-            current: maximum,
+            current: highest,
             maximum,
         },
     ) {

@@ -69,27 +69,12 @@ pub(crate) fn spawn_background(
     work: impl FnOnce() + Send + 'static,
 ) -> io::Result<thread::JoinHandle<()>> {
     let body = move || {
-        lower_priority();
+        if let Err(error) = quorate_platform::lower_thread_priority(NICENESS) {
+            debug!(%error, "a background thread keeps its full priority");
+        }
         work();
     };
     thread::Builder::new().name(name.into()).spawn(body)
-}
-
-/// Linux has a niceness for each thread. Other systems have one for the process, which must not
-/// change.
-#[cfg(target_os = "linux")]
-fn lower_priority() {
-    if let Err(error) = rustix::process::nice(NICENESS) {
-        debug!(%error, "a background thread keeps its full priority");
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-fn lower_priority() {
-    debug!(
-        NICENESS,
-        "background threads have full priority on this system"
-    );
 }
 
 #[cfg(test)]

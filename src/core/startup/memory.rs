@@ -1,94 +1,11 @@
-//! How much memory this process may use.
+//! How much memory the clients of this process may use.
 
-use std::{fs, path::Path};
+use quorate_platform::memory_bytes;
 
 use crate::config::limits;
-
-/// Where systemd and container runtimes mount the control groups.
-const GROUPS: &str = "/sys/fs/cgroup";
-
-/// Returns the lowest memory limit of a process's control group and its ancestors. `membership` is
-/// the text of `/proc/PID/cgroup`.
-///
-/// A container may have its own group mounted at `root`, while `membership` has the path on the
-/// host. That path is then missing, and its last ancestor has the limit.
-fn group_limit(root: &Path, membership: &str) -> Option<u64> {
-    let limit_of = |line: &str| {
-        let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
-        // Version 2 names no controllers. systemd calls its limits `MemoryMax` and `MemoryHigh`.
-        let names: &[&str] = match controllers {
-            "" => &["memory.max", "memory.high"],
-            _ => &["memory.limit_in_bytes"],
-        };
-        let groups = Path::new(group).ancestors();
-        let files = groups.flat_map(|group| names.iter().map(move |name| group.join(name)));
-        // A missing file and the text "max" mean no limit.
-        files
-            .filter_map(|file| fs::read_to_string(root.join(controllers).join(file)).ok())
-            .filter_map(|text| text.trim().parse::<u64>().ok())
-            .min()
-    };
-    membership.lines().filter_map(limit_of).min()
-}
-
-/// Returns the memory of the machine, or the control group's limit if that is lower.
-pub(super) fn memory_bytes() -> u64 {
-    let machine = rustix::system::sysinfo();
-    let machine_bytes = machine.totalram.saturating_mul(machine.mem_unit.into());
-    // A system without control groups lacks this file.
-    let membership = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    let of_group = group_limit(Path::new(GROUPS), &membership);
-    of_group.map_or(machine_bytes, |bytes: u64| bytes.min(machine_bytes))
-}
 
 /// Returns the part of the memory that clients may use.
 pub fn client_memory_bytes() -> usize {
     usize::try_from(memory_bytes()).unwrap_or(usize::MAX) / limits::CLIENT_MEMORY_DIVISOR
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn lowest_limit_of_the_group_and_its_ancestors_counts() {
-        let root = tempfile::tempdir().unwrap();
-        for (file, limit) in [
-            ("slice/memory.max", "500"),
-            ("slice/free/memory.max", "max"),
-            ("slice/service/memory.max", "300"),
-            ("slice/throttled/memory.high", "200"),
-            ("memory/memory.limit_in_bytes", "900"),
-            ("memory/service/memory.limit_in_bytes", "100"),
-        ] {
-            let file = root.path().join(file);
-            fs::create_dir_all(file.parent().unwrap()).unwrap();
-            fs::write(file, format!("{limit}\n")).unwrap();
-        }
-        for (membership, limit) in [
-            ("0::/", None),
-            ("0::/slice/free", Some(500)),
-            ("0::/slice/service", Some(300)),
-            ("0::/slice/throttled", Some(200)),
-            ("5:cpu:/slice\n4:memory:/service\n0::/", Some(100)),
-            ("4:memory:/docker/on-the-host", Some(900)),
-        ] {
-            assert_eq!(group_limit(root.path(), membership), limit, "{membership}");
-        }
-    }
-
-    #[test]
-    fn memory_does_not_exceed_that_of_the_machine() {
-        let text = fs::read_to_string("/proc/meminfo").unwrap();
-        let line = text
-            .lines()
-            .find_map(|line| line.strip_prefix("MemTotal:"))
-            .unwrap();
-        let kilobytes: u64 = line.trim().trim_end_matches(" kB").parse().unwrap();
-        assert!(
-            (1 << 20..=kilobytes * 1024).contains(&memory_bytes()),
-            "{} of {kilobytes} kB",
-            memory_bytes()
-        );
-    }
-}

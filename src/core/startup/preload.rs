@@ -2,9 +2,9 @@
 
 use std::{error::Error, io, time::Duration};
 
+use quorate_platform::memory_bytes;
 use quorate_storage::backend::Preload;
 
-use super::memory::memory_bytes;
 use crate::{
     runtime::{background::spawn_background, clock},
     server::ServerHandle,

@@ -5,8 +5,6 @@
 
 use std::{fs::File, num::NonZero};
 
-use rustix::fs::{Advice, fadvise};
-
 /// The file is passed to the disk in multiples of this many bytes.
 const STEP_BYTES: u64 = 1 << 20;
 
@@ -23,8 +21,7 @@ impl Writeback {
             .metadata()
             .map_or(0, |metadata| metadata.len() / STEP_BYTES * STEP_BYTES);
         if let Some(bytes) = NonZero::new(end.saturating_sub(self.started)) {
-            // On this advice Linux starts to write changed pages. The final sync reports errors.
-            let _ = fadvise(file, self.started, Some(bytes), Advice::DontNeed);
+            quorate_platform::start_writing(file, self.started, bytes);
             self.started = end;
         }
     }

@@ -52,7 +52,7 @@ pub fn raise_file_limit() {
     setrlimit(
         Resource::Nofile,
         Rlimit {
-            current: limit.maximum,
+            current: quorate_platform::open_files_max(),
             ..limit
         },
     )

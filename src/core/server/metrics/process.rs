@@ -21,14 +21,10 @@ const SECOND_NAMES: [(&str, &str); 2] = [
 pub(super) struct ProcessMetrics(Mutex<BTreeMap<String, MetricFamily>>);
 
 impl ProcessMetrics {
-    /// Returns the current metrics. Outside Linux, there is only the CPU time.
+    /// Returns the current metrics.
     pub(super) fn collect(&self) -> Vec<MetricFamily> {
         let mut known = self.0.lock();
-        #[cfg(target_os = "linux")]
-        update(
-            &mut known,
-            prometheus::process_collector::ProcessCollector::for_self().collect(),
-        );
+        update(&mut known, quorate_platform::process_metrics());
         known
             .values()
             .cloned()

@@ -1,6 +1,6 @@
 //! Runs a newcomer on the bound ports, and prepares its data directory.
 
-use std::{fs::File, num::NonZero, os::fd::AsRawFd, sync::Arc};
+use std::{fs::File, num::NonZero, sync::Arc};
 
 use quorate_storage::data_dir::{paths::state_dir, set_aside};
 
@@ -128,7 +128,7 @@ fn restore_first(config: &ServerConfig, file: &File) -> Result<(), ServeError> {
     set_aside::fill_atomically(&config.data_dir, |staging| {
         let wanted = Restore {
             from: Source::Backup {
-                path: format!("/proc/self/fd/{}", file.as_raw_fd()).into(),
+                path: quorate_platform::path_of(file),
                 skip_hash_check: true,
             },
             to: DataPaths {

@@ -128,7 +128,7 @@ impl Lmdb {
         })?;
         // This counts the records if their sum is missing or damaged.
         lmdb.environment.file.change_etcd_size(&mut txn, 0)?;
-        txn.commit().map_err(fault(&place, "open"))?;
+        environment::commit(&env, txn).map_err(fault(&place, "open"))?;
         Ok(lmdb)
     }
 

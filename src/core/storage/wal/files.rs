@@ -13,6 +13,7 @@
 //! relies on a sync. All later changes, such as removing old files, fail.
 
 use std::{
+    fs::File,
     io::{Error, ErrorKind, Read, Result, Seek, SeekFrom, Write},
     path::{Path, PathBuf},
     sync::{
@@ -22,6 +23,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_platform::FSYNC_IS_DURABLE;
 use raft_engine::env::{DefaultFileSystem, FileSystem, Handle, Permission, WriteExt};
 
 use super::{
@@ -125,8 +127,14 @@ impl LogFiles {
         } else {
             None
         };
+        let for_full_sync = if FSYNC_IS_DURABLE {
+            None
+        } else {
+            Some(context.record("opening", File::open(path))?)
+        };
         Ok(OpenFile {
             file: Arc::new(file),
+            for_full_sync,
             context,
             end: Arc::default(),
             marker,
@@ -151,6 +159,9 @@ impl FileContext {
 /// An open file of the log.
 pub(super) struct OpenFile {
     file: Arc<SystemHandle>,
+    /// The same file, on a system where the engine's `fsync` is not durable. The engine hides its
+    /// own descriptor.
+    for_full_sync: Option<File>,
     context: FileContext,
     /// End of the data that was written to this file; 0 if there was none.
     end: Arc<AtomicU64>,
@@ -164,7 +175,11 @@ impl OpenFile {
     /// Syncs the file, and advances the durable mark to the end of what was written before.
     fn sync_and_mark(&self) -> Result<()> {
         let end = self.end.load(Ordering::Acquire);
-        self.context.record("syncing", self.file.sync())?;
+        let synced = match &self.for_full_sync {
+            Some(file) => file.sync_data(),
+            None => self.file.sync(),
+        };
+        self.context.record("syncing", synced)?;
         if end == 0 {
             return Ok(());
         }

@@ -7,8 +7,9 @@ use std::sync::{
 
 use arc_swap::ArcSwap;
 use crossbeam_utils::CachePadded;
-use heed::{Env, RwTxn, WithoutTls};
+use heed::{Env, EnvFlags, RwTxn, WithoutTls};
 use parking_lot::Mutex;
+use quorate_platform::FSYNC_IS_DURABLE;
 
 use super::{
     super::{BackendError, Dictionaries, NodeCache, Result, Table, pages},
@@ -45,7 +46,7 @@ impl Environment {
             .map_err(fault(&self.file.place, "write"))?;
         let result = fill(&mut txn)
             .and_then(|result| {
-                txn.commit()
+                commit(&self.env, txn)
                     .map(|()| result)
                     .map_err(fault(&self.file.place, "commit"))
             })
@@ -226,6 +227,17 @@ fn slot_of_thread() -> usize {
     static THREADS: AtomicUsize = AtomicUsize::new(0);
     thread_local!(static SLOT: usize = THREADS.fetch_add(1, Ordering::Relaxed) % IDLE_SLOTS);
     SLOT.with(|slot| *slot)
+}
+
+/// Commits a write transaction. It is then durable, unless the file was opened without syncs.
+///
+/// LMDB syncs the data pages fully on every system, but writes the meta page only with `O_DSYNC`.
+pub(super) fn commit(env: &Env<WithoutTls>, txn: RwTxn<'_>) -> heed::Result<()> {
+    txn.commit()?;
+    if !FSYNC_IS_DURABLE && (env.get_flags()? & EnvFlags::NO_SYNC.bits()) == 0 {
+        env.force_sync()?;
+    }
+    Ok(())
 }
 
 /// The file size according to LMDB.

@@ -8,10 +8,11 @@ use std::{
 use tokio::io::unix::AsyncFd;
 
 /// A one-shot kernel timer of microsecond accuracy.
-pub(crate) struct KernelTimer(AsyncFd<std::os::fd::OwnedFd>);
+pub struct Timer(AsyncFd<std::os::fd::OwnedFd>);
 
-impl KernelTimer {
-    pub(crate) fn new() -> io::Result<KernelTimer> {
+impl Timer {
+    /// Returns a timer that is not set.
+    pub fn new() -> io::Result<Timer> {
         use rustix::time::{TimerfdClockId, TimerfdFlags, timerfd_create};
         let timer = timerfd_create(
             TimerfdClockId::Monotonic,
@@ -20,11 +21,12 @@ impl KernelTimer {
         // SAFETY: an `OwnedFd` names the same open file until it is dropped, and `AsyncFd` owns it
         // until then.
         #[expect(unsafe_code, reason = "no safe call makes an `AsyncFd`")]
-        Ok(KernelTimer(unsafe { AsyncFd::register(timer) }?))
+        Ok(Timer(unsafe { AsyncFd::register(timer) }?))
     }
 
     /// Sets the timer to fire at `at`, replacing any earlier setting. A past time fires at once.
-    pub(crate) fn set(&self, at: Instant) {
+    #[expect(clippy::disallowed_methods, reason = "the kernel has the real time")]
+    pub fn set(&self, at: Instant) {
         use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec, timerfd_settime};
         // Zero would disable the timer.
         let wait = at
@@ -44,7 +46,8 @@ impl KernelTimer {
             .expect("a valid timer takes any positive time");
     }
 
-    pub(crate) async fn fired(&self) -> io::Result<()> {
+    /// Waits until the timer fires.
+    pub async fn fired(&self) -> io::Result<()> {
         loop {
             let mut ready = self.0.readable().await?;
             let mut count = [0; 8];

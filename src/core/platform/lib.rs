@@ -1,0 +1,35 @@
+//! The system calls that differ between Linux and macOS. All other crates are the same on both.
+//!
+//! `linux/` and `macos/` have the same items, and `tests.rs` runs on both.
+//!
+//! # Syncs
+//! On macOS, `fsync` and `O_DSYNC` leave the data in the cache of the drive. Only `F_FULLFSYNC`
+//! makes it durable. Rust's `File::sync_all` and `File::sync_data` use that call, so our own code
+//! needs nothing else. raft-engine never uses it for its files, and LMDB not for its meta page.
+//! Their callers check [`FSYNC_IS_DURABLE`].
+
+#[cfg(target_os = "linux")]
+mod linux;
+#[cfg(target_os = "macos")]
+mod macos;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+#[cfg(target_os = "linux")]
+pub use linux::*;
+#[cfg(target_os = "macos")]
+pub use macos::*;
+
+#[cfg(not(any(target_os = "linux", target_os = "macos")))]
+compile_error!("Quorate builds only for Linux and macOS; see docs/building.md");
+
+/// The resources that a process uses.
+#[derive(Clone, Copy, Debug)]
+pub struct ProcessUsage {
+    /// The processor time since its start, including that in the kernel.
+    pub cpu: Duration,
+    /// Its resident memory, including the pages of mapped files.
+    pub memory_bytes: u64,
+}

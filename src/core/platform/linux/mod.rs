@@ -1,0 +1,46 @@
+//! The calls of Linux.
+
+mod memory;
+mod process;
+mod timer;
+
+use std::{
+    fs::File,
+    io,
+    num::NonZero,
+    os::{fd::AsRawFd, linux::net::SocketAddrExt, unix::net::SocketAddr},
+    path::PathBuf,
+};
+
+pub use memory::{keep_memory_small, memory_bytes, trim_c_heap};
+pub use process::{
+    lower_thread_priority, open_files_max, own_program, process_metrics, process_usage,
+};
+use rustix::fs::{Advice, fadvise};
+pub use timer::Timer;
+
+/// Whether data survives a power failure after `fsync`, or after a write with `O_DSYNC`.
+pub const FSYNC_IS_DURABLE: bool = true;
+
+/// Returns a path by which this process can open a file that has no name.
+///
+/// Read it at explicit offsets: on macOS, both handles share their position.
+pub fn path_of(file: &File) -> PathBuf {
+    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
+}
+
+/// Starts to read a part of a file into the system's cache. Does not wait.
+pub fn start_reading(file: &File, offset: u64, bytes: NonZero<u64>) -> io::Result<()> {
+    Ok(fadvise(file, offset, Some(bytes), Advice::WillNeed)?)
+}
+
+/// Starts to write the changed pages in a part of a file. Does not wait.
+pub fn start_writing(file: &File, offset: u64, bytes: NonZero<u64>) {
+    // This is only advice. The next sync reports errors.
+    let _ = fadvise(file, offset, Some(bytes), Advice::DontNeed);
+}
+
+/// Returns the address of a Unix socket in the abstract namespace.
+pub fn abstract_socket(name: &[u8]) -> io::Result<SocketAddr> {
+    SocketAddr::from_abstract_name(name)
+}

@@ -1,0 +1,51 @@
+//! The calls of macOS.
+
+mod process;
+mod timer;
+
+use std::{
+    fs::File,
+    io,
+    num::NonZero,
+    os::{fd::AsRawFd, unix::net::SocketAddr},
+    path::PathBuf,
+};
+
+pub use process::{
+    lower_thread_priority, memory_bytes, open_files_max, own_program, process_metrics,
+    process_usage,
+};
+pub use timer::Timer;
+
+/// Whether data survives a power failure after `fsync`, or after a write with `O_DSYNC`.
+///
+/// Source: Apple's manual page `fsync(2)`.
+pub const FSYNC_IS_DURABLE: bool = false;
+
+/// Returns a path by which this process can open a file that has no name.
+///
+/// Read it at explicit offsets, because both handles share their position.
+pub fn path_of(file: &File) -> PathBuf {
+    format!("/dev/fd/{}", file.as_raw_fd()).into()
+}
+
+/// Starts to read a part of a file into the system's cache. Does not wait.
+pub fn start_reading(file: &File, offset: u64, bytes: NonZero<u64>) -> io::Result<()> {
+    Ok(rustix::fs::fcntl_rdadvise(file, offset, bytes.get())?)
+}
+
+/// Does nothing, because macOS has no such advice. The next sync writes the pages.
+pub fn start_writing(_file: &File, _offset: u64, _bytes: NonZero<u64>) {}
+
+/// Fails, because only Linux has an abstract namespace for Unix sockets.
+pub fn abstract_socket(_name: &[u8]) -> io::Result<SocketAddr> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
+/// Does nothing, because macOS has neither transparent huge pages nor glibc's thresholds.
+pub fn keep_memory_small() -> io::Result<()> {
+    Ok(())
+}
+
+/// Does nothing, because the allocator of macOS returns free memory automatically.
+pub fn trim_c_heap() {}
