@@ -17,10 +17,10 @@ use quorate_storage::{
 use quorate_testing::MemoryStore;
 
 /// The rows of each bucket.
-pub type Contents = BTreeMap<Vec<u8>, BTreeMap<Vec<u8>, Vec<u8>>>;
+pub(crate) type Contents = BTreeMap<Vec<u8>, BTreeMap<Vec<u8>, Vec<u8>>>;
 
 /// Returns a database with `puts` puts and a delete, a lease, a user, a role and an alarm.
-pub fn sample(puts: i64) -> Contents {
+pub(crate) fn sample(puts: i64) -> Contents {
     let mut contents = Contents::new();
     let mut add = |bucket: &str, key: &[u8], value: &[u8]| {
         contents
@@ -100,7 +100,7 @@ pub fn sample(puts: i64) -> Contents {
 }
 
 /// Returns the file with these contents. Fails for rows that bbolt does not allow.
-pub fn write(contents: &Contents) -> io::Result<Vec<u8>> {
+pub(crate) fn write(contents: &Contents) -> io::Result<Vec<u8>> {
     written(|file| {
         for (name, rows) in contents {
             file.bucket(name)?;
@@ -112,7 +112,7 @@ pub fn write(contents: &Contents) -> io::Result<Vec<u8>> {
 }
 
 /// Reads all rows of a file.
-pub fn read(file: &[u8]) -> bbolt::Result<Contents> {
+pub(crate) fn read(file: &[u8]) -> bbolt::Result<Contents> {
     let database = Database::open(file)?;
     let mut contents = Contents::new();
     for name in database.buckets()? {
@@ -135,7 +135,7 @@ pub fn read(file: &[u8]) -> bbolt::Result<Contents> {
 ///
 /// # Panics
 /// If an imported state cannot be loaded, or has other records than the file.
-pub fn import(bytes: &[u8]) -> bool {
+pub(crate) fn import(bytes: &[u8]) -> bool {
     let Ok(file) = Database::open(bytes) else {
         return false;
     };

@@ -1,23 +1,15 @@
 //! Decodes both streams of etcd's peer protocol, with the entries in their messages.
 
-#![no_main]
-
-use libfuzzer_sys::fuzz_target;
 use prost::Message as _;
 use quorate_core::parts::{StreamDecoder, StreamKind, message_type::APPEND};
-use quorate_fuzz::write_seeds;
 use quorate_proto::{
     etcdserverpb::PutRequest,
     peer::{Entry, Message},
 };
 use quorate_state::apply::{Command, Proposal};
 
-fuzz_target!(init: write_seeds("etcd_stream", &seeds(), check), |input: &[u8]| {
-    check(input);
-});
-
 /// Returns a stream of each kind. The fields of these messages have the same numbers in etcd.
-fn seeds() -> [Vec<u8>; 2] {
+pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let framed = |bytes: Vec<u8>| [(bytes.len() as u64).to_be_bytes().to_vec(), bytes].concat();
     let put = Command::Put(PutRequest {
         key: "key".into(),
@@ -50,11 +42,11 @@ fn seeds() -> [Vec<u8>; 2] {
         &4u64.to_be_bytes(),
     ]
     .concat();
-    [[&[2][..], &whole, &[0, 1], &continued].concat(), whole]
+    vec![[&[2][..], &whole, &[0, 1], &continued].concat(), whole]
 }
 
 /// Returns whether the input has a message.
-fn check(input: &[u8]) -> bool {
+pub(crate) fn check(input: &[u8]) -> bool {
     let found = [StreamKind::Message, StreamKind::Append].map(|kind| {
         let decode = |size: usize| {
             let mut decoder = StreamDecoder::new(kind, 2, 1);
@@ -69,4 +61,18 @@ fn check(input: &[u8]) -> bool {
         messages.is_ok_and(|messages| !messages.is_empty())
     });
     found.contains(&true)
+}
+
+#[test]
+fn seeds_reach_the_entries_of_each_kind_of_frame() {
+    let indexes = |kind, seed: &[u8]| -> Vec<u64> {
+        let messages = StreamDecoder::new(kind, 2, 1).add(seed).unwrap();
+        let entries = messages.into_iter().flat_map(|message| message.entries);
+        entries
+            .filter(|entry| Proposal::decode(entry.data.clone()).is_ok())
+            .map(|entry| entry.index)
+            .collect()
+    };
+    assert_eq!(indexes(StreamKind::Append, &seeds()[0]), [4, 5]);
+    assert_eq!(indexes(StreamKind::Message, &seeds()[1]), [4]);
 }

@@ -1,24 +1,19 @@
 //! Reads and imports a bbolt file. This target finds faults in the handling of pages.
 
-#![no_main]
-
-use libfuzzer_sys::fuzz_target;
-use quorate_fuzz::{database, write_seeds};
-
-fuzz_target!(init: write_seeds("bbolt_file", &seeds(), check), |input: &[u8]| {
-    check(input);
-});
+use crate::database;
 
 /// Returns files with and without a branch page. Few buckets keep them small.
-fn seeds() -> [Vec<u8>; 2] {
-    [2, 100].map(|puts| {
-        let mut contents = database::sample(puts);
-        contents.retain(|name, _| name == b"key" || name == b"meta");
-        database::write(&contents).unwrap()
-    })
+pub(crate) fn seeds() -> Vec<Vec<u8>> {
+    [2, 100]
+        .map(|puts| {
+            let mut contents = database::sample(puts);
+            contents.retain(|name, _| name == b"key" || name == b"meta");
+            database::write(&contents).unwrap()
+        })
+        .into()
 }
 
-fn check(input: &[u8]) -> bool {
+pub(crate) fn check(input: &[u8]) -> bool {
     let mut file = input.to_vec();
     repair_first_meta_page(&mut file);
     database::read(&file).is_ok() & database::import(&file)

@@ -2,21 +2,13 @@
 //!
 //! The first byte of the input is the index that the database has applied. The rest is the file.
 
-#![no_main]
-
 use std::fs;
 
-use libfuzzer_sys::fuzz_target;
 use prost::Message;
-use quorate_fuzz::write_seeds;
 use quorate_storage::etcd_log::{
     EtcdEntry, EtcdLog, read_etcd_log,
     write::{FIRST_FILE, write_etcd_log},
 };
-
-fuzz_target!(init: write_seeds("etcd_log", &seeds(), check), |input: &[u8]| {
-    check(input);
-});
 
 const ENTRY: u64 = 2;
 const CRC: u64 = 4;
@@ -33,7 +25,7 @@ struct Record {
 }
 
 /// Returns a log in which a new leader replaces an entry, and logs that end with high indexes.
-fn seeds() -> Vec<Vec<u8>> {
+pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let entry = |index, term| {
         (
             ENTRY,
@@ -77,7 +69,7 @@ fn seeds() -> Vec<Vec<u8>> {
     logs.map(seed).into()
 }
 
-fn check(input: &[u8]) -> bool {
+pub(crate) fn check(input: &[u8]) -> bool {
     let Some((&applied, file)) = input.split_first() else {
         return false;
     };

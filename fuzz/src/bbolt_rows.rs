@@ -1,15 +1,9 @@
 //! Writes any rows to a sound bbolt file, reads them back and imports the file. This target finds
 //! faults in the handling of etcd's buckets.
 
-#![no_main]
-
-use libfuzzer_sys::fuzz_target;
 use prost::Message;
-use quorate_fuzz::{database, write_seeds};
 
-fuzz_target!(init: write_seeds("bbolt_rows", &[seed()], check), |input: &[u8]| {
-    check(input);
-});
+use crate::database;
 
 #[derive(Message)]
 struct Input {
@@ -27,7 +21,7 @@ struct Row {
     value: Vec<u8>,
 }
 
-fn seed() -> Vec<u8> {
+pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let mut input = Input::default();
     for (bucket, rows) in database::sample(3) {
         input.rows.extend(rows.into_iter().map(|(key, value)| Row {
@@ -36,10 +30,10 @@ fn seed() -> Vec<u8> {
             value,
         }));
     }
-    input.encode_to_vec()
+    vec![input.encode_to_vec()]
 }
 
-fn check(input: &[u8]) -> bool {
+pub(crate) fn check(input: &[u8]) -> bool {
     let Ok(input) = Input::decode(input) else {
         return false;
     };

@@ -3,17 +3,9 @@
 //! The first byte of the input selects the type of request. The second is the size of the pieces in
 //! which the body arrives.
 
-#![no_main]
-
-use libfuzzer_sys::fuzz_target;
 use quorate_core::parts::ObjectScanner;
-use quorate_fuzz::write_seeds;
 use quorate_proto::json::{MessageType, Style};
 use serde::de::IgnoredAny;
-
-fuzz_target!(init: write_seeds("json_request", &seeds(), check), |input: &[u8]| {
-    check(input);
-});
 
 /// Types of requests that together have every kind of field, each with a valid body.
 const REQUESTS: [(&str, &str); 7] = [
@@ -48,14 +40,14 @@ const REQUESTS: [(&str, &str); 7] = [
     ),
 ];
 
-fn seeds() -> Vec<Vec<u8>> {
+pub(crate) fn seeds() -> Vec<Vec<u8>> {
     (0..)
         .zip(REQUESTS)
         .map(|(number, (_, body))| [&[number, 7], body.as_bytes()].concat())
         .collect()
 }
 
-fn check(input: &[u8]) -> bool {
+pub(crate) fn check(input: &[u8]) -> bool {
     let [number, piece_bytes, body @ ..] = input else {
         return false;
     };

@@ -3,13 +3,9 @@
 //! The node is member 1 of a cluster with the voters 1, 2 and 3 and the learner 4. Message types
 //! from [`TICK`] on stand for events within the member, so that it can reach every role.
 
-#![no_main]
-
 use std::sync::Arc;
 
-use libfuzzer_sys::fuzz_target;
 use prost::Message as _;
-use quorate_fuzz::write_seeds;
 use quorate_proto::{
     etcdserverpb::PutRequest,
     peer::{Batch, Entry, Message, Snapshot},
@@ -20,10 +16,6 @@ use quorate_raft::{
 };
 use quorate_state::apply::{Command, Proposal};
 use quorate_testing::MemoryLog;
-
-fuzz_target!(init: write_seeds("peer_message", &seeds(), check), |input: &[u8]| {
-    check(input);
-});
 
 const PROPOSE: i32 = 2;
 const APPEND: i32 = 3;
@@ -45,7 +37,7 @@ const READ: i32 = 34;
 const START: u64 = 3;
 
 /// Returns what a follower gets, what a follower gets that is far behind, and what a leader gets.
-fn seeds() -> [Vec<u8>; 3] {
+pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let of = |r#type, term| Message {
         r#type,
         term,
@@ -133,17 +125,19 @@ fn seeds() -> [Vec<u8>; 3] {
         of(HEARTBEAT_RESPONSE, 2),
         of(TRANSFER_LEADER, 2),
     ];
-    [follower, behind, leader].map(|messages| {
-        Batch {
-            messages,
-            ..Batch::default()
-        }
-        .encode_to_vec()
-    })
+    [follower, behind, leader]
+        .map(|messages| {
+            Batch {
+                messages,
+                ..Batch::default()
+            }
+            .encode_to_vec()
+        })
+        .into()
 }
 
 /// Returns whether the messages make the member apply anything.
-fn check(input: &[u8]) -> bool {
+pub(crate) fn check(input: &[u8]) -> bool {
     let Ok(batch) = Batch::decode(input) else {
         return false;
     };
@@ -189,8 +183,9 @@ impl Member {
             TICK => (0..=message.index % 8).for_each(|_| self.node.tick()),
             CAMPAIGN => self.node.campaign(),
             READ => self.node.read_index(number),
-            // A member stops on purpose when the leader reports that its log has lost entries, or
-            // that its last applied entry was another one.
+            // A member stops on purpose when the leader reports that its log has lost entries,
+            // began differently, or had another entry at the applied index.
+            APPEND if self.began_differently(&message) => {}
             HEARTBEAT if message.commit > self.node.status().last_index => {}
             SNAPSHOT
                 if message
@@ -203,6 +198,10 @@ impl Member {
                 _ = self.node.propose(&forwarded);
             }
         }
+    }
+
+    fn began_differently(&self, append: &Message) -> bool {
+        self.applied.term == 1 && append.index == self.applied.index && append.log_term > 1
     }
 
     fn is_contradicted_by(&self, snapshot: &Snapshot) -> bool {
