@@ -6,6 +6,7 @@
 //! | module | needs |
 //! |---|---|
 //! | `alerts` | Go, Prometheus, and strace with the right to attach to a process |
+//! | `arm64` | x86-64, qemu-user, Debian's libc for arm64, and the binary in `QUORATE_TEST_ARM64` |
 //! | `backup` | Go for etcd; Node with npm for Azurite; SeaweedFS, rclone, age and the servers of Kubernetes, or micromamba to install them |
 //! | `chart` | root, cgroup v1, `unshare`, iproute2 and iptables; apt and micromamba to install containerd, Kubernetes and Helm |
 //! | `clients` | Go, Java with Maven, Node with npm, Python; installs the client libraries |
@@ -31,6 +32,7 @@
 #![expect(unreachable_pub, reason = "a test program exports nothing")]
 
 mod alerts;
+mod arm64;
 mod backup;
 mod chart;
 mod clients;
@@ -42,7 +44,6 @@ mod clients;
 )]
 mod common;
 #[path = "../cli/conformance"]
-#[expect(dead_code, reason = "only the generator of requests is used")]
 mod conformance {
     mod auth;
     mod draw;
