@@ -14,6 +14,7 @@ use tokio::time::{interval, timeout};
 const DEADLINE: Duration = Duration::from_secs(120);
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn member_changes_no_setting_of_the_process_and_leaves_no_files_open() {
     let mut limit = getrlimit(Resource::Nofile);
     limit.current = Some(1000);

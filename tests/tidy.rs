@@ -204,7 +204,12 @@ const USERS: &[(&str, &[&str])] = &[
     ("rustyline", &["src/cmd/shell/"]),
     (
         "std::env",
-        &["src/bench/suite/servers.rs", "src/cmd/", "src/bin/", "src/core/platform/"],
+        &[
+            "src/bench/suite/servers.rs",
+            "src/cmd/",
+            "src/bin/",
+            "src/core/platform/",
+        ],
     ),
     ("std::process::exit", &["src/cmd/serve/signals.rs"]),
     (
@@ -668,7 +673,13 @@ fn each_library_is_named_only_where_allowed() {
 /// A path of Linux compiles for macOS too, and fails only at run time.
 #[test]
 fn only_the_platform_crate_depends_on_the_system() {
-    let marks = ["\"/proc/", "\"/sys/", "os::linux", "target_os", "target_env"];
+    let marks = [
+        "\"/proc/",
+        "\"/sys/",
+        "os::linux",
+        "target_os",
+        "target_env",
+    ];
     let mut violations = Vec::new();
     for file in sources().filter(|file| crate_of(&file.name) != "src/core/platform/") {
         let text = without_test_module(&file.text);

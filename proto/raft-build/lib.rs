@@ -6,7 +6,7 @@
 //! script calls. It parses with `protox`, and uses the same code generator as the original.
 //!
 //! The original also rewrites how unknown values of enums are decoded. Quorate does not need that,
-//! because it decodes messages with prost and builds those of `raft` field by field.
+//! because `raft` decodes only bytes that Quorate has encoded (`src/core/raft/conf_change.rs`).
 
 use std::{env, error::Error, fs, path::PathBuf};
 
@@ -62,7 +62,12 @@ impl Builder {
 
         let out = PathBuf::from(env::var("OUT_DIR")?).join("protos");
         fs::create_dir_all(&out)?;
-        protobuf_codegen::gen_and_write(descriptors.get_file(), &[file], &out, &Default::default())?;
+        protobuf_codegen::gen_and_write(
+            descriptors.get_file(),
+            &[file],
+            &out,
+            &Default::default(),
+        )?;
         fs::write(out.join("mod.rs"), format!("pub mod {MODULE};\n"))?;
         Ok(())
     }

@@ -20,6 +20,7 @@ fn dev(ports: &[u16], temporary: &Path) -> Command {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn cluster_with_tls_serves_restarts_a_member_and_cleans_up() {
     let dir = tempfile::tempdir().unwrap();
     let mut running = Running::start(dev(&free_ports(6), dir.path()).arg("--tls"));

@@ -588,6 +588,7 @@ fn errors_go_to_all_log_outputs_and_stderr() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn unwritable_log_is_tolerated() {
     let exit = serve(&["--log-outputs=/dev/full", LAST_ERROR], &[]);
     assert_eq!(

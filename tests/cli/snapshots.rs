@@ -217,6 +217,7 @@ async fn backup_keeps_prefix_quotas_and_a_raised_revision() {
 
 /// Regression test: the first state file reserved nearly all of the address space.
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs `ulimit -v`")]
 async fn restore_and_defragmentation_work_in_a_limited_address_space() {
     let limit = |gibibytes: u64| {
         vec![

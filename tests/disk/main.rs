@@ -23,6 +23,8 @@
 //! `QUORATE_TEST_FACTOR` multiplies the size of a normal run. `QUORATE_DISK_SEEDS=a..b` selects the
 //! seeds and removes the limits of a normal run.
 
+// The replaced functions make system calls of Linux.
+#![cfg(target_os = "linux")]
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 #![expect(unreachable_pub, reason = "a test program exports nothing")]
 

@@ -118,7 +118,10 @@ async fn read_servers(pool: &Pool, settings: &Settings) -> anyhow::Result<Resour
 fn read_process(pid: u32) -> anyhow::Result<ServerUsage> {
     let usage = quorate_platform::process_usage(pid)
         .with_context(|| format!("cannot read the processor time of process {pid}"))?;
-    Ok(ServerUsage { cpu: usage.cpu, memory_bytes: usage.memory_bytes })
+    Ok(ServerUsage {
+        cpu: usage.cpu,
+        memory_bytes: usage.memory_bytes,
+    })
 }
 
 #[cfg(test)]

@@ -6,7 +6,10 @@ use std::{
     env,
     ffi::OsStr,
     io,
-    os::unix::{ffi::OsStrExt, net::{SocketAddr, UnixDatagram}},
+    os::unix::{
+        ffi::OsStrExt,
+        net::{SocketAddr, UnixDatagram},
+    },
 };
 
 use quorate_platform::abstract_socket;
@@ -41,8 +44,7 @@ mod tests {
     #[test]
     fn abstract_sockets_are_notified() {
         let name = format!("quorate-notify-{}", std::process::id());
-        let systemd =
-            UnixDatagram::bind_addr(&abstract_socket(name.as_bytes()).unwrap()).unwrap();
+        let systemd = UnixDatagram::bind_addr(&abstract_socket(name.as_bytes()).unwrap()).unwrap();
         send(OsStr::new(&format!("@{name}")), b"READY=1\n").unwrap();
         let mut message = [0; 16];
         let len = systemd.recv(&mut message).unwrap();

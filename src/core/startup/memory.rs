@@ -8,4 +8,3 @@ use crate::config::limits;
 pub fn client_memory_bytes() -> usize {
     usize::try_from(memory_bytes()).unwrap_or(usize::MAX) / limits::CLIENT_MEMORY_DIVISOR
 }
-

@@ -93,6 +93,7 @@ async fn concurrent_logins_after_restart_succeed() {
 
 /// The server must not keep long names in memory: an attacker could send ten thousand of them.
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn long_names_and_passwords_do_not_fill_memory() {
     let cluster = cluster(1, &[], &[]).await;
     let mut clients = cluster.clients().await;

@@ -122,6 +122,7 @@ async fn tokens_end_when_idle_or_after_a_password_change() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn repeated_logins_do_not_hash_the_password() {
     const LOGINS: u64 = 100;
     let cluster = cluster(1, &["--bcrypt-cost=10"], &[]).await;

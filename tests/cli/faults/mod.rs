@@ -14,6 +14,7 @@ use crate::common::{
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn checkers_accept_a_run_with_kills_and_detect_mutations() {
     run(RunConfig {
         proves_checkers: true,

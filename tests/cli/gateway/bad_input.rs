@@ -74,6 +74,7 @@ async fn errors_say_what_is_wrong_and_where() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn endless_and_unfinished_requests_do_not_disturb_others() {
     let cluster = Cluster::single().await;
     let endpoint = cluster.members[0].endpoint();

@@ -407,6 +407,7 @@ async fn websocket_answers_pings_and_counts_malformed_frames() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn unfinished_messages_use_bounded_memory() {
     const BYTES: u32 = 1_000_000;
     let cluster = Cluster::start(1, &["--max-unread-bytes=33554432"]).await;

@@ -75,6 +75,7 @@ async fn distant_members(delay: Duration, with_tls: bool) -> (Network, Cluster) 
 ///
 /// Regression: such members never connected, because the time for TCP included TLS.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn distant_members_connect_over_tls() {
     distant_members(Duration::from_millis(550), true).await;
 }
@@ -84,6 +85,7 @@ async fn distant_members_connect_over_tls() {
 ///
 /// Regression: read rounds that took so long were abandoned and restarted forever.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn distant_followers_answer_linearizable_reads() {
     let (_network, cluster) = distant_members(Duration::from_millis(160), false).await;
     for member in &cluster.members {
@@ -106,6 +108,7 @@ async fn distant_followers_answer_linearizable_reads() {
 
 /// The followers still serve, but they could not elect one another.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn doctor_finds_a_link_that_is_silent_in_both_directions() {
     let (network, cluster) = distant_members(Duration::ZERO, false).await;
     cluster.move_leader(0).await;

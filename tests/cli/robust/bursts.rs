@@ -21,6 +21,7 @@ async fn assert_memory_returns<T>(part: f64, burst: impl AsyncFnOnce(&Cluster) -
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn closed_watchers_free_their_memory() {
     assert_memory_returns(0.4, async |cluster| {
         let mut clients = cluster.clients().await;
@@ -49,6 +50,7 @@ async fn closed_watchers_free_their_memory() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn closed_connections_free_their_memory() {
     assert_memory_returns(0.2, async |cluster| {
         let mut connections = Vec::new();

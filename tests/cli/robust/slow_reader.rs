@@ -52,6 +52,7 @@ async fn watch(cluster: &Cluster) -> (Streaming<WatchResponse>, mpsc::Sender<Wat
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn stalled_watchers_use_bounded_memory_and_miss_nothing() {
     let cluster = Cluster::single().await;
     let member = &cluster.members[0];

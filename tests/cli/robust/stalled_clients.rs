@@ -75,6 +75,7 @@ pub fn framed(message: &impl Message) -> Bytes {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn unread_responses_use_bounded_memory() {
     const CAPACITY_BYTES: u64 = 16 * MIB;
     const KEYS: usize = 32;
@@ -149,6 +150,7 @@ async fn unread_responses_use_bounded_memory() {
 /// Regression: 200 unread ranges of 300 MB took 4.7 GB. These are the numbers with
 /// `QUORATE_TEST_EXPENSIVE`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn unread_ranges_leave_memory_and_turns_for_others() {
     const CONNECTIONS: usize = 10;
     const MEMORY_BYTES_MAX: u64 = 1 << 30;
@@ -245,6 +247,7 @@ async fn unread_ranges_leave_memory_and_turns_for_others() {
 
 /// Regression: the allocator returned memory only while the server was busy.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn idle_member_releases_memory_of_large_responses() {
     const KEYS: usize = 32;
     const READERS: usize = 8;
@@ -268,6 +271,7 @@ async fn idle_member_releases_memory_of_large_responses() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn unfinished_requests_use_bounded_memory() {
     const PART_BYTES: usize = 1400 * 1024;
     const REQUESTS: usize = 100;

@@ -234,6 +234,7 @@ async fn member_without_quorum_stops_on_signal() {
 
 /// Go raises the soft limit to the hard limit at start, so etcd has the hard limit.
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn file_descriptor_limit_is_raised() {
     let command = ServerCommand::under_test();
     let mut cluster = Cluster::prepare(&command, 1, &[]);

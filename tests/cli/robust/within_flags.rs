@@ -37,6 +37,7 @@ async fn large_entry_reaches_members_with_lower_limits() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn cluster_is_unhealthy_while_a_slow_link_delays_all_commits() {
     let mut network = Network::new(2).await;
     let flags = ["--max-request-bytes=20000000", "--election-timeout=3000"];

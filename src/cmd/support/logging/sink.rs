@@ -315,6 +315,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
     fn lost_lines_are_counted_and_reported_later() {
         let mut writer = Writer {
             target: Destination::File(full_device()),

@@ -44,10 +44,22 @@ pub fn process_metrics() -> Vec<MetricFamily> {
         metrics.extend(gauge.collect());
     };
     if let Ok(libc::proc_taskallinfo { pbsd, ptinfo }) = task_info(std::process::id()) {
-        add("resident_memory_bytes", "Resident memory", ptinfo.pti_resident_size);
-        add("virtual_memory_bytes", "Virtual memory", ptinfo.pti_virtual_size);
+        add(
+            "resident_memory_bytes",
+            "Resident memory",
+            ptinfo.pti_resident_size,
+        );
+        add(
+            "virtual_memory_bytes",
+            "Virtual memory",
+            ptinfo.pti_virtual_size,
+        );
         add("threads", "Number of threads", ptinfo.pti_threadnum as u64);
-        add("start_time_seconds", "Start as Unix time", pbsd.pbi_start_tvsec);
+        add(
+            "start_time_seconds",
+            "Start as Unix time",
+            pbsd.pbi_start_tvsec,
+        );
     }
     if let Ok(files) = fs::read_dir("/dev/fd") {
         add("open_fds", "Open file descriptors", files.count() as u64);
@@ -87,7 +99,8 @@ fn sysctl(name: &CStr) -> io::Result<u64> {
     let mut size = size_of_val(&value);
     let buffer = (&raw mut value).cast();
     // SAFETY: the name ends with a zero, the buffer has `size` bytes, and no new value is passed.
-    if unsafe { libc::sysctlbyname(name.as_ptr(), buffer, &raw mut size, ptr::null_mut(), 0) } != 0 {
+    if unsafe { libc::sysctlbyname(name.as_ptr(), buffer, &raw mut size, ptr::null_mut(), 0) } != 0
+    {
         return Err(io::Error::last_os_error());
     }
     Ok(value)

@@ -45,8 +45,8 @@ impl Preload {
             let end = length.min(at + CHUNK_BYTES);
             // Linux cuts the advice to the largest request of the disk, and skips cached pages.
             for start in (at..end).step_by(STEP_BYTES) {
-let bytes = NonZero::new(end - start).expect("the range excludes its end");
-quorate_platform::start_reading(&self.file, start, bytes)?;
+                let bytes = NonZero::new(end - start).expect("the range excludes its end");
+                quorate_platform::start_reading(&self.file, start, bytes)?;
             }
             // This waits for the chunk. A file that was replaced meanwhile may be shorter by now.
             if self.file.read_at(&mut [0], end - 1)? == 0 {
