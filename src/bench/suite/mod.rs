@@ -5,7 +5,6 @@
 //! long. The rounds of a load alternate between the sides.
 
 mod credentials;
-mod memory;
 pub(crate) mod plan;
 mod servers;
 

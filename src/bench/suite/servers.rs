@@ -24,7 +24,7 @@ use crate::{
     connection::{calls::Http2Connection, framing::frame, method, requests},
     report::suite::Memory,
     settings::endpoint::Endpoint,
-    suite::{credentials::Credentials, memory},
+    suite::credentials::Credentials,
 };
 
 /// Attempts to start the cluster. Another program can take a free port before a server opens it.
@@ -87,7 +87,13 @@ impl Servers {
 
     /// Returns the memory of all members, if the system reports it.
     pub(crate) fn memory(&self) -> Option<Memory> {
-        memory::of_processes(self.members.iter().map(|member| member.process.id()))
+        let mut sum = Memory::default();
+        for member in &self.members {
+            let memory = quorate_platform::resident_memory(member.process.id())?;
+            sum.peak_bytes += memory.peak_bytes;
+            sum.heap_bytes += memory.heap_bytes;
+        }
+        Some(sum)
     }
 
     /// Starts the processes of a new cluster on free ports. Does not wait until they are ready.

@@ -33,3 +33,12 @@ pub struct ProcessUsage {
     /// Its resident memory, including the pages of mapped files.
     pub memory_bytes: u64,
 }
+
+/// Details of the resident memory of a process.
+#[derive(Clone, Copy, Debug)]
+pub struct ResidentMemory {
+    /// The highest value since its start.
+    pub peak_bytes: u64,
+    /// The current value without the pages of mapped files.
+    pub heap_bytes: u64,
+}

@@ -2,6 +2,7 @@
 
 mod memory;
 mod process;
+mod resident;
 mod timer;
 
 use std::{
@@ -16,6 +17,7 @@ pub use memory::{keep_memory_small, memory_bytes, trim_c_heap};
 pub use process::{
     lower_thread_priority, open_files_max, own_program, process_metrics, process_usage,
 };
+pub use resident::resident_memory;
 use rustix::fs::{Advice, fadvise};
 pub use timer::Timer;
 

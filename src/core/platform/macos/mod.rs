@@ -49,3 +49,8 @@ pub fn keep_memory_small() -> io::Result<()> {
 
 /// Does nothing, because the allocator of macOS returns free memory automatically.
 pub fn trim_c_heap() {}
+
+/// Returns `None`, because macOS does not count memory in this way.
+pub fn resident_memory(_pid: u32) -> Option<crate::ResidentMemory> {
+    None
+}

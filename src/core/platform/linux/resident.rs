@@ -1,18 +1,16 @@
-//! The memory of a local server, which its metrics do not show.
+//! The peak and the heap of a process's resident memory.
 
 use std::fs;
 
-use crate::report::suite::Memory;
+use crate::ResidentMemory;
 
-/// Returns the sum over these processes. `None` if the system does not report it, as on macOS.
-pub(super) fn of_processes(pids: impl Iterator<Item = u32>) -> Option<Memory> {
-    let mut sum = Memory::default();
-    for pid in pids {
-        let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-        sum.peak_bytes += field_bytes(&status, "VmHWM:")?;
-        sum.heap_bytes += field_bytes(&status, "RssAnon:")?;
-    }
-    Some(sum)
+/// Returns the memory of a process, or `None` if it has ended.
+pub fn resident_memory(pid: u32) -> Option<ResidentMemory> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    Some(ResidentMemory {
+        peak_bytes: field_bytes(&status, "VmHWM:")?,
+        heap_bytes: field_bytes(&status, "RssAnon:")?,
+    })
 }
 
 /// Returns a size from a process's status. Source: `proc_pid_status(5)`, where "kB" means KiB.
