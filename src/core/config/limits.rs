@@ -37,25 +37,13 @@ pub(crate) const WATCH_QUEUE_RESPONSES: usize = 128;
 /// Bytes of events queued for one watch stream, which bounds the cost of a client that does not
 /// read. An empty queue also accepts a single larger response.
 pub(crate) const WATCH_QUEUE_BYTES: usize = 8 * 1024 * 1024;
-/// Bytes of events queued for all watch streams together. Above this, each stream queues one
-/// response, and its watchers catch up from history. An event that several streams share is stored
-/// once but counts for each of them.
-pub(crate) const WATCH_QUEUES_BYTES: usize = 256 * 1024 * 1024;
-/// Memory for the watchers of one stream. A watcher counts as about 500 bytes plus its keys, so
-/// this allows about 250,000 watchers with short keys.
-pub(crate) const WATCHERS_BYTES_PER_STREAM: usize = 144 * 1024 * 1024;
-/// Memory for all watchers together.
-pub(crate) const WATCHERS_BYTES: usize = 2 * 1024 * 1024 * 1024;
-/// Memory that each stream may always use for its watchers, even when [`WATCHERS_BYTES`] is
-/// reached.
+/// Memory that each stream may use for its watchers when [`watchers_bytes_max`] is reached.
 pub(crate) const WATCHERS_BYTES_GUARANTEED: usize = 128 * 1024;
 /// Unanswered requests of one watch stream. Further requests are not read, so HTTP/2 flow control
 /// slows the client.
 pub(crate) const WATCH_REQUESTS_IN_FLIGHT: usize = 16;
 /// Revisions queued for the watch thread. Above this, watchers read them from history.
 pub(crate) const WATCH_FEED_REVISIONS: usize = 16 * 1024;
-/// Bytes of keys and records in that queue.
-pub(crate) const WATCH_FEED_BYTES: usize = 32 * 1024 * 1024;
 /// The calls of clients may use the memory divided by this. By default, unread responses may use as
 /// much again.
 pub(crate) const CLIENT_MEMORY_DIVISOR: usize = 4;
@@ -85,13 +73,31 @@ pub(crate) fn generation_bytes_max(calls_bytes_max: usize) -> usize {
     (calls_bytes_max / 2).min(512 * 1024 * 1024)
 }
 
+/// Returns the limit for the events queued for all watch streams. Above it, each stream queues one
+/// response, and its watchers catch up from history. An event that several streams share is stored
+/// once but counts for each of them.
+pub(crate) fn watch_queues_bytes_max(calls_bytes_max: usize) -> usize {
+    (calls_bytes_max / 4).min(256 * 1024 * 1024)
+}
+
+/// Returns the memory for all watchers. A watcher counts as about 500 bytes plus its keys.
+pub(crate) fn watchers_bytes_max(calls_bytes_max: usize) -> usize {
+    (calls_bytes_max / 2).min(2 * 1024 * 1024 * 1024)
+}
+
+/// Returns the memory for the watchers of one stream: at most about 250,000 with short keys.
+pub(crate) fn stream_watchers_bytes_max(calls_bytes_max: usize) -> usize {
+    (watchers_bytes_max(calls_bytes_max) / 2).min(144 * 1024 * 1024)
+}
+
+/// Returns the limit for recent writes that stay in memory for a reader that lags. The log has it
+/// for followers, and the queue of the watch thread has it too. Older ones are read from storage.
+pub(crate) fn recent_bytes_max(calls_bytes_max: usize) -> usize {
+    (calls_bytes_max / 4).min(32 * 1024 * 1024)
+}
+
 const _: () = assert!(
     quorate_state::membership::FORMAT == 5,
     "PEER_VERSION ends with the format"
 );
 const _: () = assert!(GRPC_OVERHEAD_BYTES < REQUEST_BYTES_MAX);
-const _: () = assert!(WATCH_QUEUE_BYTES <= WATCH_QUEUES_BYTES);
-const _: () = assert!(
-    WATCHERS_BYTES_GUARANTEED < WATCHERS_BYTES_PER_STREAM
-        && WATCHERS_BYTES_PER_STREAM < WATCHERS_BYTES
-);

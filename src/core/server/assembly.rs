@@ -177,8 +177,8 @@ impl Assembly {
         let StoredRevisions { compact, swept, .. } =
             StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
         let sweep = Arc::new(SweepProgress::new(compact, swept));
-        let (watch, watch_loop) =
-            WatchHandle::new(Arc::new(StoreHistory(Arc::clone(&state.store))));
+        let history = Arc::new(StoreHistory(Arc::clone(&state.store)));
+        let (watch, watch_loop) = WatchHandle::new(history, limits.calls_bytes_max);
         let (compact_hashes, hash_jobs) = CompactHashes::new(Arc::clone(&sweep), flush.clone());
         let compact_hashes = Arc::new(compact_hashes);
         let memory = MemoryBudget::new(limits.calls_bytes_max, limits.unread_bytes_max).account();

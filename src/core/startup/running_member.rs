@@ -43,8 +43,6 @@ use crate::{
     },
 };
 
-/// Bytes of recent log entries that are kept in memory for followers.
-const LOG_WINDOW_BYTES: usize = 32 * 1024 * 1024;
 /// The log is truncated in steps of at least this number of entries.
 const CUT_ENTRIES_MIN: u64 = 256;
 /// The request timeout is this plus two election timeouts. Source: etcd 3.7,
@@ -459,7 +457,7 @@ fn loop_options(
             election_seed: rand::random(),
             pre_vote: config.pre_vote,
             start_nonce: first_proposal_id(identity.member_id, unix_millis()),
-            window_bytes_max: LOG_WINDOW_BYTES,
+            window_bytes_max: limits::recent_bytes_max(client_memory_bytes()),
             cut_entries_min: CUT_ENTRIES_MIN,
             kept_bytes_max: log_files(config).purge_above_bytes,
             append_bytes_max: APPEND_BYTES_MAX,

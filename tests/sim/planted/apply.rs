@@ -143,9 +143,10 @@ fn install_without_watchers(assembly: &mut Assembly) -> Result<bool, Fault> {
         return Ok(false);
     };
     if matches!(task.1, ApplyTask::InstallSnapshot { .. }) {
-        assembly.apply.watch = WatchHandle::new(Arc::new(StoreHistory(Arc::clone(
-            &assembly.server.state.store,
-        ))))
+        assembly.apply.watch = WatchHandle::new(
+            Arc::new(StoreHistory(Arc::clone(&assembly.server.state.store))),
+            usize::MAX,
+        )
         .0;
     }
     let before = assembly.server.state.store.current_revision();

@@ -43,7 +43,7 @@ impl Rig {
 
     async fn with_progress_every(progress_interval: Duration) -> Self {
         let history = Arc::new(MemoryHistory::default());
-        let (handle, hub) = WatchHandle::new(history.clone());
+        let (handle, hub) = WatchHandle::new(history.clone(), usize::MAX);
         hub.spawn(|fault| panic!("{fault}")).unwrap();
         let mut parts = isolated_parts(DEADLINE, Clock::System);
         parts.identity = Identity {

@@ -11,33 +11,30 @@ use tonic::Status;
 
 use super::{
     mailbox::{Input, Request, Shared, stopped},
-    queue::WatchQueue,
+    queue::{QueuedEvents, WatchQueue},
     stream::{WatchRequests, WatchResponses},
     watch_loop::WatchLoop,
 };
 use crate::{
     config::limits::{
-        WATCH_FEED_BYTES, WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT, WATCHERS_BYTES,
-        WATCHERS_BYTES_GUARANTEED, WATCHERS_BYTES_PER_STREAM,
+        self, WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT, WATCHERS_BYTES_GUARANTEED,
     },
     watch::{History, HubStats, Interest, RevisionChanges, WatchHub, WatchLimits},
-};
-
-const LIMITS: WatchLimits = WatchLimits {
-    stream_bytes: WATCHERS_BYTES_PER_STREAM,
-    all_bytes: WATCHERS_BYTES,
-    guaranteed_bytes: WATCHERS_BYTES_GUARANTEED,
 };
 
 /// Sends revisions and requests to the watch thread. It is cheap to clone.
 #[derive(Clone)]
 pub struct WatchHandle {
     shared: Arc<Shared>,
+    /// The limit for the keys and records that are queued for the watch thread.
+    feed_bytes_max: usize,
 }
 
 impl WatchHandle {
-    /// Returns the handle and the loop, which is not running yet.
-    pub fn new(history: Arc<dyn History>) -> (Self, WatchLoop) {
+    /// Returns the handle and the loop, which is not running yet. Their limits follow from
+    /// `calls_bytes_max`, the memory for the calls of clients.
+    pub fn new(history: Arc<dyn History>, calls_bytes_max: usize) -> (Self, WatchLoop) {
+        let queued = QueuedEvents::new(limits::watch_queues_bytes_max(calls_bytes_max));
         let interest = Arc::new(Interest::default());
         let shared = Arc::new(Shared {
             interest: Arc::clone(&interest),
@@ -45,12 +42,18 @@ impl WatchHandle {
             filled: Condvar::new(),
             next_stream: AtomicU64::new(1),
             facts: Mutex::default(),
-            queued: Arc::default(),
+            queued: Arc::new(queued),
             thread: Mutex::default(),
         });
-        let hub = WatchHub::new(history, interest, LIMITS);
+        let watch_limits = WatchLimits {
+            stream_bytes: limits::stream_watchers_bytes_max(calls_bytes_max),
+            all_bytes: limits::watchers_bytes_max(calls_bytes_max),
+            guaranteed_bytes: WATCHERS_BYTES_GUARANTEED,
+        };
+        let hub = WatchHub::new(history, interest, watch_limits);
         let handle = Self {
             shared: Arc::clone(&shared),
+            feed_bytes_max: limits::recent_bytes_max(calls_bytes_max),
         };
         (handle, WatchLoop { shared, hub })
     }
@@ -78,7 +81,7 @@ impl WatchHandle {
                 return;
             }
             let too_many = mailbox.changes.len() + changes.len() > WATCH_FEED_REVISIONS;
-            if too_many || mailbox.changes_bytes + bytes > WATCH_FEED_BYTES {
+            if too_many || mailbox.changes_bytes + bytes > self.feed_bytes_max {
                 dropped = std::mem::take(&mut mailbox.changes);
                 mailbox.changes_bytes = 0;
                 mailbox.overflowed = true;

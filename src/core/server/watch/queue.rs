@@ -3,7 +3,7 @@
 //!
 //! - Events are accepted below [`WATCH_QUEUE_RESPONSES`] responses and [`WATCH_QUEUE_BYTES`] bytes.
 //!   After a refusal, the hub is notified when half of the queue is free.
-//! - When all streams together hold [`WATCH_QUEUES_BYTES`], only empty queues accept events.
+//! - When all streams together reach their limit, only empty queues accept events.
 //! - Replies to requests are always accepted. Requests wait while the queue is full, so this adds
 //!   at most [`WATCH_REQUESTS_IN_FLIGHT`](crate::config::limits::WATCH_REQUESTS_IN_FLIGHT)
 //!   responses.
@@ -22,24 +22,32 @@ use tokio::sync::Notify;
 use tonic::Status;
 
 use crate::{
-    config::limits::{WATCH_QUEUE_BYTES, WATCH_QUEUE_RESPONSES, WATCH_QUEUES_BYTES},
+    config::limits::{WATCH_QUEUE_BYTES, WATCH_QUEUE_RESPONSES},
     watch::{Delivery, Full, Notice, Outlet},
 };
 
 /// The responses with events in all queues: their bytes and their number.
-#[derive(Default)]
 pub(crate) struct QueuedEvents {
+    bytes_max: usize,
     bytes: AtomicUsize,
     responses: AtomicUsize,
 }
 
 impl QueuedEvents {
+    pub(crate) fn new(bytes_max: usize) -> Self {
+        Self {
+            bytes_max,
+            bytes: AtomicUsize::new(0),
+            responses: AtomicUsize::new(0),
+        }
+    }
+
     pub(crate) fn responses(&self) -> usize {
         self.responses.load(Ordering::Relaxed)
     }
 
     fn has_capacity_for(&self, bytes: usize) -> bool {
-        self.bytes.load(Ordering::Relaxed).saturating_add(bytes) <= WATCH_QUEUES_BYTES
+        self.bytes.load(Ordering::Relaxed).saturating_add(bytes) <= self.bytes_max
     }
 
     /// Counts a response with this many bytes of events. One without events does not count.
@@ -259,11 +267,9 @@ mod tests {
 
     #[test]
     fn each_stream_keeps_one_response_when_the_total_is_full() {
-        let total = Arc::<QueuedEvents>::default();
+        let total = Arc::new(QueuedEvents::new(4 * WATCH_QUEUE_BYTES));
         let large = Bytes::from(vec![7; WATCH_QUEUE_BYTES]);
-        let stuck: Vec<_> = (0..WATCH_QUEUES_BYTES / WATCH_QUEUE_BYTES)
-            .map(|_| WatchQueue::new(total.clone()))
-            .collect();
+        let stuck: Vec<_> = (0..4).map(|_| WatchQueue::new(total.clone())).collect();
         assert!(
             stuck
                 .iter()

@@ -30,7 +30,7 @@ impl Rig {
     pub(super) fn new() -> Self {
         let history = Arc::new(MemoryHistory::default());
         let (fault, faults) = mpsc::channel();
-        let (handle, hub) = WatchHandle::new(history.clone());
+        let (handle, hub) = WatchHandle::new(history.clone(), usize::MAX);
         hub.spawn(move |why| fault.send(why.to_string()).expect("the test listens"))
             .unwrap();
         Self {

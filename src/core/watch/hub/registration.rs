@@ -65,7 +65,10 @@ impl WatchHub {
             Err(rejection) => return self.reject(stream, rejection),
         };
         let bytes = WATCHER_BYTES + spec.key.len() + spec.range_end.len();
-        let stream_bytes_max = if self.watcher_bytes + bytes > self.limits.all_bytes {
+        let excess = (self.watcher_bytes + bytes).saturating_sub(self.limits.all_bytes);
+        let stream_bytes_max = if excess > self.limits.all_bytes / 2 {
+            0
+        } else if excess > 0 {
             self.limits.guaranteed_bytes
         } else {
             self.limits.stream_bytes

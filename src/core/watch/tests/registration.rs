@@ -43,6 +43,20 @@ fn the_watchers_of_a_stream_are_limited() {
 }
 
 #[test]
+fn many_streams_exceed_the_total_limit_by_at_most_half() {
+    let mut rig = Rig::within(WatchLimits {
+        stream_bytes: bytes_of(2),
+        all_bytes: bytes_of(4),
+        guaranteed_bytes: bytes_of(1),
+    });
+    for number in 1..=7 {
+        let stream = rig.open(1000);
+        rig.hub.create(stream, on("a"));
+        assert_eq!(rig.sent(stream) == ["0@1 created"], number <= 6, "{number}");
+    }
+}
+
+#[test]
 fn above_the_total_limit_each_stream_may_have_a_few_watchers() {
     let bounds = WatchLimits {
         stream_bytes: bytes_of(50),
