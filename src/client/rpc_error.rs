@@ -81,7 +81,10 @@ const REQUEST_TOO_LARGE: &str = "etcdserver: request is too large";
 /// Whether a server or a proxy has refused a request for its bytes or its number of operations.
 pub(crate) fn is_too_large(status: &Status) -> bool {
     let text = status.message();
-    matches!(text, TOO_MANY_OPS | REQUEST_TOO_LARGE) || text.contains("message larger than max")
+    // "grpc: trying to send" is about a response, so that request was applied.
+    matches!(text, TOO_MANY_OPS | REQUEST_TOO_LARGE)
+        || text.starts_with("grpc: received message larger than max")
+        || text.starts_with("trying to send message larger than max")
 }
 
 /// The text printed after `Error: `.

@@ -81,5 +81,6 @@ mod tests {
     #[test]
     fn request_that_may_have_been_applied_is_not_repeated() {
         assert!(accepted(2, "etcdserver: request timed out").is_err());
+        assert!(accepted(2, "grpc: trying to send message larger than max (5 vs. 2)").is_err());
     }
 }
