@@ -641,3 +641,14 @@ async fn drill_in_the_documentation_works() {
         "{transcript}"
     );
 }
+
+#[tokio::test]
+async fn fresh_backup_is_verified_without_a_warning() {
+    let cluster = Cluster::single().await;
+    put(&mut cluster.clients().await, "key", "value").await;
+    let backup = Backup::local();
+    let process = backup.follow(&cluster.endpoints(), &[]).await;
+    process.stop(&backup).await;
+    let printed = backup.run("verify", &[]).await.unwrap();
+    assert!(!printed.contains("Warning"), "{printed}");
+}

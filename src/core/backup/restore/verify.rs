@@ -198,8 +198,11 @@ impl Verifier<'_> {
         let is_repetition = |segment: &Object| {
             backup.catalog.segment(segment.run.id, segment.number) != Some(segment)
         };
+        // A backup begins with the revision that the cluster has before the first snapshot.
+        let is_beginning = |segment: &Object| segment.number == 0 && segment.first == segment.last;
         let lost = others
             .iter()
+            .filter(|segment| !is_beginning(segment))
             .filter(|segment| segment.has_revisions() && !is_repetition(segment));
         let first = lost.clone().map(|segment| segment.first).min();
         let last = lost.map(|segment| segment.last).max();
