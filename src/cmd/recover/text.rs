@@ -10,6 +10,9 @@ use quorate_core::{
     },
 };
 
+/// The suffix of the directories that `recover plan` suggests.
+const RECOVERED: &str = ".recovered";
+
 /// The result of `recover plan`, with the next commands.
 pub(crate) fn plan(plan: &Plan) -> String {
     let mut text = String::new();
@@ -52,6 +55,13 @@ pub(crate) fn plan(plan: &Plan) -> String {
         "  {}\n\n",
         serve_command(&place, &name, &urls, &list_of(&name, &urls), &token)
     );
+    text += "A service, such as the packaged systemd unit, may write only to its own directory. \
+        For a service, keep it stopped and run the recovery as root. Then, instead of the last \
+        command, swap the directories, and start the service with its settings unchanged:\n\n";
+    let old = &plan.found[best].place;
+    for directory in [&old.data_dir].into_iter().chain(&old.wal_dir) {
+        text += &format!("  {}\n\n", swap_command(directory));
+    }
     text + &rejoin()
 }
 
@@ -241,19 +251,24 @@ fn list_of(name: &str, urls: &str) -> String {
 
 /// Returns the paths of the new directories, which are next to the old ones.
 fn recovered_place(from: &DataPaths) -> DataPaths {
-    let beside = |path: &PathBuf| {
-        let mut name = path.as_os_str().to_owned();
-        // The path may end with a slash.
-        if let Some(file) = path.file_name() {
-            name = path.with_file_name(file).into_os_string();
-        }
-        name.push(".recovered");
-        PathBuf::from(name)
-    };
     DataPaths {
-        data_dir: beside(&from.data_dir),
-        wal_dir: from.wal_dir.as_ref().map(beside),
+        data_dir: beside(&from.data_dir, RECOVERED),
+        wal_dir: from.wal_dir.as_ref().map(|log| beside(log, RECOVERED)),
     }
+}
+
+/// Appends `suffix` to a path, which may end with a slash.
+fn beside(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.components().as_path().as_os_str().to_owned();
+    name.push(suffix);
+    PathBuf::from(name)
+}
+
+/// The command that gives the recovered directory the owner and the name of the old one, which it
+/// keeps. It overwrites no data, and needs GNU coreutils.
+fn swap_command(directory: &Path) -> String {
+    let [own, new, old] = ["", RECOVERED, ".old"].map(|suffix| quoted(&beside(directory, suffix)));
+    format!("chown -R --reference={own} {new} && mv -T {own} {old} && mv -T {new} {own}")
 }
 
 /// The command that recovers from `place`.
@@ -341,6 +356,26 @@ mod tests {
         let place = recovered_place(&DataPaths::of(Path::new("/var/lib/m1/")));
         assert_eq!(place.data_dir, Path::new("/var/lib/m1.recovered"));
     }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn swap_keeps_the_old_directory_even_if_it_is_repeated() {
+        let root = tempfile::tempdir().unwrap();
+        for folder in ["a b/before", "a b.recovered/after"] {
+            std::fs::create_dir_all(root.path().join(folder)).unwrap();
+        }
+        let line = swap_command(&root.path().join("a b/"));
+        for succeeds in [true, false] {
+            let output = std::process::Command::new("sh")
+                .args(["-c", &line])
+                .output()
+                .unwrap();
+            assert_eq!(output.status.success(), succeeds, "{output:?}");
+            assert!(root.path().join("a b/after").exists());
+            assert!(root.path().join("a b.old/before").exists());
+        }
+    }
+
     #[test]
     fn shell_patterns_are_quoted_in_commands() {
         let place = DataPaths::of(Path::new("d"));
