@@ -10,6 +10,8 @@ use tempfile::TempDir;
 
 /// More free memory than all tests use for files at the same time.
 const MEMORY_DISK_BYTES_MIN: u64 = 4 << 30;
+/// Linux's `ST_NOEXEC`. macOS has neither this flag nor `/dev/shm`.
+const NO_PROGRAMS: StatVfsMountFlags = StatVfsMountFlags::from_bits_retain(8);
 
 /// Reads a number from an environment variable.
 pub fn env_number(variable: &str) -> Option<u64> {
@@ -32,7 +34,7 @@ pub fn factor() -> usize {
 pub fn cluster_dir() -> TempDir {
     let memory = statvfs("/dev/shm").is_ok_and(|found| {
         found.f_bavail * found.f_frsize >= MEMORY_DISK_BYTES_MIN
-            && !found.f_flag.contains(StatVfsMountFlags::NOEXEC)
+            && !found.f_flag.contains(NO_PROGRAMS)
     });
     let default = if memory {
         "/dev/shm".into()
