@@ -1,9 +1,11 @@
-# Builds the binaries for a tag and attaches them to a draft release. See docs/releasing.md.
+# Makes the files for a tag and attaches them to a draft release. See docs/releasing.md.
 name: Release
 
 on:
   push:
     tags: ["v[0-9]*"]
+  # On a branch, this makes and tries the files without a draft.
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -13,42 +15,34 @@ jobs:
     uses: ./.github/workflows/ci.yml
 
   build:
-    strategy:
-      matrix:
-        include:
-          - { runner: ubuntu-24.04, platform: x86_64-linux }
-          - { runner: ubuntu-24.04-arm, platform: aarch64-linux }
-    runs-on: ${{ matrix.runner }}
-    # The same image as in deploy/Containerfile. Its glibc is the oldest that the binaries support.
-    container: rust:1.95-bookworm
-    timeout-minutes: 90
-    defaults:
-      run:
-        shell: bash
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - name: Check that the tag names the version in Cargo.toml
-        run: test "v$(cargo pkgid --locked quorate | sed 's/.*[#@]//')" = "$GITHUB_REF_NAME"
-      - name: Build
-        run: rustup component add llvm-tools && cargo xtask dist
-      - name: Check that the binary starts
-        run: target/dist/quorate version
-      - name: Pack
-        env:
-          NAME: quorate-${{ github.ref_name }}-${{ matrix.platform }}
+      - uses: mamba-org/setup-micromamba@v2
+      - name: Install the toolchain, Debian's keys and the programs of the check
         run: |
-          mkdir "$NAME"
-          cp -r target/dist/quorate LICENSE README.md CHANGELOG.md completions deploy docs man "$NAME"
-          tar --create --gzip --file "$NAME.tar.gz" "$NAME"
+          rustup toolchain install
+          sudo apt-get update
+          sudo apt-get install --yes --no-install-recommends debian-archive-keyring \
+            jq libc6-arm64-cross lintian mmdebstrap qemu-user rpm skopeo umoci
+      - name: Check that the tag names the version in Cargo.toml
+        if: github.ref_type == 'tag'
+        run: test "v$(cargo pkgid --locked quorate | sed 's/.*[#@]//')" = "$GITHUB_REF_NAME"
+      - name: Make the files
+        run: sudo --preserve-env env "PATH=$PATH" cargo xtask release
+      - name: Try the files
+        run: sudo xtask/release/check target/artifacts
       - uses: actions/upload-artifact@v4
         with:
-          name: ${{ matrix.platform }}
-          path: quorate-*.tar.gz
+          name: release
+          path: target/artifacts/
           if-no-files-found: error
 
   draft:
+    if: github.ref_type == 'tag'
     needs: [checks, build]
     runs-on: ubuntu-24.04
     permissions:
@@ -56,12 +50,11 @@ jobs:
     steps:
       - uses: actions/download-artifact@v5
         with:
-          merge-multiple: true
-      - name: Create the draft with checksums
+          name: release
+      - name: Create the draft
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
         run: |
-          sha256sum quorate-*.tar.gz > SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "Quorate ${GITHUB_REF_NAME#v}" \
-            --notes "See CHANGELOG.md." quorate-*.tar.gz SHA256SUMS
+            --notes "See CHANGELOG.md." ./*

@@ -1,4 +1,4 @@
-//! Builds the published binary with profile-guided optimisation.
+//! Builds the published binaries. That for x86-64 has profile-guided optimisation:
 //!
 //! 1. A first binary is built that counts how often each branch runs.
 //! 2. It serves the loads of [`training`]. Each process writes its counts when it ends.
@@ -13,75 +13,138 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{commands::run, training};
+use crate::{commands::run, paths::target_dir, tools::Tools, training};
 
-/// Builds `dist/quorate` in the target directory, for the platform of this machine.
-pub(crate) fn build() -> Result<()> {
-    let llvm_profdata = find_llvm_profdata()?;
-    let target_dir = match env::var_os("CARGO_TARGET_DIR") {
-        Some(path) => std::path::absolute(path)?,
-        None => workspace().join("target"),
-    };
+pub(crate) const X86_64: &str = "x86_64-unknown-linux-gnu";
+pub(crate) const ARM64: &str = "aarch64-unknown-linux-gnu";
 
+/// The binaries run with glibc 2.28, which RHEL 8 and Debian 10 have.
+const GLIBC_MINOR: u32 = 28;
+
+/// Builds `dist/quorate` in the target directory.
+pub(crate) fn build_x86_64() -> Result<PathBuf> {
+    let tools = Tools::for_building()?;
+    let profile = record_profile(&tools)?;
+
+    eprintln!("Building for x86-64 with the profile");
+    let flag = format!("-Cprofile-use={}", profile.display());
+    let target = format!("{X86_64}.2.{GLIBC_MINOR}");
+    run(&mut build(&tools, "cargo-zigbuild", &target, &[&flag])?)?;
+    publish(&tools, X86_64, "quorate")
+}
+
+/// Builds `dist/quorate-arm64` in the target directory, without a profile.
+pub(crate) fn build_arm64() -> Result<PathBuf> {
+    let tools = Tools::for_building()?;
+
+    eprintln!("Building for arm64");
+    let target = format!("{ARM64}.2.{GLIBC_MINOR}");
+    // The installed toolchain has the standard library for arm64 only as source code.
+    run(build(&tools, "cargo-zigbuild", &target, &[])?
+        .arg("-Zbuild-std")
+        .env("RUSTC_BOOTSTRAP", "1"))?;
+    publish(&tools, ARM64, "quorate-arm64")
+}
+
+fn record_profile(tools: &Tools) -> Result<PathBuf> {
     eprintln!("Building a binary that records a profile");
-    let instrumented = cargo_build(&target_dir, "-Cprofile-generate")?;
+    // This binary needs no link-time optimisation. Turning it off in cargo's profile would change
+    // the names of all symbols, and the second build would find no counts for them.
+    let flags = ["-Cprofile-generate", "-Clto=off", "-Clinker-plugin-lto=no"];
+    run(&mut build(tools, "cargo", X86_64, &flags)?)?;
 
     eprintln!("Recording the profile");
-    let scratch = tempfile::tempdir_in(&target_dir)?;
-    let counts_dir = training::record(&instrumented, scratch.path())?;
-    let profile = target_dir.join("dist/quorate.profdata");
-    run(Command::new(llvm_profdata)
+    let scratch = tempfile::tempdir_in(target_dir()?)?;
+    let counts_dir = training::record(&built_binary(X86_64)?, scratch.path())?;
+    let profile = target_dir()?.join("dist/quorate.profdata");
+    run(tools
+        .command("llvm-profdata")?
         .args(["merge", "--output"])
         .arg(&profile)
         .arg(counts_dir))?;
     scratch.close()?;
-
-    eprintln!("Building with the profile");
-    let optimised = cargo_build(&target_dir, &format!("-Cprofile-use={}", profile.display()))?;
-    let published = target_dir.join("dist/quorate");
-    fs::copy(optimised, &published)
-        .with_context(|| format!("cannot write {}", published.display()))?;
-    println!("{}", published.display());
-    Ok(())
+    Ok(profile)
 }
 
-/// Builds the binary with one more flag for the compiler, and returns its path.
-fn cargo_build(target_dir: &Path, flag: &str) -> Result<PathBuf> {
+/// Returns the command that builds the binary, with more flags for the compiler.
+fn build(tools: &Tools, cargo: &str, target: &str, more_flags: &[&str]) -> Result<Command> {
     let given_flags = env::var("RUSTFLAGS").unwrap_or_default();
     let mut flags: Vec<&str> = given_flags.split_whitespace().collect();
-    flags.push(flag);
+    flags.extend(more_flags);
 
-    // With an explicit target, cargo does not pass the flags to build scripts and macros.
-    let platform = run(Command::new("rustc").arg("--print=host-tuple"))?;
-    run(Command::new(env!("CARGO"))
-        .current_dir(workspace())
+    let mut command = tools.command(cargo)?;
+    command
         .args(["build", "--locked", "--profile=dist", "--package=quorate"])
-        .args(["--target", &platform])
-        .env("CARGO_TARGET_DIR", target_dir)
+        // With an explicit target, cargo does not pass the flags to build scripts and macros.
+        .args(["--target", target])
+        .env("CARGO_TARGET_DIR", target_dir()?)
         // AWS-LC takes its entropy from the system. Measuring the CPU's jitter as well would cost
         // each command about 70 ms at its first TLS handshake.
         .env("AWS_LC_SYS_NO_JITTER_ENTROPY", "1")
         // The binary must not need a copy of AWS-LC that this machine has installed.
         .env("AWS_LC_SYS_USE_SYSTEM", "0")
         // This form of RUSTFLAGS allows spaces in a path.
-        .env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f")))?;
-    Ok(target_dir.join(platform).join("dist/quorate"))
+        .env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f"));
+    Ok(command)
 }
 
-/// Returns the toolchain's `llvm-profdata`. That of another LLVM version cannot read the counts.
-fn find_llvm_profdata() -> Result<PathBuf> {
-    let libraries = run(Command::new("rustc").arg("--print=target-libdir"))?;
-    let program = Path::new(&libraries).with_file_name("bin/llvm-profdata");
+fn built_binary(target: &str) -> Result<PathBuf> {
+    Ok(target_dir()?.join(target).join("dist/quorate"))
+}
+
+/// Checks the symbol versions of a built binary, and copies it to `dist/NAME`.
+fn publish(tools: &Tools, target: &str, name: &str) -> Result<PathBuf> {
+    let binary = built_binary(target)?;
+    let needed = needed_glibc_minor(tools, &binary)?;
     ensure!(
-        program.exists(),
-        "{} is missing: run `rustup component add llvm-tools`",
-        program.display()
+        needed <= GLIBC_MINOR,
+        "{} needs glibc 2.{needed}, but must run with 2.{GLIBC_MINOR}",
+        binary.display()
     );
-    Ok(program)
+    let published = target_dir()?.join("dist").join(name);
+    fs::copy(binary, &published)
+        .with_context(|| format!("cannot write {}", published.display()))?;
+    Ok(published)
 }
 
-fn workspace() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .parent()
-        .expect("this package is in the workspace")
+/// Returns the minor version of the oldest glibc that can load a binary.
+pub(crate) fn needed_glibc_minor(tools: &Tools, binary: &Path) -> Result<u32> {
+    let headers = run(tools
+        .command("llvm-objdump")?
+        .arg("--private-headers")
+        .arg(binary))?;
+    highest_glibc_minor(&headers).with_context(|| format!("cannot check {}", binary.display()))
+}
+
+fn highest_glibc_minor(headers: &str) -> Result<u32> {
+    let mut minors = Vec::new();
+    for name in headers
+        .split_whitespace()
+        .filter(|word| word.starts_with("GLIBC_"))
+    {
+        let minor = name.split('.').nth(1);
+        minors.push(
+            minor
+                .with_context(|| format!("{name} has no number"))?
+                .parse()?,
+        );
+    }
+    minors.into_iter().max().context("it does not use glibc")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn symbol_versions_are_compared_as_numbers() {
+        let headers = "02 GLIBC_2.2.5\n03 GLIBC_2.34\n04 GLIBC_2.9\n05 GCC_4.40";
+        assert_eq!(highest_glibc_minor(headers).unwrap(), 34);
+    }
+
+    #[test]
+    fn unknown_or_missing_symbol_versions_are_refused() {
+        assert!(highest_glibc_minor("GLIBC_2.17 GLIBC_ABI_DT_RELR").is_err());
+        assert!(highest_glibc_minor("").is_err());
+    }
 }
