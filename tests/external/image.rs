@@ -4,7 +4,7 @@
 //! in `deploy/Containerfile`.
 
 use std::{
-    fs,
+    env, fs,
     os::unix::fs::{DirBuilderExt, MetadataExt},
     path::Path,
 };
@@ -14,7 +14,7 @@ use tokio::process::Command;
 
 use crate::{
     common::{Cluster, ServerCommand, command::stdout, free_ports, http::get, tls::Kit},
-    programs::require,
+    programs::{kubernetes_node, require},
 };
 
 struct Image {
@@ -173,4 +173,24 @@ async fn kubeadm_command_opens_files_that_only_root_may_read() {
         &format!("{peer}/members"),
     ]);
     assert!(stdout(&mut curl).await.contains(r#""name":"m1""#));
+}
+
+#[tokio::test]
+async fn kubeadm_keeps_the_image_through_upgrades() {
+    ["unshare", "ip"].into_iter().for_each(require);
+    let programs = kubernetes_node().await;
+    let path = format!("{}:{}", programs.display(), env::var("PATH").unwrap());
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let dir = tempfile::tempdir().unwrap();
+    let mut script = Command::new("timeout");
+    script
+        .args(["--signal=KILL", "20m"])
+        .arg(repository.join("tests/external/kubeadm.sh"))
+        .arg(repository)
+        .arg(env!("CARGO_BIN_EXE_quorate"))
+        .current_dir(&dir)
+        .env("PATH", path);
+    let done = script.output().await.unwrap();
+    let errors = String::from_utf8_lossy(&done.stderr);
+    assert!(done.status.success(), "{errors}");
 }
