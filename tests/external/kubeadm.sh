@@ -103,6 +103,7 @@ kind: UpgradeConfiguration
 apply: {kubernetesVersion: $target, certificateRenewal: false}
 END
 init upload-config all --kubeconfig $KUBECONFIG
+init addon coredns --kubeconfig $KUBECONFIG
 report_pods &>pods.log
 while sleep 1; do report_pods; done &>>pods.log &
 

@@ -28,8 +28,9 @@ pub(crate) fn build_x86_64() -> Result<PathBuf> {
 
     eprintln!("Building for x86-64 with the profile");
     let flag = format!("-Cprofile-use={}", profile.display());
-    let target = format!("{X86_64}.2.{GLIBC_MINOR}");
-    run(&mut build(&tools, "cargo-zigbuild", &target, &[&flag])?)?;
+    // Zig would remove the symbols together with the debug information.
+    run(&mut build(&tools, X86_64, &[&flag, "-Cstrip=none"])?)?;
+    check_profile_applies(&tools, &profile)?;
     publish(&tools, X86_64, "quorate")
 }
 
@@ -38,9 +39,8 @@ pub(crate) fn build_arm64() -> Result<PathBuf> {
     let tools = Tools::for_building()?;
 
     eprintln!("Building for arm64");
-    let target = format!("{ARM64}.2.{GLIBC_MINOR}");
     // The installed toolchain has the standard library for arm64 only as source code.
-    run(build(&tools, "cargo-zigbuild", &target, &[])?
+    run(build(&tools, ARM64, &[])?
         .arg("-Zbuild-std")
         .env("RUSTC_BOOTSTRAP", "1"))?;
     publish(&tools, ARM64, "quorate-arm64")
@@ -50,8 +50,14 @@ fn record_profile(tools: &Tools) -> Result<PathBuf> {
     eprintln!("Building a binary that records a profile");
     // This binary needs no link-time optimisation. Turning it off in cargo's profile would change
     // the names of all symbols, and the second build would find no counts for them.
-    let flags = ["-Cprofile-generate", "-Clto=off", "-Clinker-plugin-lto=no"];
-    run(&mut build(tools, "cargo", X86_64, &flags)?)?;
+    let flags = [
+        "-Cprofile-generate",
+        "-Clto=off",
+        "-Clinker-plugin-lto=no",
+        // Zig does not understand the option that links the code for counting.
+        "-Clinker=cc",
+    ];
+    run(&mut build(tools, X86_64, &flags)?)?;
 
     eprintln!("Recording the profile");
     let scratch = tempfile::tempdir_in(target_dir()?)?;
@@ -66,17 +72,38 @@ fn record_profile(tools: &Tools) -> Result<PathBuf> {
     Ok(profile)
 }
 
+/// Checks that both builds have given the root crate's functions the same names.
+///
+/// The compiler silently ignores counts with other names. The names differ, for example, between
+/// `cargo build` and `cargo zigbuild`.
+fn check_profile_applies(tools: &Tools, profile: &Path) -> Result<()> {
+    const ROOT_CRATE: &str = "7quorate";
+    let counted = run(tools
+        .command("llvm-profdata")?
+        .args(["show", "--function", ROOT_CRATE])
+        .arg(profile))?;
+    let symbols = run(tools.command("llvm-nm")?.arg(built_binary(X86_64)?))?;
+    // Link-time optimisation appends a dot and a number to some names.
+    let mut names = symbols.split([' ', '.', '\n']);
+    let prefix = format!("_ZN{ROOT_CRATE}");
+    ensure!(
+        names.any(|name| name.starts_with(&prefix) && counted.contains(&format!("{name}:"))),
+        "the profile had no effect, because the two builds name their functions differently"
+    );
+    Ok(())
+}
+
 /// Returns the command that builds the binary, with more flags for the compiler.
-fn build(tools: &Tools, cargo: &str, target: &str, more_flags: &[&str]) -> Result<Command> {
+fn build(tools: &Tools, target: &str, more_flags: &[&str]) -> Result<Command> {
     let given_flags = env::var("RUSTFLAGS").unwrap_or_default();
     let mut flags: Vec<&str> = given_flags.split_whitespace().collect();
     flags.extend(more_flags);
 
-    let mut command = tools.command(cargo)?;
+    let mut command = tools.command("cargo-zigbuild")?;
     command
         .args(["build", "--locked", "--profile=dist", "--package=quorate"])
         // With an explicit target, cargo does not pass the flags to build scripts and macros.
-        .args(["--target", target])
+        .args(["--target", &format!("{target}.2.{GLIBC_MINOR}")])
         .env("CARGO_TARGET_DIR", target_dir()?)
         // AWS-LC takes its entropy from the system. Measuring the CPU's jitter as well would cost
         // each command about 70 ms at its first TLS handshake.

@@ -68,6 +68,8 @@ impl Tools {
             .current_dir(paths::workspace())
             .env("PATH", env::join_paths(folders)?)
             .env("CARGO_ZIGBUILD_ZIG_PATH", self.zig.join("ziglang/zig"))
+            // cargo-zigbuild would prefer a Zig that the machine's Python has installed.
+            .env("CARGO_ZIGBUILD_PYTHON_PATH", "/bin/false")
             // `cargo run` points these three to the toolchain that has built this program.
             .env_remove("CARGO")
             .env_remove("LD_LIBRARY_PATH")
