@@ -33,21 +33,22 @@ kubernetesVersion: ${target%.*}.0
 END
 }
 
-report_pods() {
-    local name hash
-    for name in etcd kube-{apiserver,controller-manager,scheduler}; do
-        # The file is absent for a moment while kubeadm replaces it.
-        cp "$manifests/$name.yaml" pod.yaml || continue
-        cmp -s pod.yaml "$name.reported" && continue
-        hash=$(sha256sum pod.yaml | cut -c-32)
-        kubectl patch --local -f pod.yaml -o yaml -p "
-          metadata:
-            name: $name-node
-            annotations: {kubernetes.io/config.hash: '$hash', kubernetes.io/config.mirror: 'yes'}
-          spec: {nodeName: node}" | kubectl replace --force --grace-period=0 --validate=false -f -
-        kubectl -n kube-system patch pod "$name-node" --subresource=status -p 'status: {phase: Running}'
-        mv pod.yaml "$name.reported"
-    done
+create_pod() {
+    kubectl patch --local -f "$manifests/$1.yaml" -o yaml -p "
+      metadata: {name: $1-node, annotations: {kubernetes.io/config.mirror: 'yes'}}
+      spec: {nodeName: node}" | kubectl create --validate=false -f -
+    kubectl -n kube-system patch pod "$1-node" --subresource=status -p 'status: {phase: Running}'
+    cp "$manifests/$1.yaml" "$1.reported"
+}
+
+# kubeadm takes a new hash as the sign that the pod has restarted.
+report_change() {
+    # The file is absent for a moment while kubeadm replaces it.
+    if cp "$manifests/$1.yaml" pod.yaml && ! cmp -s pod.yaml "$1.reported"; then
+        kubectl -n kube-system annotate --overwrite pod "$1-node" \
+            "kubernetes.io/config.hash=$(sha256sum pod.yaml | cut -c-32)"
+        mv pod.yaml "$1.reported"
+    fi
 }
 
 upgrade_with() {
@@ -104,8 +105,11 @@ apply: {kubernetesVersion: $target, certificateRenewal: false}
 END
 init upload-config all --kubeconfig $KUBECONFIG
 init addon coredns --kubeconfig $KUBECONFIG
-report_pods &>pods.log
-while sleep 1; do report_pods; done &>>pods.log &
+pods=(etcd kube-{apiserver,controller-manager,scheduler})
+for pod in "${pods[@]}"; do create_pod "$pod"; done &>pods.log
+while sleep 1; do
+    for pod in "${pods[@]}"; do report_change "$pod"; done
+done &>>pods.log &
 
 echo "The plan shows the tag as the current version."
 kubeadm upgrade plan "$target" --kubeconfig $KUBECONFIG &>plan.log
