@@ -14,8 +14,10 @@ RATIOS = [
     ("requests_per_second", "Requests per second", True),
     ("server_cpu", "CPU per request", False),
     ("p99", "p99 latency", False),
-    ("server_memory", "Resident memory", False),
+    ("peak_bytes", "Peak memory", False),
+    ("heap_bytes", "Heap", False),
 ]
+MEMORY = ["peak_bytes", "heap_bytes"]
 
 
 def number(value):
@@ -23,13 +25,14 @@ def number(value):
 
 
 def table(loads):
-    yield "| Load | Per second | Ratio | CPU (µs) | Ratio | p99 (ms) | Ratio | Memory (MB) | Ratio |"
-    yield "|---" + "|--:" * 8 + "|"
+    yield "| Load | Per second | Ratio | CPU (µs) | Ratio | p99 (ms) | Ratio | Peak (MB) | Ratio | Heap (MB) | Ratio |"
+    yield "|---" + "|--:" * 2 * len(RATIOS) + "|"
     for load in loads:
         own = load["a"]["median"]
         if own["errors"] or load["b"]["median"]["errors"]:
             sys.exit(f"{load['name']} had errors")
-        values = [own["requests_per_second"], own["server_cpu_us_per_request"], own["p99_us"] / 1000, own["server_memory_mb"]]
+        values = [own["requests_per_second"], own["server_cpu_us_per_request"], own["p99_us"] / 1000]
+        values += [load["a_memory"][name] / 1e6 for name in MEMORY]
         cells = [f"`{load['name']}`"]
         for value, (name, _, higher_is_better) in zip(values, RATIOS):
             ratio = load["ratio"][name]
@@ -41,7 +44,7 @@ def table(loads):
 
 def plot(loads, members):
     """One panel of bars for each ratio, with a line for etcd."""
-    left, top, row, panel, bars = 130, 74, 20, 180, 120
+    left, top, row, panel, bars = 130, 74, 20, 152, 96
     width, bottom = left + panel * len(RATIOS), top + row * len(loads)
     yield f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {bottom + 24}" font-family="sans-serif" font-size="12">'
     yield '<rect width="100%" height="100%" fill="white"/>'
@@ -70,6 +73,8 @@ with open(sys.argv[1]) as file:
     results = json.load(file)
 if "incomplete" in results:
     sys.exit(results["incomplete"])
+for load in results["loads"]:
+    load["ratio"] |= {name: load["a_memory"][name] / load["b_memory"][name] for name in MEMORY}
 print("\n".join(table(results["loads"])))
 if len(sys.argv) == 3:
     with open(sys.argv[2], "w", encoding="utf-8") as file:
