@@ -70,8 +70,8 @@ fn prepare() -> Result<Tools> {
         "packaging needs root, because the images have files of several users"
     );
     ensure!(
-        Path::new(DEBIAN_KEYRING).exists(),
-        "packaging needs Debian or Ubuntu, with the package debian-archive-keyring"
+        Path::new(DEBIAN_KEYRING).exists() && Path::new("/usr/bin/mmdebstrap").exists(),
+        "packaging needs Debian or Ubuntu, with the packages debian-archive-keyring and mmdebstrap"
     );
     Tools::for_packaging()
 }
