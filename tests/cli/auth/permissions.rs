@@ -7,8 +7,9 @@ use quorate_proto::{
     etcdserverpb::{
         AlarmRequest, CompactionRequest, HashKvRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
         LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, MemberListRequest,
-        MemberPromoteRequest, PutRequest, RequestOp, StatusRequest, TxnRequest, WatchCreateRequest,
-        WatchRequest, WatchResponse, request_op::Request as Op, watch_request::RequestUnion,
+        MemberPromoteRequest, MoveLeaderRequest, PutRequest, RequestOp, StatusRequest, TxnRequest,
+        WatchCreateRequest, WatchRequest, WatchResponse, request_op::Request as Op,
+        watch_request::RequestUnion,
     },
 };
 use tonic::Request;
@@ -19,6 +20,7 @@ use crate::common::{
         BAD_TOKEN, DENIED, NO_USER, PASSWORD, cluster, enable, grant, leader, log_in, put, range,
         refused, with_token,
     },
+    wait_until,
 };
 
 async fn first_watch_response(
@@ -357,6 +359,7 @@ async fn snapshot_contains_users_and_permissions() {
     let running = (stopped + 1) % 3;
     cluster.members[stopped].kill();
     let mut clients = Clients::to(&cluster.members[running].endpoint()).await;
+    let target_id = clients.status().await.unwrap().header.unwrap().member_id;
     enable(&mut clients, &[(Type::Readwrite, "a", "b")]).await;
     let root = log_in(&mut clients, "root").await;
     let alice = log_in(&mut clients, "alice").await;
@@ -381,7 +384,17 @@ async fn snapshot_contains_users_and_permissions() {
         ))
         .await
         .unwrap();
+    // A leader keeps its log for a stopped follower, so the sender leads only after its cut.
+    let mut leader = Clients::to(&cluster.members[(running + 1) % 3].endpoint()).await;
+    let transfer = with_token(&root, MoveLeaderRequest { target_id });
+    leader.maintenance.move_leader(transfer).await.unwrap();
     cluster.members[stopped].restart().await;
+    wait_until("the member has received a snapshot", async || {
+        cluster.members[stopped]
+            .log_text()
+            .contains("received a snapshot")
+    })
+    .await;
     let mut restarted = Clients::to(&cluster.members[stopped].endpoint()).await;
     restarted
         .kv

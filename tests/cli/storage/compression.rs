@@ -122,6 +122,7 @@ async fn deleted_values_are_gone_after_compaction_and_defragmentation() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn compression_between_members_can_be_turned_off() {
     for compresses in [true, false] {
         let flag = format!("--peer-compression={compresses}");
