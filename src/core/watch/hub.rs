@@ -42,7 +42,7 @@ pub(crate) struct WatchLimits {
     pub stream_bytes: usize,
     pub all_bytes: usize,
     /// The limit for one stream while `all_bytes` is exceeded, so that new clients can still watch.
-    /// All streams together may exceed `all_bytes` by half.
+    /// It shrinks to a few watchers when `all_bytes` is exceeded by half.
     pub guaranteed_bytes: usize,
 }
 

@@ -15,6 +15,9 @@ use crate::watch::{
 
 /// One step removes at most this many watchers of closed streams, which takes a few milliseconds.
 const CLOSED_REMOVED_AT_ONCE: usize = 4096;
+/// Memory for the watchers of a stream that other streams cannot take away. It is half of what a
+/// call counts, so the budget for calls limits the sum.
+const STREAM_BYTES_MIN: usize = 4096;
 
 impl WatchHub {
     /// Opens a stream whose responses go to `outlet`. An id must not be used twice.
@@ -67,7 +70,7 @@ impl WatchHub {
         let bytes = WATCHER_BYTES + spec.key.len() + spec.range_end.len();
         let excess = (self.watcher_bytes + bytes).saturating_sub(self.limits.all_bytes);
         let stream_bytes_max = if excess > self.limits.all_bytes / 2 {
-            0
+            self.limits.guaranteed_bytes.min(STREAM_BYTES_MIN)
         } else if excess > 0 {
             self.limits.guaranteed_bytes
         } else {

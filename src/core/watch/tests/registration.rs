@@ -43,16 +43,18 @@ fn the_watchers_of_a_stream_are_limited() {
 }
 
 #[test]
-fn many_streams_exceed_the_total_limit_by_at_most_half() {
+fn far_above_the_total_limit_a_new_stream_still_gets_some_watchers() {
     let mut rig = Rig::within(WatchLimits {
-        stream_bytes: bytes_of(2),
-        all_bytes: bytes_of(4),
-        guaranteed_bytes: bytes_of(1),
+        stream_bytes: bytes_of(20),
+        all_bytes: bytes_of(40),
+        guaranteed_bytes: bytes_of(10),
     });
-    for number in 1..=7 {
+    for expected in [20, 20, 10, 10, 7, 7] {
         let stream = rig.open(1000);
-        rig.hub.create(stream, on("a"));
-        assert_eq!(rig.sent(stream) == ["0@1 created"], number <= 6, "{number}");
+        (0..30).for_each(|_| rig.hub.create(stream, on("a")));
+        let sent = rig.sent(stream);
+        let created = sent.iter().filter(|line| line.ends_with("created"));
+        assert_eq!(created.count(), expected);
     }
 }
 
