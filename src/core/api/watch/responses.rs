@@ -33,6 +33,8 @@ pub(crate) struct ResponseStream {
     task: AbortHandle,
     memory: Arc<Account>,
     pause: Option<Pin<Box<Sleep>>>,
+    /// The queue has refused events for lack of memory, and the hub waits for a notification.
+    must_resume: bool,
 }
 
 impl ResponseStream {
@@ -50,13 +52,14 @@ impl ResponseStream {
             task,
             memory,
             pause: None,
+            must_resume: false,
         }
     }
 
     /// Waits until the connection may take `bytes` more. Each of its streams would buffer more
     /// events otherwise. It joins no queue, because a stream that is not read is not polled.
-    fn poll_memory(&mut self, bytes: usize, cx: &mut Context<'_>) -> Poll<()> {
-        while !self.memory.may_take(Phase::Unread, bytes) {
+    fn poll_memory(&mut self, phase: Phase, bytes: usize, cx: &mut Context<'_>) -> Poll<()> {
+        while !self.memory.may_take(phase, bytes) {
             let pause = self
                 .pause
                 .get_or_insert_with(|| Box::pin(sleep(CONGESTION_PAUSE)));
@@ -64,6 +67,15 @@ impl ResponseStream {
             self.pause = None;
         }
         Poll::Ready(())
+    }
+
+    /// Asks for refused events again, as soon as the connection may hold them.
+    fn resume_refused(&mut self, cx: &mut Context<'_>) {
+        self.must_resume |= self.responses.queue().take_refusal();
+        if self.must_resume && self.poll_memory(Phase::Result, usize::MAX, cx).is_ready() {
+            self.must_resume = false;
+            self.responses.resume();
+        }
     }
 }
 
@@ -73,8 +85,11 @@ impl Stream for ResponseStream {
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         if self.pieces.is_empty() {
             // A response that waits here counts for no limit, so it stays in its queue if possible.
-            ready!(self.poll_memory(0, cx));
-            let delivery = ready!(self.responses.poll_next(cx))?;
+            ready!(self.poll_memory(Phase::Unread, 0, cx));
+            let Poll::Ready(delivery) = self.responses.poll_next(cx)? else {
+                self.resume_refused(cx);
+                return Poll::Pending;
+            };
             let may_fragment = delivery.may_fragment;
             let message = WatchMessage::new(self.server.header(), delivery);
             if may_fragment {
@@ -88,7 +103,7 @@ impl Stream for ResponseStream {
             }
         }
         let bytes = self.pieces.front().map_or(0, WatchMessage::bytes);
-        ready!(self.poll_memory(bytes, cx));
+        ready!(self.poll_memory(Phase::Unread, bytes, cx));
         Poll::Ready(self.pieces.pop_front().map(Ok))
     }
 }

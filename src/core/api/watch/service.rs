@@ -55,6 +55,7 @@ impl WatchService {
         let credentials = RequestCredentials::of_stream(&head.headers, &head.extensions);
         let memory = credentials.memory(&self.server).clone();
         let (hub, responses) = self.hub.open_stream();
+        responses.queue().charge_to(memory.clone());
         let task = spawn_task(serve_requests(
             self.server.clone(),
             credentials,

@@ -3,7 +3,8 @@
 //!
 //! - Events are accepted below [`WATCH_QUEUE_RESPONSES`] responses and [`WATCH_QUEUE_BYTES`] bytes.
 //!   After a refusal, the hub is notified when half of the queue is free.
-//! - When all streams together reach their limit, only empty queues accept events.
+//! - When all streams together reach their limit, only empty queues accept events. These count as
+//!   results of their connection, and are refused above its share.
 //! - Replies to requests are always accepted. Requests wait while the queue is full, so this adds
 //!   at most [`WATCH_REQUESTS_IN_FLIGHT`](crate::config::limits::WATCH_REQUESTS_IN_FLIGHT)
 //!   responses.
@@ -23,6 +24,7 @@ use tonic::Status;
 
 use crate::{
     config::limits::{WATCH_QUEUE_BYTES, WATCH_QUEUE_RESPONSES},
+    server::{Account, Charge, Phase},
     watch::{Delivery, Full, Notice, Outlet},
 };
 
@@ -86,6 +88,10 @@ struct State {
     end: Option<Status>,
     /// The receiver is gone.
     closed: bool,
+    /// The account of the client's connection. The member's own streams have none.
+    memory: Option<Arc<Account>>,
+    /// Counts the first response, if it exceeded the limit for all streams.
+    excess: Option<Charge>,
 }
 
 /// What a full queue does with a response.
@@ -112,6 +118,18 @@ impl WatchQueue {
         }
     }
 
+    /// Sets the account for responses that exceed the limit for all streams.
+    pub(crate) fn charge_to(&self, memory: Arc<Account>) {
+        self.state.lock().memory = Some(memory);
+    }
+
+    /// Returns whether the empty queue has refused events since the last call. The caller must
+    /// then notify the hub when the connection may hold more results.
+    pub(crate) fn take_refusal(&self) -> bool {
+        let mut state = self.state.lock();
+        state.queue.is_empty() && std::mem::take(&mut state.has_refused)
+    }
+
     /// Takes the next response, or returns the status that ended the stream.
     pub(crate) fn poll_take(&self, cx: &mut Context<'_>) -> Poll<Result<Taken, Status>> {
         let mut state = self.state.lock();
@@ -131,6 +149,7 @@ impl WatchQueue {
         };
         let freed = event_bytes(&delivery);
         state.bytes -= freed;
+        drop(state.excess.take());
         self.total.remove(freed);
         let half_free =
             state.queue.len() <= WATCH_QUEUE_RESPONSES / 2 && state.bytes <= WATCH_QUEUE_BYTES / 2;
@@ -173,18 +192,28 @@ impl WatchQueue {
         state.closed = true;
     }
 
-    /// Queues a response and wakes the receiver. An empty queue accepts a response of any size.
+    /// Queues a response and wakes the receiver.
     fn put(&self, delivery: Delivery, when_full: WhenFull) -> Result<(), Full> {
         let mut state = self.state.lock();
         if state.closed || state.end.is_some() {
             return Ok(());
         }
         let added = event_bytes(&delivery);
-        let fits = state.bytes + added <= WATCH_QUEUE_BYTES && self.total.has_capacity_for(added);
+        let fits_total = self.total.has_capacity_for(added);
+        let fits = fits_total && state.bytes + added <= WATCH_QUEUE_BYTES;
         let too_large = !fits && !state.queue.is_empty();
         if when_full == WhenFull::Refuse && (state.is_full() || too_large) {
             state.has_refused = true;
             return Err(Full);
+        }
+        let is_excess = when_full == WhenFull::Refuse && added > 0 && !fits_total;
+        if is_excess && let Some(memory) = state.memory.clone() {
+            if !memory.may_take(Phase::Result, added) {
+                state.has_refused = true;
+                state.wake();
+                return Err(Full);
+            }
+            state.excess = Some(memory.charge(Phase::Result, added));
         }
         state.bytes += added;
         self.total.add(added);
@@ -215,6 +244,7 @@ impl State {
             total.remove(event_bytes(&delivery));
         }
         self.bytes = 0;
+        self.excess = None;
     }
 
     fn wake(&mut self) {
@@ -247,7 +277,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::watch::Events;
+    use crate::{server::MemoryBudget, watch::Events};
 
     fn events(bytes: &Bytes) -> Delivery {
         Delivery {
@@ -263,6 +293,25 @@ mod tests {
             Poll::Ready(taken) => taken.ok(),
             Poll::Pending => None,
         }
+    }
+
+    #[test]
+    fn responses_above_the_total_need_the_share_of_their_connection() {
+        let total = Arc::new(QueuedEvents::new(0));
+        let budget = MemoryBudget::new(0, 4 << 20);
+        let stalled = budget.account();
+        let [first, second, other] = [stalled.clone(), stalled, budget.account()].map(|memory| {
+            let queue = WatchQueue::new(total.clone());
+            queue.charge_to(memory);
+            queue
+        });
+        let large = Bytes::from(vec![7; 1 << 20]);
+        first.try_send(events(&large)).unwrap();
+        second.try_send(events(&large)).unwrap_err();
+        assert_eq!([(); 2].map(|()| second.take_refusal()), [true, false]);
+        other.try_send(events(&large)).unwrap();
+        drop(take(&first));
+        second.try_send(events(&large)).unwrap();
     }
 
     #[test]

@@ -80,14 +80,23 @@ impl WatchResponses {
     pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Delivery, Status>> {
         self.queue.poll_take(cx).map_ok(|taken| {
             if taken.has_capacity {
-                self.shared.input(Input {
-                    stream: self.stream,
-                    request: Request::Capacity,
-                    permit: None,
-                });
+                self.resume();
             }
             taken.delivery
         })
+    }
+
+    /// Lets the hub send the events that the queue has refused.
+    pub(crate) fn resume(&self) {
+        self.shared.input(Input {
+            stream: self.stream,
+            request: Request::Capacity,
+            permit: None,
+        });
+    }
+
+    pub(crate) fn queue(&self) -> &WatchQueue {
+        &self.queue
     }
 
     /// Number of queued responses, and the bytes of their events.
