@@ -2,12 +2,13 @@
 
 use std::{fs, path::PathBuf, process};
 
-use futures_util::future::join_all;
+use futures_util::{StreamExt, future::join_all, stream};
 use quorate_proto::etcdserverpb::{
-    DefragmentRequest, DeleteRangeRequest, RangeRequest, SnapshotRequest,
+    DefragmentRequest, DeleteRangeRequest, RangeRequest, SnapshotRequest, WatchCreateRequest,
+    WatchRequest, watch_request::RequestUnion,
 };
 
-use crate::common::{Cluster, LONG_ELECTION_TIMEOUT, ServerCommand, put, range_all};
+use crate::common::{Cluster, DEADLINE, LONG_ELECTION_TIMEOUT, ServerCommand, put, range_all};
 
 const MEMORY_BYTES: usize = 128 << 20;
 const KEYS: usize = 4_000;
@@ -18,12 +19,15 @@ struct Group(PathBuf);
 
 impl Group {
     /// Returns `None` if the system uses version 2, where systemd manages the groups.
-    fn create() -> Option<Self> {
+    fn create(name: &str) -> Option<Self> {
         let groups = fs::read_to_string("/proc/self/cgroup").unwrap();
         let (_, own) = groups
             .lines()
             .find_map(|line| line.split_once(":memory:"))?;
-        let path = format!("/sys/fs/cgroup/memory{own}/quorate-test-{}", process::id());
+        let path = format!(
+            "/sys/fs/cgroup/memory{own}/quorate-test-{name}-{}",
+            process::id()
+        );
         fs::create_dir(&path).expect("run this test as root, with writable control groups");
         let group = Self(path.into());
         fs::write(
@@ -58,7 +62,7 @@ fn limited(group: Option<&Group>) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_with_128_mib_serves_400_mb_through_lists_snapshot_and_defragmentation() {
-    let group = Group::create();
+    let group = Group::create("lists");
     let command = ServerCommand::under_test().behind(limited(group.as_ref()));
     // Other tests keep their files in memory, which would count against the limit.
     let disk = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
@@ -119,4 +123,44 @@ async fn member_with_128_mib_serves_400_mb_through_lists_snapshot_and_defragment
             .map(|kv| kv.value)
             .eq((0..KEYS).map(value))
     );
+}
+
+/// Each stream has another range, so no two share their events. Together these take 400 MB.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_with_128_mib_sends_history_to_500_streams() {
+    let group = Group::create("watches");
+    let command = ServerCommand::under_test().behind(limited(group.as_ref()));
+    let cluster = Cluster::start_with(&command, 1, &[LONG_ELECTION_TIMEOUT]).await;
+    let mut c = cluster.clients().await;
+    let mut written = Vec::new();
+    for _ in 0..8 {
+        written.push(put(&mut c, "k", vec![7; VALUE_BYTES]).await);
+    }
+
+    let watches = (0..500).map(async |number| {
+        let create = WatchCreateRequest {
+            key: "k".into(),
+            range_end: format!("k{number}").into(),
+            start_revision: 1,
+            ..Default::default()
+        };
+        let request = WatchRequest {
+            request_union: Some(RequestUnion::CreateRequest(create)),
+        };
+        let requests = stream::iter([request]).chain(stream::pending());
+        let mut responses = c.watch.clone().watch(requests).await.unwrap().into_inner();
+        let mut seen = Vec::new();
+        while seen.len() < written.len() {
+            let events = responses.message().await.unwrap().unwrap().events;
+            seen.extend(
+                events
+                    .into_iter()
+                    .map(|event| event.kv.unwrap().mod_revision),
+            );
+        }
+        assert_eq!(seen, written);
+    });
+    tokio::time::timeout(4 * DEADLINE, join_all(watches))
+        .await
+        .expect("all streams get their events");
 }
