@@ -91,6 +91,8 @@ const LOADS: [(&str, &str); 33] = [
 
 /// Writes the keys for the loads that read.
 const FILL: &str = "load --total 1000 --val-size 256 --clients 100";
+/// Long rounds would fill the default space quota of 2 GiB. This one is 32 GiB.
+const QUOTA: &str = "--quota-backend-bytes=34359738368";
 
 /// Start Quorate and the server of --vs COMMAND, and compare them under a table of loads
 ///
@@ -189,9 +191,9 @@ impl SuiteArgs {
             name,
             arguments,
             server_flags: if name == "put-20mb" {
-                &["--max-request-bytes=33554432"]
+                &[QUOTA, "--max-request-bytes=33554432"]
             } else {
-                &[]
+                &[QUOTA]
             },
             fill,
             measured,
