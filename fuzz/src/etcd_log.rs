@@ -11,6 +11,7 @@ use quorate_storage::etcd_log::{
 };
 
 const ENTRY: u64 = 2;
+const HARD_STATE: u64 = 3;
 const CRC: u64 = 4;
 const SNAPSHOT: u64 = 5;
 
@@ -50,10 +51,17 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         )
     };
     let high = u64::MAX - 2;
+    // A snapshot counts only if it is committed. These fields are the term and the commit index.
+    let hard_state = EtcdEntry {
+        kind: 2,
+        index: high,
+        ..EtcdEntry::default()
+    };
+    let committed = (HARD_STATE, hard_state.encode_to_vec());
     let logs = [
         vec![entry(2, 1), entry(3, 1), entry(3, 2)],
         vec![snapshot(high)],
-        vec![snapshot(high), entry(high + 1, 2)],
+        vec![snapshot(high), committed, entry(high + 1, 2)],
     ];
     let seed = |records: Vec<(u64, Vec<u8>)>| {
         let mut file = Vec::new();
