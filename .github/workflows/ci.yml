@@ -31,6 +31,9 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.11"
+      # In a user namespace, root has no special rights to the files of the runner's user.
+      - name: Let the tests in namespaces reach the checkout
+        run: chmod o+x "$HOME"
       # The script installs all other programs. That and the tests of networks need root.
       - name: Run all checks
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" QUORATE_CI_ADVISORIES=1 .ci/run

@@ -32,7 +32,7 @@ jobs:
         if: github.ref_type == 'tag'
         run: test "v$(cargo pkgid --locked quorate | sed 's/.*[#@]//')" = "$GITHUB_REF_NAME"
       - name: Make the files
-        run: sudo --preserve-env env "PATH=$PATH" cargo xtask release
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask release
       - name: Try the files
         run: sudo xtask/release/check target/artifacts
       - uses: actions/upload-artifact@v4
