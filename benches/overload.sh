@@ -12,26 +12,19 @@ quorate=$1 command=("${@:2}") work=$(mktemp -d -p .) server=
 trap 'kill -9 $server 2>/dev/null || true; wait; rm -rf "$work"' EXIT
 client=http://127.0.0.1:23790 peer=http://127.0.0.1:23800
 
-# Prints the revision and the time.
-moment() {
-    local revision
-    revision=$("$quorate" --endpoints $client --command-timeout 30s get x --consistency s -w fields | awk '/"Revision"/ { print $3 }')
-    echo "$revision $EPOCHREALTIME"
-}
-
-# Sets `goodput` to the applied requests per second, from the third to the eighth second of a load.
+# Sets `goodput` to the successful requests per second. The load lasts until the queue has been full
+# for a while. The generator does not announce its timeout, so that is longer than the server's 7 s.
 measure() {
     taskset -c "${SERVER_CORES:-0}" "${command[@]}" --data-dir "$work/data" --quota-backend-bytes 8000000000 \
         --listen-client-urls $client --advertise-client-urls $client \
         --listen-peer-urls $peer --initial-advertise-peer-urls $peer --initial-cluster default=$peer 2>"$work/log" &
     server=$!
-    moment >/dev/null
-    taskset -c "${LOAD_CORES:-1}" "$quorate" bench txn --endpoints $client --txn-ops 100 --key-space-size 100000 \
-        --connections 50 --timeout 5s --duration 9s "$@" >"$work/report" 2>&1 &
-    local load=$!
-    goodput=$({ sleep 3; moment; sleep 5; moment; } | xargs | awk '{ printf "%d", ($3 - $1) / ($4 - $2) }')
+    "$quorate" --endpoints $client --command-timeout 30s get x >/dev/null
     # The generator fails if requests do.
-    wait $load || true
+    taskset -c "${LOAD_CORES:-1}" "$quorate" bench txn --endpoints $client --txn-ops 100 --key-space-size 100000 \
+        --connections 50 --timeout 10s --duration 25s "$@" >"$work/report" 2>&1 || true
+    goodput=$(awk '/Requests\/sec:/ { printf "%d", $2 }' "$work/report")
+    [ -n "$goodput" ] || { cat "$work/report" >&2; exit 1; }
     kill -9 $server
     wait $server 2>/dev/null || true
     rm -r "$work/data"
