@@ -23,7 +23,7 @@ pub fn memory_bytes() -> u64 {
 }
 
 /// Returns the highest limit of open files that this process may set. The hard limit is usually
-/// "unlimited", but the kernel has a limit of its own.
+/// "unlimited", but the kernel has a separate limit.
 pub fn open_files_max() -> Option<u64> {
     let of_kernel = sysctl(c"kern.maxfilesperproc").unwrap_or(OPEN_MAX);
     let hard = getrlimit(Resource::Nofile).maximum;
