@@ -13,7 +13,7 @@ trap 'kill -9 $server 2>/dev/null || true; wait; rm -rf "$work"' EXIT
 client=http://127.0.0.1:23790 peer=http://127.0.0.1:23800
 
 # Sets `goodput` to the successful requests per second. The load lasts until the queue has been full
-# for a while. The generator does not announce its timeout, so that is longer than the server's 7 s.
+# for a while. The generator does not announce its timeout, which is shorter than the server's 7 s.
 measure() {
     taskset -c "${SERVER_CORES:-0}" "${command[@]}" --data-dir "$work/data" --quota-backend-bytes 8000000000 \
         --listen-client-urls $client --advertise-client-urls $client \
@@ -22,7 +22,7 @@ measure() {
     "$quorate" --endpoints $client --command-timeout 30s get x >/dev/null
     # The generator fails if requests do.
     taskset -c "${LOAD_CORES:-1}" "$quorate" bench txn --endpoints $client --txn-ops 100 --key-space-size 100000 \
-        --connections 50 --timeout 10s --duration 25s "$@" >"$work/report" 2>&1 || true
+        --connections 50 --timeout 5s --duration 25s "$@" >"$work/report" 2>&1 || true
     goodput=$(awk '/Requests\/sec:/ { printf "%d", $2 }' "$work/report")
     [ -n "$goodput" ] || { cat "$work/report" >&2; exit 1; }
     kill -9 $server

@@ -14,6 +14,9 @@
 //! 4. The next turn goes to the connection that was charged least. This is weighted fair queueing
 //!    (Demers, Keshav and Shenker, 1989). Smaller writes pass a large one only until their deposits
 //!    add up to its own.
+//! 5. A connection's writes begin in the order of their arrival. If the oldest one gives up, the next
+//!    ones are about to do so too, and would be applied in vain. So the newest ones go first for one
+//!    round. This is adaptive LIFO (Maurer, "Fail at Scale", 2015).
 //!
 //! A write waits until its deadline. It is refused earlier only if the
 //! [budget](super::memory) for requests has no memory for it.
@@ -101,7 +104,7 @@ impl WriteQueue {
             None => request_timeout,
         };
         let mut turn = scopeguard::guard(turn, |_turn| {
-            self.state.lock().remove(account.id(), ticket);
+            self.state.lock().give_up(account.id(), ticket);
         });
         // The timer is boxed, so that it does not enlarge the future of every write.
         match Box::pin(clock.timeout(limit, &mut *turn)).await {
@@ -141,7 +144,7 @@ impl Drop for WritePermit {
 type AccountId = usize;
 /// Numbers the waiting writes in the order of their arrival.
 type Ticket = u64;
-/// The position of a lane: its charge including its first write, and then the age of that write.
+/// The position of a lane: its charge including its next write, and then the age of that write.
 type Rank = (Work, Ticket, AccountId);
 
 impl WriteAccount {
@@ -162,7 +165,7 @@ struct State {
     recent_long: Option<Work>,
     lanes: BTreeMap<AccountId, Lane>,
     order: BTreeSet<Rank>,
-    /// The lanes by their charge without their first write.
+    /// The lanes by their charge without their next write.
     order_by_charge: BTreeSet<Rank>,
     /// The deposits of the writes that began since the least charged lane last had a turn.
     passed: Work,
@@ -175,6 +178,19 @@ struct Lane {
     rank: Rank,
     rank_by_charge: Rank,
     writes: BTreeMap<Ticket, WaitingWrite>,
+    /// The number of turns that go to the newest write instead of the oldest.
+    newest_turns: usize,
+}
+
+impl Lane {
+    /// Returns the write that gets this connection's next turn.
+    fn next_write(&self) -> Option<(&Ticket, &WaitingWrite)> {
+        if self.newest_turns > 0 {
+            self.writes.last_key_value()
+        } else {
+            self.writes.first_key_value()
+        }
+    }
 }
 
 struct WaitingWrite {
@@ -203,6 +219,7 @@ impl State {
             rank: Rank::default(),
             rank_by_charge: Rank::default(),
             writes: BTreeMap::new(),
+            newest_turns: 0,
         });
         lane.writes.insert(
             ticket,
@@ -215,28 +232,37 @@ impl State {
         if lane.writes.len() == 1 {
             self.forget_idle_time(account);
             self.reorder(account.id());
+        } else if lane.newest_turns > 0 {
+            self.reorder(account.id());
         }
         (ticket, receiver)
     }
 
-    /// Removes a write, if it still waits.
-    fn remove(&mut self, id: AccountId, ticket: Ticket) -> Option<WaitingWrite> {
-        let lane = self.lanes.get_mut(&id)?;
-        let write = lane.writes.remove(&ticket)?;
+    /// Removes a write that has not had its turn. Does nothing for any other.
+    fn give_up(&mut self, id: AccountId, ticket: Ticket) {
+        let Some(lane) = self.lanes.get_mut(&id) else {
+            return;
+        };
+        if lane.writes.remove(&ticket).is_none() {
+            return;
+        }
+        let was_oldest = lane.writes.range(..ticket).next().is_none();
+        if was_oldest {
+            lane.newest_turns = lane.writes.len();
+        }
         self.reorder(id);
-        Some(write)
     }
 
-    /// Moves a lane after its charge or its first write has changed. An empty one is removed.
+    /// Moves a lane after its charge or its next write has changed. An empty one is removed.
     fn reorder(&mut self, id: AccountId) {
         let Some(lane) = self.lanes.get_mut(&id) else {
             return;
         };
         self.order.remove(&lane.rank);
         self.order_by_charge.remove(&lane.rank_by_charge);
-        if let Some((&ticket, first)) = lane.writes.first_key_value() {
+        if let Some((&ticket, next)) = lane.next_write() {
             let charge = lane.account.0.load(Relaxed);
-            lane.rank = (charge + first.deposit.work, ticket, id);
+            lane.rank = (charge + next.deposit.work, ticket, id);
             lane.rank_by_charge = (charge, ticket, id);
             self.order.insert(lane.rank);
             self.order_by_charge.insert(lane.rank_by_charge);
@@ -266,9 +292,12 @@ impl State {
         shared: &Arc<Mutex<Self>>,
     ) -> Option<(oneshot::Sender<WritePermit>, WritePermit)> {
         let (_, ticket, id) = self.choose_next()?;
-        let lane = &self.lanes[&id];
-        let permit = self.begin(shared, lane.account.clone(), lane.writes[&ticket].deposit);
-        let write = self.remove(id, ticket).expect("it was found above");
+        let lane = self.lanes.get_mut(&id).expect("each rank has a lane");
+        let write = lane.writes.remove(&ticket).expect("the rank names it");
+        lane.newest_turns = lane.newest_turns.saturating_sub(1);
+        let account = lane.account.clone();
+        let permit = self.begin(shared, account, write.deposit);
+        self.reorder(id);
         Some((write.turn, permit))
     }
 

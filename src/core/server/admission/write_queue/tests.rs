@@ -1,6 +1,6 @@
 //! Tests of the order in which writes begin, and of their refusals.
 
-use std::{pin::pin, time::Instant};
+use std::{collections::VecDeque, pin::pin, time::Instant};
 
 use bytes::Bytes;
 use futures_util::{
@@ -176,6 +176,60 @@ fn writes_wait_until_their_deadline() {
     });
     assert_eq!(refused, [0, 0, 1000, 0, 2000]);
     assert_eq!(fixture.queue.waiting(), 0);
+}
+
+/// Regression: each write began just before its client gave up, so none was answered.
+#[test]
+fn clients_that_do_not_announce_their_timeout_get_answers_under_overload() {
+    const PATIENCE_STEPS: usize = 20;
+    const STEPS: usize = 400;
+    for arrivals in [2, 10] {
+        let fixture = Fixture::new();
+        let mut waiting = VecDeque::new();
+        let mut in_progress = Some(fixture.block());
+        let mut answered = 0;
+        // Each step applies one write.
+        for step in 0..STEPS {
+            let arrive = |_| (step, fixture.write(1, Deposit::WHOLE, None));
+            waiting.extend((0..arrivals).map(arrive));
+            waiting.retain_mut(|(sent_at, write)| {
+                step - *sent_at < PATIENCE_STEPS && write.now_or_never().is_none()
+            });
+            drop(in_progress.take());
+            waiting.retain_mut(|(sent_at, write)| {
+                let Some(permit) = write.now_or_never() else {
+                    return true;
+                };
+                in_progress = Some(permit.unwrap());
+                answered += usize::from(step + 1 - *sent_at < PATIENCE_STEPS);
+                false
+            });
+        }
+        assert!(
+            answered > STEPS * 95 / 100,
+            "{answered} at {arrivals} times"
+        );
+    }
+}
+
+#[test]
+fn cancelled_write_lets_newer_ones_pass_for_at_most_one_round() {
+    for (cancelled, expected) in [(1, [0, 1, 2, 3, 4]), (0, [3, 4, 5, 0, 1])] {
+        let fixture = Fixture::new();
+        let mut in_progress = fixture.block();
+        let write = || fixture.write(1, Deposit::WHOLE, None);
+        let mut writes: Vec<_> = (0..4).map(|_| write()).collect();
+        assert!(begun(&mut writes).is_empty());
+        drop(writes.remove(cancelled));
+        for expected in expected {
+            writes.push(write());
+            assert!(begun(&mut writes).is_empty());
+            drop(in_progress);
+            let (at, permit) = begun(&mut writes).pop().unwrap();
+            assert_eq!(at, expected);
+            in_progress = permit;
+        }
+    }
 }
 
 #[test]
