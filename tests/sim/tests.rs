@@ -279,6 +279,12 @@ fn fixed_bugs_stay_fixed() {
         once(2184, Some(Scenario::Users)),
         // Rejections that arrived late made a leader send one snapshot after the other.
         once(12, Some(Scenario::Snapshots)),
+        // Without pre-votes, refused candidates kept the only possible leader from campaigning.
+        Options {
+            fault_secs: Some(6),
+            clients_max: Some(4),
+            ..once(7284, Some(Scenario::Failover))
+        },
     ];
     on_all_cores(found, |options| {
         let report = Simulator::default().run(&options);

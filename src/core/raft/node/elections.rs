@@ -1,6 +1,15 @@
 //! Elections: when a member may campaign, its timeouts, and transfers of leadership.
 
+use raft::eraftpb::{Message, MessageType};
+
 use super::Node;
+
+/// The state of the election timer, in ticks.
+#[derive(Clone, Copy)]
+pub(super) struct ElectionTimer {
+    elapsed: usize,
+    timeout: usize,
+}
 
 impl Node {
     /// Skips most of the first election timeout: no leader exists when a whole cluster starts.
@@ -31,6 +40,28 @@ impl Node {
         if self.raw.raft.election_elapsed == 0 {
             let wait = self.election_timeouts.draw(self.options.election_ticks);
             self.raw.raft.set_randomized_election_timeout(wait);
+        }
+    }
+
+    /// Returns the timer if `message` asks for a vote in a new term, without pre-votes.
+    pub(super) fn timer_before_vote(&self, message: &Message) -> Option<ElectionTimer> {
+        let raft = &self.raw.raft;
+        let asks_for_vote = message.get_msg_type() == MessageType::MsgRequestVote;
+        let may_reset_timer = asks_for_vote && message.term > raft.term && !self.options.pre_vote;
+        may_reset_timer.then(|| ElectionTimer {
+            elapsed: raft.election_elapsed,
+            timeout: raft.randomized_election_timeout(),
+        })
+    }
+
+    /// Undoes the reset of the timer after a refused vote. The `raft` crate resets it for each new
+    /// term, so candidates that cannot win would keep the others from campaigning. Source: the Raft
+    /// paper, figure 2, where only a granted vote resets it.
+    pub(super) fn continue_timer_unless_voted(&mut self, timer: ElectionTimer) {
+        let raft = &mut self.raw.raft;
+        if raft.vote == 0 {
+            raft.election_elapsed = timer.elapsed;
+            raft.set_randomized_election_timeout(timer.timeout);
         }
     }
 

@@ -58,8 +58,12 @@ impl Node {
         }
         self.take_receipt(&message);
         self.drop_obsolete_probes(&message);
+        let timer = self.timer_before_vote(&message);
         if let Err(error) = self.raw.step(message) {
             tracing::debug!("the consensus library dropped a message: {error}");
+        }
+        if let Some(timer) = timer {
+            self.continue_timer_unless_voted(timer);
         }
     }
 

@@ -1,14 +1,20 @@
 //! Tests of whole nodes, and what they share.
 
+mod election_timer;
 mod log_retention;
 mod received_snapshot;
 mod removed_leader;
 mod scripts;
 mod simulation;
 
+use std::sync::Arc;
+
+use bytes::Bytes;
 use quorate_proto::peer as wire;
 
 use crate::{memory_log::MemoryLog, *};
+
+const VOTE_KIND: i32 = 5;
 
 impl NodeOptions {
     /// Options with `id` as the seed of the election timeouts, so that every run is the same.
@@ -25,6 +31,22 @@ impl NodeOptions {
             kept_bytes_max: u64::MAX,
         }
     }
+}
+
+/// Member 2 of a cluster of `voters`, with its log.
+fn node_of(voters: std::ops::RangeInclusive<u64>) -> (Node, Arc<MemoryLog>) {
+    let log = Arc::new(MemoryLog::default());
+    bootstrap(&*log, voters.map(|id| (id, Bytes::new())).collect()).unwrap();
+    let state = recover(&*log, &AppliedState::default()).unwrap();
+    (
+        Node::new(
+            NodeOptions::for_tests(2),
+            Arc::clone(&log) as _,
+            &state,
+            AppliedState::default(),
+        ),
+        log,
+    )
 }
 
 /// Carries out the node's effects. Returns the messages that it sent.

@@ -1,35 +1,16 @@
 //! Tests of a leader that was removed from the cluster, until its process ends.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use quorate_proto::peer as wire;
 
-use super::settle;
-use crate::{memory_log::MemoryLog, *};
+use super::{VOTE_KIND, node_of, settle};
+use crate::*;
 
 const APPEND_KIND: i32 = 3;
 const APPEND_RESPONSE_KIND: i32 = 4;
-const VOTE_KIND: i32 = 5;
 const VOTE_RESPONSE_KIND: i32 = 6;
 const PRE_VOTE_KIND: i32 = 17;
 const HEARTBEAT_KIND: i32 = 8;
-
-/// Member 2 of a cluster of `voters`, with its log.
-fn node_of(voters: std::ops::RangeInclusive<u64>) -> (Node, Arc<MemoryLog>) {
-    let log = Arc::new(MemoryLog::default());
-    bootstrap(&*log, voters.map(|id| (id, Bytes::new())).collect()).unwrap();
-    let state = recover(&*log, &AppliedState::default()).unwrap();
-    (
-        Node::new(
-            NodeOptions::for_tests(2),
-            Arc::clone(&log) as _,
-            &state,
-            AppliedState::default(),
-        ),
-        log,
-    )
-}
 
 /// The `raft` crate took a removed leader for the only remaining voter. It served stale reads while
 /// the actual voter accepted writes.
