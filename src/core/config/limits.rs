@@ -37,8 +37,6 @@ pub(crate) const WATCH_QUEUE_RESPONSES: usize = 128;
 /// Bytes of events queued for one watch stream, which bounds the cost of a client that does not
 /// read. An empty queue also accepts a single larger response.
 pub(crate) const WATCH_QUEUE_BYTES: usize = 8 * 1024 * 1024;
-/// Memory that each stream may use for its watchers when [`watchers_bytes_max`] is reached.
-pub(crate) const WATCHERS_BYTES_GUARANTEED: usize = 128 * 1024;
 /// Unanswered requests of one watch stream. Further requests are not read, so HTTP/2 flow control
 /// slows the client.
 pub(crate) const WATCH_REQUESTS_IN_FLIGHT: usize = 16;
@@ -78,16 +76,6 @@ pub(crate) fn generation_bytes_max(calls_bytes_max: usize) -> usize {
 /// once but counts for each of them.
 pub(crate) fn watch_queues_bytes_max(calls_bytes_max: usize) -> usize {
     (calls_bytes_max / 4).min(256 * 1024 * 1024)
-}
-
-/// Returns the memory for all watchers. A watcher counts as about 500 bytes plus its keys.
-pub(crate) fn watchers_bytes_max(calls_bytes_max: usize) -> usize {
-    (calls_bytes_max / 2).min(2 * 1024 * 1024 * 1024)
-}
-
-/// Returns the memory for the watchers of one stream: at most about 250,000 with short keys.
-pub(crate) fn stream_watchers_bytes_max(calls_bytes_max: usize) -> usize {
-    (watchers_bytes_max(calls_bytes_max) / 2).min(144 * 1024 * 1024)
 }
 
 /// Returns the limit for recent writes that stay in memory for a reader that lags. The log has it

@@ -146,6 +146,9 @@ pub(crate) fn fragments(events: &Events, overhead: usize, limit: usize) -> Vec<E
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Full;
 
+/// The memory of a watcher, which counts for its client until this is dropped.
+pub(crate) type Reservation = Box<dyn Send + Sync>;
+
 /// The queue of responses from a watch stream to its client, with limited capacity. A closed one
 /// accepts everything and drops it.
 pub(crate) trait Outlet: Send + Sync {
@@ -158,6 +161,11 @@ pub(crate) trait Outlet: Send + Sync {
     /// Queues the response to a request of this stream. It is always accepted: the caller limits
     /// the number of unanswered requests.
     fn reply(&self, delivery: Delivery);
+    /// Reserves `bytes` of memory for a new watcher of this stream.
+    ///
+    /// # Errors
+    /// [`Full`] if the client has used up its share.
+    fn reserve(&self, bytes: usize) -> Result<Reservation, Full>;
 }
 
 #[cfg(test)]

@@ -32,29 +32,6 @@ use super::{
     watcher::{State, Watcher},
 };
 
-/// The estimated memory of a watcher without its keys, in bytes.
-pub(crate) const WATCHER_BYTES: usize = 512;
-
-/// Limits for the estimated memory of watchers, in bytes, for one stream and for all streams. A
-/// watcher that would exceed them is refused with [`super::Rejection::TooMany`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct WatchLimits {
-    pub stream_bytes: usize,
-    pub all_bytes: usize,
-    /// The limit for one stream while `all_bytes` is exceeded, so that new clients can still watch.
-    /// It shrinks to a few watchers when `all_bytes` is exceeded by half.
-    pub guaranteed_bytes: usize,
-}
-
-#[cfg(test)]
-impl WatchLimits {
-    pub(crate) const ANY: Self = Self {
-        stream_bytes: usize::MAX,
-        all_bytes: usize::MAX,
-        guaranteed_bytes: usize::MAX,
-    };
-}
-
 /// Metrics of the hub.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HubStats {
@@ -78,9 +55,6 @@ pub(crate) struct WatchHub {
     streams: HashMap<StreamId, Stream>,
     /// A slab never shrinks. With boxes, a removed watcher leaves only 16 bytes behind.
     watchers: Slab<Box<Watcher>>,
-    limits: WatchLimits,
-    /// The estimated memory of all watchers.
-    watcher_bytes: usize,
     groups: Groups,
     /// Watchers of closed streams that are yet to be removed. Their outlets drop everything.
     closed: Vec<usize>,
@@ -106,8 +80,6 @@ struct Stream {
     outlet: Arc<dyn Outlet>,
     /// The index of each watcher in the hub, by its watch id.
     watchers: BTreeMap<i64, usize>,
-    /// The estimated memory of this stream's watchers.
-    watcher_bytes: usize,
     next_id: i64,
     /// Blocked watchers, ordered by the next revision that they need.
     blocked: BTreeSet<(i64, usize)>,
@@ -120,19 +92,13 @@ struct Stream {
 
 impl WatchHub {
     /// Creates a hub without streams. Revisions are passed to it only while `interest` is set.
-    pub(crate) fn new(
-        history: Arc<dyn History>,
-        interest: Arc<Interest>,
-        limits: WatchLimits,
-    ) -> Self {
+    pub(crate) fn new(history: Arc<dyn History>, interest: Arc<Interest>) -> Self {
         Self {
             history,
             interest,
             revision: 0,
             streams: HashMap::new(),
             watchers: Slab::new(),
-            limits,
-            watcher_bytes: 0,
             groups: Groups::default(),
             closed: Vec::new(),
             behind: BTreeSet::new(),

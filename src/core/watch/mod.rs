@@ -49,8 +49,8 @@ mod tests;
 pub(crate) use quorate_state::mvcc::RevisionChanges;
 
 pub(crate) use self::{
-    delivery::{Delivery, Events, Full, Notice, Outlet, Rejection, fragments},
+    delivery::{Delivery, Events, Full, Notice, Outlet, Rejection, Reservation, fragments},
     history::{History, HistoryError, Interest, WatchFault},
-    hub::{HubStats, WatchHub, WatchLimits},
+    hub::{HubStats, WatchHub},
     watcher::{Filters, StreamId, WatchSpec},
 };

@@ -14,7 +14,7 @@ use quorate_state::{
     mvcc::{Change, ChangeKind, RevisionChanges, Revisions},
 };
 
-use super::{Delivery, Full, History, HistoryError, Notice, Outlet};
+use super::{Delivery, Full, History, HistoryError, Notice, Outlet, Reservation};
 
 /// A history in memory.
 #[derive(Default)]
@@ -232,13 +232,17 @@ impl History for MemoryHistory {
     }
 }
 
+pub(crate) const RESERVATIONS_MAX: usize = 20_000;
+
 /// Stores responses until a test takes them. Accepts events while it has fewer than `capacity`
-/// responses.
+/// responses, and grants [`RESERVATIONS_MAX`] reservations.
 pub(crate) struct MemoryOutlet {
     pub queue: Mutex<VecDeque<Delivery>>,
     pub capacity: usize,
     /// How often a response was refused.
     pub refusals: Mutex<usize>,
+    /// Has one further reference for each reservation.
+    reservations: Arc<()>,
 }
 
 impl MemoryOutlet {
@@ -247,6 +251,7 @@ impl MemoryOutlet {
             queue: Mutex::default(),
             capacity,
             refusals: Mutex::default(),
+            reservations: Arc::default(),
         })
     }
 }
@@ -264,6 +269,13 @@ impl Outlet for MemoryOutlet {
 
     fn reply(&self, delivery: Delivery) {
         self.queue.lock().push_back(delivery);
+    }
+
+    fn reserve(&self, _bytes: usize) -> Result<Reservation, Full> {
+        if Arc::strong_count(&self.reservations) > RESERVATIONS_MAX {
+            return Err(Full);
+        }
+        Ok(Box::new(self.reservations.clone()))
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_state::mvcc::ChangeKind;
 
-use super::{Delivery, Events, Full, Notice, Outlet, group::GroupId};
+use super::{Delivery, Events, Full, Notice, Outlet, Reservation, group::GroupId};
 
 /// Identifies a stream. Ids are not reused.
 pub(crate) type StreamId = u64;
@@ -78,8 +78,8 @@ pub(super) enum State {
 pub(super) struct Watcher {
     pub stream: StreamId,
     pub id: i64,
-    /// Its estimated memory, which counts towards the hub's limits.
-    pub bytes: usize,
+    /// `None` if the memory of its call covers it.
+    pub _memory: Option<Reservation>,
     pub group: GroupId,
     pub format: EventFormat,
     /// The start revision of the request. No progress is reported below it.

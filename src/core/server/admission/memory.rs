@@ -8,13 +8,15 @@
 //!  the call and its message           where its records are             bytes of the response
 //! ```
 //!
+//! Watchers live as long as their streams, so they have a fourth part.
+//!
 //! One rule applies to all: **a connection may take more while it holds less than its share of
 //! what is still free.** So a greedy connection stops itself, and leaves memory for the others. A
 //! connection that holds nearly nothing always gets enough for a small call.
 //!
-//! Above its share, work [waits](super::turns). Only a request cannot wait, because it is in memory
-//! already; it is refused. The client port closes connections that do not read while memory is
-//! short.
+//! Above its share, work [waits](super::turns). Only a request or a watcher cannot wait, because it
+//! is in memory already; it is refused. The client port closes connections that do not read while
+//! memory is short.
 
 use std::{
     fmt,
@@ -51,11 +53,13 @@ pub(crate) enum Phase {
     Result,
     /// Bytes that wait until the client reads them.
     Unread,
+    /// The watchers of a stream.
+    Watch,
 }
 
 /// Bytes in each [`Phase`].
 #[derive(Default)]
-struct Usage([AtomicUsize; 3]);
+struct Usage([AtomicUsize; 4]);
 
 impl Usage {
     fn of(&self, phase: Phase) -> &AtomicUsize {
@@ -74,8 +78,8 @@ pub(crate) struct MemoryBudget {
 }
 
 impl MemoryBudget {
-    /// Creates a budget with this many bytes for requests and for unread responses. Results get
-    /// half as much as the latter.
+    /// Creates a budget with this many bytes for requests and for unread responses. Watchers get
+    /// half as much as the former, and results half as much as the latter.
     pub(crate) fn new(requests_max: usize, unread_max: usize) -> Arc<Self> {
         Arc::new(Self {
             requests_max,
@@ -102,6 +106,7 @@ impl MemoryBudget {
             Phase::Request => self.requests_max,
             Phase::Result => self.unread_max.div_ceil(2),
             Phase::Unread => self.unread_max,
+            Phase::Watch => self.requests_max / 2,
         }
     }
 
@@ -170,7 +175,7 @@ impl Account {
             return bytes <= SMALL_BYTES || free() > 0;
         }
         match phase {
-            Phase::Request | Phase::Result => held < free(),
+            Phase::Request | Phase::Result | Phase::Watch => held < free(),
             Phase::Unread => held < free() / 2,
         }
     }
@@ -273,7 +278,7 @@ impl Drop for Charge {
         let budget = &account.budget;
         let held_before = account.held.of(*phase).fetch_sub(*bytes, SeqCst);
         let used_before = budget.used.of(*phase).fetch_sub(*bytes, SeqCst);
-        if *phase == Phase::Request {
+        if matches!(phase, Phase::Request | Phase::Watch) {
             // No work waits for this memory.
             return;
         }

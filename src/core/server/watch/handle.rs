@@ -16,10 +16,8 @@ use super::{
     watch_loop::WatchLoop,
 };
 use crate::{
-    config::limits::{
-        self, WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT, WATCHERS_BYTES_GUARANTEED,
-    },
-    watch::{History, HubStats, Interest, RevisionChanges, WatchHub, WatchLimits},
+    config::limits::{self, WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT},
+    watch::{History, HubStats, Interest, RevisionChanges, WatchHub},
 };
 
 /// Sends revisions and requests to the watch thread. It is cheap to clone.
@@ -45,12 +43,7 @@ impl WatchHandle {
             queued: Arc::new(queued),
             thread: Mutex::default(),
         });
-        let watch_limits = WatchLimits {
-            stream_bytes: limits::stream_watchers_bytes_max(calls_bytes_max),
-            all_bytes: limits::watchers_bytes_max(calls_bytes_max),
-            guaranteed_bytes: WATCHERS_BYTES_GUARANTEED,
-        };
-        let hub = WatchHub::new(history, interest, watch_limits);
+        let hub = WatchHub::new(history, interest);
         let handle = Self {
             shared: Arc::clone(&shared),
             feed_bytes_max: limits::recent_bytes_max(calls_bytes_max),

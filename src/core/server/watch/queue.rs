@@ -25,7 +25,7 @@ use tonic::Status;
 use crate::{
     config::limits::{WATCH_QUEUE_BYTES, WATCH_QUEUE_RESPONSES},
     server::{Account, Charge, Phase},
-    watch::{Delivery, Full, Notice, Outlet},
+    watch::{Delivery, Full, Notice, Outlet, Reservation},
 };
 
 /// The responses with events in all queues: their bytes and their number.
@@ -118,7 +118,7 @@ impl WatchQueue {
         }
     }
 
-    /// Sets the account for responses that exceed the limit for all streams.
+    /// Sets the account for watchers, and for responses that exceed the limit for all streams.
     pub(crate) fn charge_to(&self, memory: Arc<Account>) {
         self.state.lock().memory = Some(memory);
     }
@@ -263,6 +263,17 @@ impl Outlet for WatchQueue {
         self.put(delivery, WhenFull::Accept)
             .expect("what must be taken is never refused");
     }
+
+    fn reserve(&self, bytes: usize) -> Result<Reservation, Full> {
+        let Some(memory) = self.state.lock().memory.clone() else {
+            return Ok(Box::new(()));
+        };
+        if memory.may_take(Phase::Watch, bytes) {
+            Ok(Box::new(memory.charge(Phase::Watch, bytes)))
+        } else {
+            Err(Full)
+        }
+    }
 }
 
 fn event_bytes(delivery: &Delivery) -> usize {
@@ -312,6 +323,22 @@ mod tests {
         other.try_send(events(&large)).unwrap();
         drop(take(&first));
         second.try_send(events(&large)).unwrap();
+    }
+
+    /// Regression: the streams of one connection took all memory, and left other streams 7 watchers.
+    #[test]
+    fn watchers_of_one_connection_leave_memory_for_others() {
+        let budget = MemoryBudget::new(16 << 20, 0);
+        let take_all = |memory: &Arc<Account>| {
+            let queue = WatchQueue::new(Arc::new(QueuedEvents::new(0)));
+            queue.charge_to(memory.clone());
+            std::iter::from_fn(|| queue.reserve(1024).ok()).collect::<Vec<_>>()
+        };
+        let (greedy, other) = (budget.account(), budget.account());
+        let taken = [&greedy, &greedy, &other].map(take_all);
+        assert_eq!(taken.each_ref().map(Vec::len), [4096, 0, 2048]);
+        drop(taken);
+        assert_eq!(take_all(&greedy).len(), 4096);
     }
 
     #[test]

@@ -5,9 +5,9 @@ use std::{
     sync::Arc,
 };
 
-use super::{Stream, WATCHER_BYTES, WatchHub};
+use super::{Stream, WatchHub};
 use crate::watch::{
-    Delivery, Notice, Outlet, Rejection, StreamId, WatchSpec,
+    Delivery, Full, Notice, Outlet, Rejection, Reservation, StreamId, WatchSpec,
     delivery::NO_WATCH_ID,
     ranges::Keys,
     watcher::{EventFormat, State, Watcher},
@@ -15,9 +15,10 @@ use crate::watch::{
 
 /// One step removes at most this many watchers of closed streams, which takes a few milliseconds.
 const CLOSED_REMOVED_AT_ONCE: usize = 4096;
-/// Memory for the watchers of a stream that other streams cannot take away. It is half of what a
-/// call counts, so the budget for calls limits the sum.
-const STREAM_BYTES_MIN: usize = 4096;
+/// The estimated memory of a watcher without its keys, in bytes.
+const WATCHER_BYTES: usize = 512;
+/// The memory of a call covers its first watcher up to this size.
+const COVERED_BYTES_MAX: usize = 4096;
 
 impl WatchHub {
     /// Opens a stream whose responses go to `outlet`. An id must not be used twice.
@@ -25,7 +26,6 @@ impl WatchHub {
         let opened = Stream {
             outlet,
             watchers: BTreeMap::new(),
-            watcher_bytes: 0,
             next_id: 0,
             blocked: BTreeSet::new(),
             progress_from: i64::MIN,
@@ -68,22 +68,23 @@ impl WatchHub {
             Err(rejection) => return self.reject(stream, rejection),
         };
         let bytes = WATCHER_BYTES + spec.key.len() + spec.range_end.len();
-        let excess = (self.watcher_bytes + bytes).saturating_sub(self.limits.all_bytes);
-        let stream_bytes_max = if excess > self.limits.all_bytes / 2 {
-            self.limits.guaranteed_bytes.min(STREAM_BYTES_MIN)
-        } else if excess > 0 {
-            self.limits.guaranteed_bytes
-        } else {
-            self.limits.stream_bytes
-        };
-        if client.watcher_bytes + bytes > stream_bytes_max {
-            return self.reject(stream, Rejection::TooMany);
+        if client.watchers.is_empty() && bytes <= COVERED_BYTES_MAX {
+            return self.add_watcher(stream, &spec, keys, None);
         }
-        self.add_watcher(stream, &spec, keys, bytes);
+        match client.outlet.reserve(bytes) {
+            Ok(memory) => self.add_watcher(stream, &spec, keys, Some(memory)),
+            Err(Full) => self.reject(stream, Rejection::TooMany),
+        }
     }
 
-    /// Registers a valid watcher whose estimated memory is `bytes`, and confirms its creation.
-    fn add_watcher(&mut self, stream: StreamId, spec: &WatchSpec, keys: Keys, bytes: usize) {
+    /// Registers a valid watcher, and confirms its creation.
+    fn add_watcher(
+        &mut self,
+        stream: StreamId,
+        spec: &WatchSpec,
+        keys: Keys,
+        memory: Option<Reservation>,
+    ) {
         if self.watchers.is_empty() {
             // Set interest before the revision is read: every later revision is then passed to the
             // hub.
@@ -105,7 +106,7 @@ impl WatchHub {
         let index = self.watchers.insert(Box::new(Watcher {
             stream,
             id,
-            bytes,
+            _memory: memory,
             group: self.groups.join(keys),
             format: EventFormat {
                 prev_kv: spec.prev_kv,
@@ -120,8 +121,6 @@ impl WatchHub {
             outlet: Arc::clone(&client.outlet),
         }));
         client.watchers.insert(id, index);
-        client.watcher_bytes += bytes;
-        self.watcher_bytes += bytes;
         client
             .outlet
             .reply(self.watchers[index].delivery(current, Notice::Created));
@@ -156,11 +155,6 @@ impl WatchHub {
     fn remove_watcher(&mut self, index: usize) {
         self.unlist(index);
         let watcher = self.watchers.remove(index);
-        self.watcher_bytes -= watcher.bytes;
-        // The stream may be closed.
-        if let Some(stream) = self.streams.get_mut(&watcher.stream) {
-            stream.watcher_bytes -= watcher.bytes;
-        }
         self.groups.leave(watcher.group);
         if self.watchers.is_empty() {
             self.interest.set(false);

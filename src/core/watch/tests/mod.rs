@@ -13,7 +13,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::{
-    Delivery, Interest, Notice, RevisionChanges, StreamId, WatchHub, WatchLimits, WatchSpec,
+    Delivery, Interest, Notice, RevisionChanges, StreamId, WatchHub, WatchSpec,
     testing::{MemoryHistory, MemoryOutlet, Op, decode, show},
 };
 
@@ -27,13 +27,9 @@ struct Rig {
 
 impl Rig {
     fn new() -> Self {
-        Self::within(WatchLimits::ANY)
-    }
-
-    fn within(bounds: WatchLimits) -> Self {
         let history = Arc::new(MemoryHistory::default());
         let interest = Arc::new(Interest::default());
-        let hub = WatchHub::new(history.clone(), interest.clone(), bounds);
+        let hub = WatchHub::new(history.clone(), interest.clone());
         Self {
             history,
             interest,

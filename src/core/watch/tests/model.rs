@@ -13,7 +13,7 @@ use quorate_state::mvcc::ChangeKind;
 use quorate_verify::{history::LedgerRevision, model::Past, watcher::Watcher};
 
 use crate::watch::{
-    Delivery, Filters, Interest, Notice, RevisionChanges, WatchHub, WatchLimits, WatchSpec,
+    Delivery, Filters, Interest, Notice, RevisionChanges, WatchHub, WatchSpec,
     testing::{MemoryHistory, MemoryOutlet, Op, decode, delete, put},
 };
 
@@ -66,7 +66,7 @@ impl World {
     fn new(seed: u64) -> Self {
         let history = Arc::new(MemoryHistory::default());
         let interest = Arc::new(Interest::default());
-        let mut hub = WatchHub::new(history.clone(), interest, WatchLimits::ANY);
+        let mut hub = WatchHub::new(history.clone(), interest);
         let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
         let streams: Vec<_> = (0..3)
             .map(|_| (MemoryOutlet::new(1 + random.below(12) as usize), Vec::new()))

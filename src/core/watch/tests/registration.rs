@@ -1,92 +1,26 @@
 //! Tests of creating and canceling watchers, and of their limits.
 
 use super::{Rig, on, range, since};
-use crate::watch::{WatchLimits, WatchSpec, hub::WATCHER_BYTES, testing::put};
-
-/// Bytes that this many watchers of a one-letter key count for.
-fn bytes_of(watchers: usize) -> usize {
-    watchers * (WATCHER_BYTES + 1)
-}
+use crate::watch::{
+    WatchSpec,
+    testing::{RESERVATIONS_MAX, put},
+};
 
 #[test]
-fn the_watchers_of_a_stream_are_limited() {
-    let bounds = WatchLimits {
-        stream_bytes: bytes_of(2),
-        all_bytes: bytes_of(100),
-        guaranteed_bytes: bytes_of(1),
-    };
-    let mut rig = Rig::within(bounds);
-    let full = rig.open(1000);
-    let other = rig.open(1000);
-    (0..3).for_each(|_| rig.hub.create(full, on("a")));
+fn each_watcher_after_the_first_holds_memory_until_it_is_canceled() {
+    let mut rig = Rig::with_stream();
+    (0..=RESERVATIONS_MAX).for_each(|_| rig.hub.create(0, on("a")));
+    assert!(rig.sent(0).iter().all(|line| line.ends_with("created")));
+    rig.hub.create(0, on("a"));
+    rig.hub.cancel(0, 1);
+    rig.hub.create(0, on("a"));
     assert_eq!(
-        rig.sent(full),
+        rig.sent(0),
         [
-            "0@1 created",
-            "1@1 created",
-            "-1@1 rejected: quorate: too many watchers"
-        ]
-    );
-    rig.hub.create(other, on("a"));
-    assert_eq!(rig.sent(other), ["0@1 created"]);
-    rig.hub.cancel(full, 0);
-    rig.hub.create(full, range("a", "b"));
-    rig.hub.create(full, on("b"));
-    assert_eq!(
-        rig.sent(full),
-        [
-            "0@1 canceled",
             "-1@1 rejected: quorate: too many watchers",
-            "2@1 created",
+            "1@1 canceled",
+            "20001@1 created",
         ]
-    );
-}
-
-#[test]
-fn far_above_the_total_limit_a_new_stream_still_gets_some_watchers() {
-    let mut rig = Rig::within(WatchLimits {
-        stream_bytes: bytes_of(20),
-        all_bytes: bytes_of(40),
-        guaranteed_bytes: bytes_of(10),
-    });
-    for expected in [20, 20, 10, 10, 7, 7] {
-        let stream = rig.open(1000);
-        (0..30).for_each(|_| rig.hub.create(stream, on("a")));
-        let sent = rig.sent(stream);
-        let created = sent.iter().filter(|line| line.ends_with("created"));
-        assert_eq!(created.count(), expected);
-    }
-}
-
-#[test]
-fn above_the_total_limit_each_stream_may_have_a_few_watchers() {
-    let bounds = WatchLimits {
-        stream_bytes: bytes_of(50),
-        all_bytes: bytes_of(10),
-        guaranteed_bytes: bytes_of(2),
-    };
-    let mut rig = Rig::within(bounds);
-    let many = rig.open(1000);
-    let few = rig.open(1000);
-    (0..11).for_each(|_| rig.hub.create(many, on("a")));
-    assert_eq!(
-        rig.sent(many).pop().unwrap(),
-        "-1@1 rejected: quorate: too many watchers"
-    );
-    (0..3).for_each(|_| rig.hub.create(few, on("a")));
-    assert_eq!(
-        rig.sent(few),
-        [
-            "0@1 created",
-            "1@1 created",
-            "-1@1 rejected: quorate: too many watchers"
-        ]
-    );
-    rig.close(many);
-    (0..8).for_each(|_| rig.hub.create(few, on("a")));
-    assert!(
-        rig.sent(few).iter().all(|line| line.ends_with("created")),
-        "a stream that is closed makes room"
     );
 }
 
