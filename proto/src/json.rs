@@ -9,6 +9,8 @@
 //! | 64-bit integers | strings | numbers |
 //! | enums | names | numbers |
 
+mod nesting;
+
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use bytes::{Buf, Bytes};
@@ -17,7 +19,7 @@ use prost_reflect::{
     DescriptorPool, DeserializeOptions, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor,
     SerializeOptions,
 };
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Serialize, Serializer};
 use serde_json::{Deserializer, Value, json};
 
 /// Which of etcd's two JSON forms is written.
@@ -136,16 +138,15 @@ impl MessageType {
             &options,
         );
         let message = read.or_else(|error| {
-            // Unusual forms are rare, so only they pay for a second pass.
+            // Unusual forms and deep transactions are rare, so only they pay for a second pass.
             if json.iter().filter(|byte| b"{[,".contains(byte)).count() > SECOND_PASS_VALUES_MAX {
                 return Err(error);
             }
-            let Ok(mut value) = Value::deserialize(&mut Deserializer::from_slice(json)) else {
+            let Some(mut value) = nesting::parse(json) else {
                 return Err(error);
             };
             normalize(&mut value, &Kind::Message(self.0.clone()));
-            DynamicMessage::deserialize_with_options(self.0.clone(), value, &options)
-                .map_err(|_| error)
+            nesting::convert(&self.0, value, &options).map_err(|_| error)
         })?;
         message
             .encode(out)

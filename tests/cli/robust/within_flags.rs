@@ -1,6 +1,7 @@
 //! What the flags allow is served, however extreme it is.
 
 use futures_util::future::join_all;
+use http_body_util::BodyExt;
 use prost::Message;
 use quorate_proto::{
     CANNOT_COMMIT, Encoded,
@@ -12,7 +13,7 @@ use tonic::{Status, client::Grpc};
 use crate::common::{
     Clients, Cluster, LONG_ELECTION_TIMEOUT, ServerCommand,
     faults::network::Network,
-    http::get,
+    http::{self, get},
     proxy::{self, Proxy},
     put, range_all,
     storage::{NO_SPACE, delete_op, put_batch, put_op, run, txn},
@@ -146,6 +147,31 @@ async fn deep_transactions_are_served_also_through_the_proxy() {
         assert_eq!(pair.key, key);
         assert_eq!(pair.version, 1);
     }
+}
+
+/// Regression: JSON could nest only 42 levels.
+#[tokio::test]
+async fn deep_transactions_are_served_as_json() {
+    let cluster = Cluster::start(1, &["--max-txn-ops=1000"]).await;
+    let endpoint = cluster.members[0].endpoint();
+    let call = async |levels: usize, operation: &str| {
+        let nested = r#"{"requestTxn":{"success":["#.repeat(levels - 1);
+        let ends = "]}}".repeat(levels - 1);
+        let body = format!(r#"{{"success":[{nested}{operation}{ends}]}}"#);
+        let response = http::send(&endpoint, http::post("/v3/kv/txn", &[], body)).await;
+        let body = response.into_body().collect().await.unwrap().to_bytes();
+        String::from_utf8(body.into()).unwrap()
+    };
+    // A large response is converted in pieces.
+    for value in ["dmFs".to_owned(), "dmFs".repeat(50_000)] {
+        let put = format!(r#"{{"request_put":{{"key":"aw==","value":"{value}"}}}}"#);
+        call(TXN_LEVELS_MAX, &put).await;
+        let read = call(TXN_LEVELS_MAX, r#"{"request_range":{"key":"aw=="}}"#).await;
+        assert_eq!(read.matches("response_txn").count(), TXN_LEVELS_MAX - 1);
+        assert!(read.contains(&format!(r#""value":"{value}""#)));
+    }
+    let refused = call(TXN_LEVELS_MAX + 1, r#"{"request_range":{"key":"aw=="}}"#).await;
+    assert!(refused.contains("too many operations"), "{refused}");
 }
 
 /// Sends a put within `levels` of transactions. The response is too deep for prost to decode.

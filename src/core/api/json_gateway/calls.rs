@@ -9,7 +9,7 @@ use http::{
     header::TRANSFER_ENCODING, request::Parts,
 };
 use http_body::Body as HttpBody;
-use http_body_util::BodyExt;
+use http_body_util::{BodyExt, Empty};
 use parking_lot::Mutex;
 use quorate_net::tls::PeerCertificate;
 use quorate_proto::json::Style;
@@ -161,14 +161,19 @@ impl JsonGateway {
         let response = self.call(route, head, one_message(request)).await;
         let response = UnaryResponse::begin(response).await?;
         let kind = &route.method.response;
+        let memory = || Arc::clone(memory_of(head));
         if response.bytes > PIECE_BYTES {
-            let memory = Arc::clone(memory_of(head));
-            let body = LargeResponse::new(kind.clone(), response.first, response.rest, memory);
+            let body = LargeResponse::new(kind.clone(), response.first, response.rest, memory());
             return Ok(streamed(body));
         }
 
         let encoded = response.read().await?;
-        let message = kind.decode(encoded, Style::Gateway).map_err(undecodable)?;
+        let Ok(message) = kind.decode(encoded.clone(), Style::Gateway) else {
+            // prost decodes at most 50 levels of a transaction.
+            let no_rest = Empty::new().map_err(|never| match never {});
+            let body = LargeResponse::new(kind.clone(), encoded, no_rest, memory());
+            return Ok(streamed(body));
+        };
         let json = serde_json::to_vec(&message).map_err(undecodable)?;
         Ok(complete(StatusCode::OK, JSON, json))
     }

@@ -10,7 +10,8 @@
 //! ```
 //!
 //! A field that is itself a large message, such as a range in a transaction, is converted in the
-//! same way, one [`Level`] deeper. That begins before the whole field has arrived.
+//! same way, one [`Level`] deeper. That begins before the whole field has arrived. So is a nested
+//! transaction of any size, because the library would need too much stack for a deep one.
 
 use std::{
     mem,
@@ -36,6 +37,9 @@ use crate::{
 
 /// Larger responses are converted in pieces of about this size.
 pub(crate) const PIECE_BYTES: usize = 64 * 1024;
+/// The numbers of `TxnResponse.responses` and `ResponseOp.response_txn`.
+const RESPONSES_FIELD: u32 = 3;
+const RESPONSE_TXN_FIELD: u32 = 4;
 
 /// The JSON of an encoded message.
 pub(crate) struct LargeResponse<B> {
@@ -81,8 +85,22 @@ impl Level {
         }
     }
 
+    /// Returns the type of a small field that is a nested transaction, or an operation with one.
+    /// `bytes` begin with the whole field.
+    fn nested_txn(&self, field: Field, bytes: &[u8]) -> Option<MessageType> {
+        let is_txn = |field: Field| field.number == RESPONSE_TXN_FIELD;
+        let is_nested = match self.kind.name() {
+            "etcdserverpb.ResponseOp" => is_txn(field),
+            "etcdserverpb.TxnResponse" if field.number == RESPONSES_FIELD => {
+                field_at(&bytes[field.head..field.length]).is_some_and(is_txn)
+            }
+            _ => false,
+        };
+        is_nested.then(|| self.kind.field(field.number)?.message())?
+    }
+
     /// Converts the next fields in `buffer`. Returns the message in the first one instead, if that
-    /// is large.
+    /// is large or a nested transaction.
     fn convert(
         &mut self,
         first: Field,
@@ -94,7 +112,8 @@ impl Level {
             .kind
             .field(number)
             .ok_or_else(|| undecodable("a response has an unknown field"))?;
-        let Some(kind) = self.large_message(first) else {
+        let deeper = self.large_message(first);
+        let Some(kind) = deeper.or_else(|| self.nested_txn(first, buffer)) else {
             return self
                 .convert_small_fields(first, buffer, json)
                 .map(|()| None);
@@ -126,6 +145,7 @@ impl Level {
         while end < PIECE_BYTES
             && let Some(next) = field_at(&buffer[end..])
             && next.length <= PIECE_BYTES.min(arrived - end)
+            && self.nested_txn(next, &buffer[end..]).is_none()
         {
             last = next.number;
             end += next.length;
@@ -407,7 +427,10 @@ mod tests {
         };
         let put = || Response::ResponsePut(PutResponse::default());
         let inner = Response::ResponseTxn(txn(vec![range(2), range(3000), put(), range(3000)]));
-        let message = txn(vec![put(), range(3000), range(3000), put(), inner]).encode_to_vec();
+        let empty = Response::ResponseTxn(TxnResponse::default());
+        let small = Response::ResponseTxn(txn(vec![put(), empty, put()]));
+        let operations = vec![put(), small, range(3000), range(3000), put(), inner];
+        let message = txn(operations).encode_to_vec();
         let whole = MessageType::named("etcdserverpb.TxnResponse")
             .decode(&*message, Style::Gateway)
             .unwrap();
