@@ -6,6 +6,8 @@
 
 use std::time::Duration;
 
+/// How often the flush thread checks whether a flush is due, and measures the disk.
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Longest time between the beginnings of two flushes. Scripts copy the state file, and rely on it.
 const AGE_MAX: Duration = Duration::from_secs(30);
 /// Shortest time between two flushes while a long read transaction makes the file grow.
@@ -21,6 +23,46 @@ const ORDINARY_ENTRY_TIME: Duration = Duration::from_micros(100);
 const USABLE_PART: u64 = 16;
 /// Steps that reads may take through the changes in memory, which is a few milliseconds of work.
 const READ_STEPS_MAX: usize = 100_000;
+/// Deletes of many keys that may be in memory. Each read must check all of them.
+const RANGE_DELETES_MAX: usize = 8;
+
+/// Finds the pauses of the writers that are worth a flush.
+///
+/// After a pause of a second, the state file shows a job that has ended. But a writer that pauses
+/// regularly would cause a flush each time. So each such flush doubles the pause that the next one
+/// needs, until the member has been idle for [`AGE_MAX`].
+pub(super) struct Pauses {
+    current: Duration,
+    needed: Duration,
+}
+
+impl Default for Pauses {
+    fn default() -> Self {
+        Self {
+            current: Duration::ZERO,
+            needed: CHECK_INTERVAL,
+        }
+    }
+}
+
+impl Pauses {
+    /// Notes the number of unflushed entries before and after a [`CHECK_INTERVAL`]. Returns whether
+    /// the pause is long enough for a flush.
+    pub(super) fn check(&mut self, entries_before: u64, entries: u64) -> bool {
+        if entries != entries_before {
+            self.current = Duration::ZERO;
+            return false;
+        }
+        self.current += CHECK_INTERVAL;
+        let is_long = self.current >= self.needed;
+        if self.current >= AGE_MAX {
+            self.needed = CHECK_INTERVAL;
+        } else if is_long && entries > 0 {
+            self.needed = AGE_MAX.min(2 * self.needed);
+        }
+        is_long
+    }
+}
 
 /// The entries that were applied since the last flush began.
 #[derive(Clone, Copy, Debug, Default)]
@@ -46,12 +88,12 @@ pub(super) struct Unflushed {
     /// The time since the last flush began.
     pub age: Duration,
     pub replay: Replay,
-    /// Whether no entry was applied since the last check.
+    /// See [`Pauses`].
     pub is_quiet: bool,
     /// The changes that reads have stepped over.
     pub read_steps: usize,
-    /// Whether there is a delete of many keys, which each read must check.
-    pub has_range_delete: bool,
+    /// The number of deletes of many keys.
+    pub range_deletes: usize,
     /// Whether a long read transaction makes the file grow with each flush.
     pub is_growing: bool,
     /// Disk space for new data.
@@ -72,7 +114,8 @@ impl Unflushed {
         let slows_restart =
             time >= REPLAY_TIME_MAX || entries >= REPLAY_ENTRIES_MAX || bytes >= REPLAY_BYTES_MAX;
         let fills_disk = bytes >= self.usable_bytes / USABLE_PART;
-        let slows_reads = self.read_steps >= READ_STEPS_MAX || self.has_range_delete;
+        let slows_reads =
+            self.read_steps >= READ_STEPS_MAX || self.range_deletes >= RANGE_DELETES_MAX;
         self.is_quiet || self.age >= AGE_MAX || slows_restart || fills_disk || slows_reads
     }
 }
@@ -80,6 +123,31 @@ impl Unflushed {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Regression: a put every two seconds caused a flush each time, and twice the writes of etcd.
+    #[test]
+    fn regular_pauses_soon_cause_no_flush() {
+        let mut pauses = Pauses::default();
+        let mut flushes = |writes: u64, pause_seconds| {
+            let mut unflushed = 0;
+            let mut count = 0;
+            for _ in 0..writes {
+                assert!(!pauses.check(unflushed, unflushed + 1));
+                unflushed += 1;
+                for _ in 0..pause_seconds {
+                    if pauses.check(unflushed, unflushed) && unflushed > 0 {
+                        unflushed = 0;
+                        count += 1;
+                    }
+                }
+            }
+            count
+        };
+        assert_eq!(flushes(100, 1), 1);
+        assert_eq!(flushes(100, 10), 3);
+        assert_eq!(flushes(1, 30), 1);
+        assert_eq!(flushes(1, 1), 1);
+    }
 
     #[test]
     fn steady_writes_wait_until_waiting_has_a_cost() {
@@ -92,7 +160,7 @@ mod tests {
             },
             is_quiet: false,
             read_steps: 5000,
-            has_range_delete: false,
+            range_deletes: 1,
             is_growing: false,
             usable_bytes: u64::MAX,
         };
@@ -106,7 +174,7 @@ mod tests {
             |facts| facts.replay.bytes *= 16,
             |facts| facts.usable_bytes = 60 << 20,
             |facts| facts.read_steps *= 20,
-            |facts| facts.has_range_delete = true,
+            |facts| facts.range_deletes *= 8,
         ];
         for cause in causes {
             let mut facts = steady;

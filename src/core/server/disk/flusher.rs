@@ -35,7 +35,7 @@ use quorate_storage::backend::{Backend, BackendError, Batch, Compressor, Durable
 
 use super::{
     defragmentation::Defragmentation,
-    flush_policy::Unflushed,
+    flush_policy::{CHECK_INTERVAL, Pauses, Unflushed},
     flush_signal::{DefragmentReply, FlushSignal, WAKES_MAX, Wake},
     state_files::BackendFiles,
     sweep_progress::{Slice, SweepProgress},
@@ -48,8 +48,6 @@ use crate::{
     },
 };
 
-/// How often the thread checks whether a flush is due, and measures the disk.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The sweep pauses when the file has grown by this part (1/8) during a read transaction.
 const GROWTH_PART: u64 = 8;
 /// Records in one sweep plan. More records save writes but take up to 64 bytes of memory each.
@@ -140,6 +138,7 @@ impl Flusher {
         // However this thread ends, no other thread may wait for it afterwards.
         scopeguard::defer! { self.signal.set_stopped(); }
         let mut on_disk = self.on_disk()?;
+        let mut pauses = Pauses::default();
         loop {
             let stopping = self.signal.is_stopped();
             let began = self.clock.now();
@@ -160,7 +159,7 @@ impl Flusher {
             let first = if has_work {
                 None
             } else {
-                self.wait_for_next_flush(began)?
+                self.wait_for_next_flush(began, &mut pauses)?
             };
             // One flush serves all queued requests for a flush.
             let queued = self.woken.try_iter().take(WAKES_MAX);
@@ -173,15 +172,19 @@ impl Flusher {
     }
 
     /// Waits for a request, or until the next flush is due. The last one began at `last`.
-    fn wait_for_next_flush(&self, last: Instant) -> Result<Option<Wake>> {
+    fn wait_for_next_flush(&self, last: Instant, pauses: &mut Pauses) -> Result<Option<Wake>> {
         loop {
             let entries_before = self.signal.replay().entries;
             // A timeout is the normal case: the interval has passed.
             let request = self.woken.recv_timeout(CHECK_INTERVAL).ok();
             // The revision of the last flush is no limit here: a received snapshot is beyond it.
             let may_sweep = self.sweep.slice(i64::MAX).is_some() && !self.is_growing();
-            if request.is_some() || may_sweep || self.unflushed(last, entries_before).is_due() {
+            if request.is_some() || may_sweep {
                 return Ok(request);
+            }
+            let is_quiet = pauses.check(entries_before, self.signal.replay().entries);
+            if self.unflushed(last, is_quiet).is_due() {
+                return Ok(None);
             }
             self.close_replaced_files();
             self.measure_disk()?;
@@ -189,16 +192,15 @@ impl Flusher {
         }
     }
 
-    /// Describes the changes since the flush at `last`. The previous check saw `entries_before`.
-    fn unflushed(&self, last: Instant, entries_before: u64) -> Unflushed {
-        let replay = self.signal.replay();
+    /// Describes the changes since the flush at `last`.
+    fn unflushed(&self, last: Instant, is_quiet: bool) -> Unflushed {
         let state = self.backend.state();
         Unflushed {
             age: self.clock.now() - last,
-            replay,
-            is_quiet: replay.entries == entries_before,
+            replay: self.signal.replay(),
+            is_quiet,
             read_steps: state.active.read_steps(),
-            has_range_delete: state.active.layers().count() > 1,
+            range_deletes: state.active.layers().count() - 1,
             is_growing: self.is_growing(),
             usable_bytes: self.signal.usable_bytes(),
         }

@@ -2,7 +2,7 @@
 //!
 //! The summaries of the index give the number of keys on disk. A count reads only the nodes at both
 //! ends of its range, and those in which keys were created or deleted after its revision. Then it
-//! adds the changes that are still in memory.
+//! adds the creations and deletes that are still in memory.
 
 use bytes::Bytes;
 use quorate_storage::backend::{
@@ -15,6 +15,8 @@ use crate::key_range::KeyRange;
 
 /// Reading a node of the index counts as this many steps of a scan.
 pub(super) const STEPS_PER_NODE: usize = 32;
+/// This many creations and deletes in memory count as one step.
+const CHANGES_PER_STEP: usize = 32;
 
 impl View {
     /// Returns the number of keys in `range`, and subtracts the work from `steps_left`. If that
@@ -48,14 +50,14 @@ impl View {
                 }
             }
         }
-        self.unflushed_changes(range, flushed, steps_left, |change| {
-            if change.existed {
-                count -= 1;
-            }
-            if !change.tombstone {
-                count += 1;
-            }
-        });
+        for generation in self.generations() {
+            let (added, visited) =
+                generation.added_keys(range.start(), end.as_ref(), flushed, self.upper());
+            count += added;
+            let steps = visited / CHANGES_PER_STEP;
+            *steps_left = steps_left.saturating_sub(steps);
+            generation.add_read_steps(steps);
+        }
         Ok(count)
     }
 

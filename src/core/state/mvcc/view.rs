@@ -22,8 +22,6 @@ const RECORDS_PER_LOCK: usize = 256;
 pub(super) struct UnflushedChange {
     pub revision: Revision,
     pub tombstone: bool,
-    /// Whether the key existed before the change.
-    pub existed: bool,
 }
 
 /// Reads versions at or below its revision. It may keep a read transaction open, so it must not be
@@ -79,9 +77,8 @@ impl View {
         get_on_disk(self.disk()?, key, main)
     }
 
-    /// Calls `each` with the changes of `range` after revision `flushed`, in no order.
-    /// It stops when `steps_left` is
-    /// used up.
+    /// Calls `each` with the changes of `range` after revision `flushed`, in no order. It stops
+    /// when `steps_left` is used up.
     pub(super) fn unflushed_changes(
         &self,
         range: &KeyRange,
@@ -107,12 +104,10 @@ impl View {
             let written = versions.map(|entry| UnflushedChange {
                 revision: entry.key().revision,
                 tombstone: entry.value().version.tombstone,
-                existed: entry.value().existed,
             });
             let deleted = deleted.map(|(_, revision)| UnflushedChange {
                 revision,
                 tombstone: true,
-                existed: true,
             });
             for change in deleted.chain(written).take(*steps_left) {
                 *steps_left -= 1;

@@ -23,6 +23,8 @@ use crate::revision::Revision;
 
 /// Memory of a version besides its record, in bytes.
 const VERSION_BYTES: usize = 260;
+/// Further memory of a version that creates or deletes its key.
+const COUNTED_BYTES: usize = 100;
 /// Memory of a changed row of a small table besides its key and value, in bytes.
 const SMALL_ROW_BYTES: usize = 80;
 /// Words of a [`KeyFilter`]. With 50,000 keys, it takes about 3 % of the others for changed.
@@ -179,6 +181,8 @@ impl KeyFilter {
 pub struct Generation {
     first: Layer,
     records: RwLock<Vec<RecordRow>>,
+    /// The versions that create a key (1) or delete it (-1). Counts need no others.
+    counted: RwLock<BTreeMap<IndexKey, i8>>,
     keys: KeyFilter,
     small: Mutex<SmallRows>,
     bytes: AtomicUsize,
@@ -206,6 +210,12 @@ impl Generation {
         self.bytes
             .fetch_add(row.record.len() + VERSION_BYTES, Atomic::Relaxed);
         self.keys.add(&key);
+        let difference = i8::from(!new.version.tombstone) - i8::from(new.existed);
+        if difference != 0 {
+            let position = IndexKey::new(key.clone(), revision);
+            self.counted.write().insert(position, difference);
+            self.bytes.fetch_add(COUNTED_BYTES, Atomic::Relaxed);
+        }
         self.last_layer()
             .versions
             .insert(IndexKey::new(key, revision), new);
@@ -337,6 +347,42 @@ impl Generation {
             }
         }
         newest
+    }
+
+    /// Returns by how many the keys in `[start, end)` have grown in the revisions `(after, to]`.
+    /// Both must be the last revision of a transaction, or beyond it. Also returns the number of
+    /// changes that this has visited.
+    pub fn added_keys(
+        &self,
+        start: &Bytes,
+        end: Option<&Bytes>,
+        after: Revision,
+        to: Revision,
+    ) -> (i64, usize) {
+        if end.is_some_and(|end| end <= start) {
+            return (0, 0);
+        }
+        let is_wanted = |revision| after < revision && revision <= to;
+        let mut added = 0;
+        let mut visited = 0;
+        let position = |key: &Bytes| IndexKey::new(key.clone(), to);
+        let positions = (
+            Bound::Included(position(start)),
+            end.map(position).map_or(Bound::Unbounded, Bound::Excluded),
+        );
+        for (position, difference) in self.counted.read().range(positions) {
+            visited += 1;
+            if is_wanted(position.revision) {
+                added += i64::from(*difference);
+            }
+        }
+        for delete in self.layers().filter_map(|layer| layer.delete.as_ref()) {
+            if is_wanted(delete.first) {
+                let deleted = delete.keys_in(start, end.map(|end| &end[..])).len();
+                added -= deleted.cast_signed() as i64;
+            }
+        }
+        (added, visited)
     }
 
     /// All records in the order of revisions. Release the guard soon, because it blocks the writer.

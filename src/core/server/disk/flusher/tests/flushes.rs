@@ -45,26 +45,26 @@ fn full_generation_requests_one_flush() {
     }
 }
 
+/// Regression: counts stepped over all updates in memory, which made them slow and forced flushes.
 #[test]
-fn counts_over_unflushed_changes_make_a_flush_due() {
+fn only_counts_over_created_keys_make_a_flush_due() {
     let world = World::new();
     let (flusher, signal) = world.flusher();
-    let entries: Vec<_> = (1..=100).map(|index| put(index, "a")).collect();
-    signal.count_applied(&entries, Duration::ZERO);
-    world.apply(entries);
-    let is_due = |entries_before| {
-        flusher
-            .unflushed(Clock::System.now(), entries_before)
-            .is_due()
+    let is_due_after_counts = |keys| {
+        let view = View::new(world.backend.state(), i64::MAX);
+        let range = KeyRange::new(&"a".into(), &"b".into());
+        for _ in 0..4000 {
+            assert_eq!(view.count(&range, &mut 1000).unwrap(), keys);
+        }
+        flusher.unflushed(Clock::System.now(), false).is_due()
     };
-    assert!(!is_due(99) && is_due(100));
+    let updates: Vec<_> = (1..=100).map(|index| put(index, "a")).collect();
+    signal.count_applied(&updates, Duration::ZERO);
+    world.apply(updates);
+    assert!(!is_due_after_counts(1));
 
-    let view = View::new(world.backend.state(), 101);
-    let range = KeyRange::new(&"a".into(), &"b".into());
-    for _ in 0..1000 {
-        assert_eq!(view.count(&range, &mut 1000).unwrap(), 1);
-    }
-    assert!(is_due(99));
+    world.apply((101..=1100).map(|index| put(index, &format!("a{index}"))));
+    assert!(is_due_after_counts(1001));
     flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
     assert_eq!(signal.replay().entries, 0);
 }
