@@ -148,9 +148,7 @@ impl MessageType {
             normalize(&mut value, &Kind::Message(self.0.clone()));
             nesting::convert(&self.0, value, &options).map_err(|_| error)
         })?;
-        message
-            .encode(out)
-            .expect("a vector has room for every message");
+        nesting::encode(message, out);
         Ok(())
     }
 }

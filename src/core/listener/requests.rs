@@ -74,7 +74,7 @@ where
         short_call: Option<Counted>,
     ) -> impl Future<Output = Response<CountedBody<GB>>> + Unpin + use<G, GB, H> {
         let usage = Arc::clone(&self.connection.usage);
-        let call = usage.begin_call().ok();
+        let call = usage.begin_call(request.headers()).ok();
         let to_grpc = match self.serves {
             Serves::GrpcAndHttp => is_grpc(request.version(), request.headers()),
             Serves::Grpc => true,

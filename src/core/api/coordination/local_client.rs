@@ -60,8 +60,8 @@ impl LocalClient {
     /// Checks a request, and returns a client with its credentials.
     ///
     /// # Errors
-    /// See [`check_metadata`].
-    pub(crate) fn accept_request<T>(
+    /// Those of [`check_metadata`], and "too many requests" above the connection's share of memory.
+    pub(crate) fn accept_request<T: Message>(
         &self,
         request: Request<T>,
     ) -> Result<(CallerClient, T), Status> {
@@ -69,6 +69,9 @@ impl LocalClient {
         // Always keep the credentials: authentication may be turned on while the call waits.
         let credentials =
             RequestCredentials::of_stream(request.metadata().as_ref(), request.extensions());
+        let memory = credentials.memory(&self.0.server);
+        let charge = memory.charge_request(request.get_ref().encoded_len())?;
+        let credentials = credentials.with_message(Some(Arc::new(charge)));
         Ok((
             CallerClient {
                 local: self.clone(),

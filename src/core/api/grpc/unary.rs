@@ -10,10 +10,12 @@ use bytes::{BufMut, Bytes, BytesMut};
 use http::{HeaderMap, Request, Response};
 use http_body::Body;
 use prost::{DecodeError, Message};
+use quorate_proto::{etcdserverpb::RequestOp, nested_txn::count_elements};
 use tonic::{Status, codegen::StdError};
 
 use super::{
     credentials::{RequestCredentials, check_metadata},
+    error::ApiError,
     framing::{
         PREFIX_BYTES, announced_length, check_encoding, decode_message, decode_with, next_data,
     },
@@ -22,7 +24,7 @@ use super::{
 };
 use crate::{
     listener::grpc::request_body::RequestBody,
-    server::{Account, ServerHandle, Stage, Work},
+    server::{Account, Phase, ServerHandle, Stage, Work},
 };
 
 /// A larger message that may contain any number of others, such as a transaction, is decoded on a
@@ -39,7 +41,7 @@ const BUFFER_GROWTH: usize = 8;
 pub(crate) enum Decode<Q> {
     /// At once. Even a large one is decoded quickly.
     Flat,
-    /// With this function, and on a blocking thread above [`NESTED_BYTES_MAX`].
+    /// A transaction: with this function, and on a blocking thread above [`NESTED_BYTES_MAX`].
     Nested(fn(Bytes) -> Result<Q, DecodeError>),
 }
 
@@ -92,12 +94,22 @@ async fn decode<Q: Message + Default + 'static>(
 ) -> Result<Q, Status> {
     match kind {
         Decode::Flat => decode_message(bytes),
+        Decode::Nested(_) if exceeds_memory(memory, &bytes[PREFIX_BYTES..]) => {
+            Err(ApiError::TooManyOps.into())
+        }
         Decode::Nested(decode) if bytes.len() <= NESTED_BYTES_MAX => decode_with(bytes, decode),
         Decode::Nested(decode) => {
             let decode = move || decode_with(bytes, decode);
             Box::pin(run_in_turn(server, memory, Work::Decode, decode)).await
         }
     }
+}
+
+/// Whether an encoded transaction would take more than the memory for all requests once decoded.
+fn exceeds_memory(memory: &Account, txn: &[u8]) -> bool {
+    // A list that has just grown has twice the space that it needs.
+    let elements_max = memory.budget.bytes_max(Phase::Request) / (2 * size_of::<RequestOp>());
+    txn.len() / 2 > elements_max && count_elements(txn) > elements_max
 }
 
 /// Reads the single message of a request, with its prefix.
@@ -146,7 +158,7 @@ pub(crate) type HttpFuture =
 mod tests {
     use http_body::Frame;
     use http_body_util::{BodyExt, Full, StreamBody};
-    use quorate_proto::etcdserverpb::PutRequest;
+    use quorate_proto::etcdserverpb::{PutRequest, TxnRequest, request_op::Request as OpRequest};
     use tonic::Code;
 
     use super::*;
@@ -169,6 +181,27 @@ mod tests {
         runtime.block_on(async {
             decode_message(read_bytes(&HeaderMap::new(), Full::new(Bytes::from(body)), max).await?)
         })
+    }
+
+    /// Regression: a transaction of 1.5 MB took 200 MB before its operations were counted.
+    #[test]
+    fn transaction_must_fit_the_memory_once_it_is_decoded() {
+        let memory = crate::server::MemoryBudget::new(32 << 20, 0).account();
+        let with = |count, request: Option<_>| {
+            let success = vec![RequestOp { request }; count];
+            TxnRequest {
+                success,
+                ..Default::default()
+            }
+        };
+        let exceeds = |txn: TxnRequest| exceeds_memory(&memory, &txn.encode_to_vec());
+        let put = PutRequest {
+            value: vec![0; 10_000].into(),
+            ..Default::default()
+        };
+        assert!(!exceeds(with(128, Some(OpRequest::RequestPut(put)))));
+        let nested = OpRequest::RequestTxn(with(500, None));
+        assert!(exceeds(with(500, Some(nested))));
     }
 
     #[test]

@@ -43,11 +43,15 @@ use crate::{
         limits::connection_limits::ConnectionLimits,
         requests::call_grpc,
     },
-    server::{Account, ServerHandle, Work, metrics::Metrics},
+    server::{Account, Phase, ServerHandle, Unavailable, Work, metrics::Metrics},
 };
 
 /// JSON may take this many times the bytes of the request that it describes. Base64 takes 4/3.
 const JSON_EXPANSION_MAX: usize = 2;
+/// A request with more values is converted on a blocking thread. These take about a millisecond.
+const INLINE_VALUES_MAX: usize = 1000;
+/// The most memory that a small value takes during the conversion.
+const DECODED_BYTES_PER_VALUE: usize = 270;
 /// Metadata of gRPC that etcd's JSON gateway passes on in each response.
 const GRPC_CONTENT_TYPE: HeaderName = HeaderName::from_static("grpc-metadata-content-type");
 
@@ -231,6 +235,7 @@ impl JsonGateway {
             .await
             .transpose()?
             .unwrap_or_else(|| Bytes::from_static(b"{}"));
+        let values = messages.values();
         if head.headers.contains_key(TRANSFER_ENCODING) {
             // The connection can serve the next request only after the last chunk.
             messages.finish(json.len()).await?;
@@ -238,8 +243,11 @@ impl JsonGateway {
         let kind = route.method.request.clone();
         let bytes = json.len();
         let encode = move || requests::encode(&kind, &json).map_err(requests::malformed);
-        if bytes > NESTED_BYTES_MAX {
+        if bytes > NESTED_BYTES_MAX || values > INLINE_VALUES_MAX {
             let memory = memory_of(head);
+            if values * DECODED_BYTES_PER_VALUE > memory.budget.bytes_max(Phase::Request) {
+                return Err(Unavailable::TooLarge.into());
+            }
             let _charge = memory.charge_request(bytes)?;
             run_in_turn(&self.inner.server, memory, Work::Decode, encode).await
         } else {

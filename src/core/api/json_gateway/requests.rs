@@ -84,6 +84,11 @@ impl<B> JsonMessages<B> {
         }
     }
 
+    /// Returns the approximate number of values in the last object.
+    pub(crate) fn values(&self) -> usize {
+        self.scanner.values
+    }
+
     /// Takes the next object from the buffer, if it is complete.
     fn take_object(&mut self) -> Result<Option<Bytes>, Status> {
         if self.scanner.scanned == 0 {

@@ -141,7 +141,7 @@ impl JsonGateway {
             let Ok(upgraded) = upgrade.await else {
                 return;
             };
-            let Ok(_call) = usage.begin_call() else {
+            let Ok(_call) = usage.begin_call(&head.headers) else {
                 return;
             };
             if let Err(error) = self.clone().serve_websocket(upgraded, head, &usage).await {

@@ -16,6 +16,7 @@ use std::{
 };
 
 use bytes::{Buf, Bytes};
+use http::{HeaderMap, HeaderValue};
 use parking_lot::Mutex;
 use tokio::{sync::oneshot, time::sleep};
 
@@ -194,9 +195,11 @@ impl ConnectionUsage {
         self.memory.held(Phase::Result) + self.memory.held(Phase::Unread)
     }
 
-    /// Counts a call until the result is dropped. Fails like [`Account::charge_request`].
-    pub(crate) fn begin_call(&self) -> Result<Charge, Unavailable> {
-        self.memory.charge_request(CALL_BYTES)
+    /// Counts a call, which may keep its headers, until the result is dropped. Fails like
+    /// [`Account::charge_request`].
+    pub(crate) fn begin_call(&self, headers: &HeaderMap) -> Result<Charge, Unavailable> {
+        let header_bytes: usize = headers.values().map(HeaderValue::len).sum();
+        self.memory.charge_request(CALL_BYTES + header_bytes)
     }
 
     /// Returns the connection's writes that wait for capacity.
@@ -263,7 +266,7 @@ mod tests {
     fn longest_idle_connection_is_closed() {
         let connections = Connections::new(MemoryBudget::new(1 << 30, 1 << 20));
         let mut added = [connections.add(), connections.add(), connections.add()];
-        let _call = added[2].0.begin_call();
+        let _call = added[2].0.begin_call(&HeaderMap::new());
         check(&connections, 1);
         added[0]
             .0

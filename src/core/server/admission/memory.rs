@@ -36,6 +36,8 @@ use crate::{config::limits, server::unavailable::Unavailable};
 pub(crate) const SMALL_BYTES: usize = 16 * 1024;
 /// A connection that holds less than this in a phase is always within its share.
 const SHARE_BYTES_MIN: usize = 64 * 1024;
+/// A large message above its share is refused, so that share is several times what is free.
+const LARGE_MESSAGES_SHARE: usize = 4;
 /// The largest part of a response, unless a single record is larger.
 const PART_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// A part takes what is left of its connection's share, divided by this.
@@ -95,6 +97,7 @@ impl MemoryBudget {
         Arc::new(Account {
             budget: Arc::clone(self),
             held: Usage::default(),
+            large_messages: AtomicUsize::new(0),
             read_bytes: AtomicUsize::new(0),
             freed: Notify::new(),
             turns: ConnectionTurns::default(),
@@ -146,6 +149,8 @@ impl MemoryBudget {
 pub struct Account {
     pub(crate) budget: Arc<MemoryBudget>,
     held: Usage,
+    /// The part of [`Phase::Request`] that is in charges above [`SMALL_BYTES`].
+    large_messages: AtomicUsize,
     /// Bytes of responses that the client has read so far.
     pub(crate) read_bytes: AtomicUsize,
     /// Wakes the waiting work of this connection.
@@ -158,8 +163,8 @@ impl Account {
         self.held.of(phase).load(SeqCst)
     }
 
-    /// Whether the connection may take `bytes` more. Its share is as much as is free, and half of
-    /// that for unread responses.
+    /// Whether the connection may take `bytes` more. Its share is as much as is free, half of that
+    /// for unread responses, and a multiple for large messages.
     pub(crate) fn may_take(&self, phase: Phase, bytes: usize) -> bool {
         self.may_take_beside(phase, bytes, 0)
     }
@@ -175,7 +180,12 @@ impl Account {
             return bytes <= SMALL_BYTES || free() > 0;
         }
         match phase {
-            Phase::Request | Phase::Result | Phase::Watch => held < free(),
+            // A burst of large puts must not stop the renewals of their client.
+            Phase::Request if bytes <= SMALL_BYTES => {
+                held.saturating_sub(self.large_messages.load(SeqCst)) < free()
+            }
+            Phase::Request => held / LARGE_MESSAGES_SHARE < free(),
+            Phase::Result | Phase::Watch => held < free(),
             Phase::Unread => held < free() / 2,
         }
     }
@@ -239,6 +249,9 @@ impl Account {
     pub(crate) fn charge(self: &Arc<Self>, phase: Phase, bytes: usize) -> Charge {
         self.held.of(phase).fetch_add(bytes, SeqCst);
         self.budget.used.of(phase).fetch_add(bytes, SeqCst);
+        if is_large_message(phase, bytes) {
+            self.large_messages.fetch_add(bytes, SeqCst);
+        }
         Charge {
             account: Arc::clone(self),
             phase,
@@ -278,6 +291,9 @@ impl Drop for Charge {
         let budget = &account.budget;
         let held_before = account.held.of(*phase).fetch_sub(*bytes, SeqCst);
         let used_before = budget.used.of(*phase).fetch_sub(*bytes, SeqCst);
+        if is_large_message(*phase, *bytes) {
+            account.large_messages.fetch_sub(*bytes, SeqCst);
+        }
         if matches!(phase, Phase::Request | Phase::Watch) {
             // No work waits for this memory.
             return;
@@ -291,6 +307,10 @@ impl Drop for Charge {
     }
 }
 
+fn is_large_message(phase: Phase, bytes: usize) -> bool {
+    phase == Phase::Request && bytes > SMALL_BYTES
+}
+
 #[cfg(test)]
 mod tests {
     use std::iter::from_fn;
@@ -301,15 +321,20 @@ mod tests {
 
     #[test]
     fn greedy_connections_leave_requests_for_others() {
-        let budget = MemoryBudget::new(8 * MIB, MIB);
+        let budget = MemoryBudget::new(100 * MIB, MIB);
         let take_all = |account: Arc<Account>| {
             from_fn(|| account.charge_request(MIB).ok()).collect::<Vec<_>>()
         };
         let taken = [(); 5].map(|()| take_all(budget.account()));
-        assert_eq!(taken.each_ref().map(Vec::len), [4, 2, 1, 1, 0]);
+        assert_eq!(taken.each_ref().map(Vec::len), [80, 16, 4, 0, 0]);
         assert!(budget.account().charge_request(SMALL_BYTES).is_ok());
         drop(taken);
-        assert_eq!(take_all(budget.account()).len(), 4);
+
+        let greedy = budget.account();
+        let taken = take_all(greedy.clone());
+        assert_eq!(taken.len(), 80);
+        let calls: Vec<_> = from_fn(|| greedy.charge_request(SMALL_BYTES).ok()).collect();
+        assert_eq!(calls.len() * SMALL_BYTES, 10 * MIB);
     }
 
     #[test]

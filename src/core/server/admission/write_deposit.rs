@@ -125,6 +125,10 @@ impl Trial<'_> {
                 Some(Request::RequestDeleteRange(delete)) => self.delete(delete),
                 Some(Request::RequestTxn(nested)) => 1 + self.txn(nested),
                 Some(Request::RequestRange(range)) if !range.range_end.is_empty() => {
+                    if range.revision > 0 {
+                        // The trial reads the current revision, whose data may be far smaller.
+                        self.left = None;
+                    }
                     self.scan(&range_options(range));
                     1
                 }
@@ -189,7 +193,7 @@ impl Trial<'_> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_proto::etcdserverpb::{Compare, LeaseRevokeRequest};
+    use quorate_proto::etcdserverpb::{Compare, LeaseRevokeRequest, RangeRequest};
     use quorate_state::{
         mvcc::{WriteTxn, WriterDisk},
         tree::TreeWrite,
@@ -237,6 +241,20 @@ mod tests {
         assert_eq!(["k0003", "l"].map(compare).map(is_long), [false, true]);
         let [shorter, longer] = ["k1500", "l"].map(|end| deposit(compare(end)).unwrap().work);
         assert!(longer > shorter + 400 * WORK_PER_SCANNED_KEY);
+        let read_at = |revision| {
+            let range = RangeRequest {
+                key: "k".into(),
+                range_end: "k0003".into(),
+                revision,
+                ..Default::default()
+            };
+            let request = Some(Request::RequestRange(range));
+            Command::Txn(TxnRequest {
+                success: vec![RequestOp { request }],
+                ..Default::default()
+            })
+        };
+        assert_eq!([0, 1].map(read_at).map(is_long), [false, true]);
         assert!(deposit(Command::LeaseRevoke(LeaseRevokeRequest { id: 1 })).is_none());
     }
 
