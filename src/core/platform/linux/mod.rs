@@ -18,7 +18,7 @@ pub use process::{
     lower_thread_priority, open_files_max, own_program, process_metrics, process_usage,
 };
 pub use resident::resident_memory;
-use rustix::fs::{Advice, fadvise};
+use rustix::fs::{Advice, MemfdFlags, fadvise, memfd_create};
 pub use timer::Timer;
 
 /// Whether data survives a power failure after `fsync`, or after a write with `O_DSYNC`.
@@ -29,6 +29,11 @@ pub const FSYNC_IS_DURABLE: bool = true;
 /// Read it at explicit offsets: on macOS, both handles share their position.
 pub fn path_of(file: &File) -> PathBuf {
     format!("/proc/self/fd/{}", file.as_raw_fd()).into()
+}
+
+/// Creates a file without a name, which no disk stores.
+pub fn memory_file() -> io::Result<File> {
+    Ok(memfd_create("quorate", MemfdFlags::CLOEXEC)?.into())
 }
 
 /// Starts to read a part of a file into the system's cache. Does not wait.

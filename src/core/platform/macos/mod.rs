@@ -29,6 +29,11 @@ pub fn path_of(file: &File) -> PathBuf {
     format!("/dev/fd/{}", file.as_raw_fd()).into()
 }
 
+/// Fails, because macOS has no files that exist only in memory.
+pub fn memory_file() -> io::Result<File> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
 /// Starts to read a part of a file into the system's cache. Does not wait.
 pub fn start_reading(file: &File, offset: u64, bytes: NonZero<u64>) -> io::Result<()> {
     Ok(rustix::fs::fcntl_rdadvise(file, offset, bytes.get())?)

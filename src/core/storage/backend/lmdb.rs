@@ -13,6 +13,7 @@ mod environment;
 mod estimate;
 mod etcd_pages;
 mod etcd_size;
+mod lock_file;
 mod packing;
 mod preload;
 mod raw;
@@ -25,7 +26,7 @@ pub(super) mod rows;
 mod sound_tests;
 mod write;
 
-use std::{fs::File, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
+use std::{fs::File, path::Path, sync::Arc};
 
 use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls};
 use parking_lot::Mutex;
@@ -34,6 +35,7 @@ use rustix::process::{Resource, getrlimit};
 use self::{
     environment::{Environment, OpenFile, Readers, allocated, fault, page_error},
     etcd_pages::EtcdPages,
+    lock_file::{LockFile, READERS_MAX},
     packing::Packing,
     raw::Tree,
     read::LmdbRead,
@@ -53,11 +55,6 @@ const MAP_BYTES_MIN: usize = 1 << 28;
 /// Under a limit of the address space (`ulimit -v`), a file gets this part of it. The rest is for
 /// the heap, and for a defragmented copy or a received snapshot.
 const ADDRESS_SPACE_PART: u64 = 3;
-/// Maximum number of concurrent read transactions.
-const READERS_MAX: u32 = 4096;
-/// Size of a reader in LMDB's lock file: one cache line. The header of that file takes less than
-/// four of them.
-const READER_BYTES: u64 = 64;
 
 /// An open LMDB file.
 pub struct Lmdb {
@@ -81,7 +78,7 @@ impl Lmdb {
             .get_or_init(|| Arc::clone(lock));
     }
 
-    /// Opens or creates the file at `path`. LMDB puts its lock file beside it.
+    /// Opens or creates the file at `path`. See [`lock_file`] for LMDB's second file.
     ///
     /// # Errors
     /// [`BackendError::DamagedFile`] if it is not a consistent LMDB file,
@@ -112,7 +109,7 @@ impl Lmdb {
         };
         let place = final_path.display().to_string();
         pages::check(path).map_err(|error| page_error(error, &place))?;
-        allocate_lock_file(path)?;
+        let lock_file = LockFile::prepare(path)?;
         // These flags do not affect safety: NO_SUB_DIR says that the path is a file, and
         // NO_READ_AHEAD is a hint to the system.
         let env = open_env(
@@ -120,6 +117,7 @@ impl Lmdb {
             &place,
             flags | EnvFlags::NO_SUB_DIR | EnvFlags::NO_READ_AHEAD,
         )?;
+        drop(lock_file);
         extend_file(&env, path)?;
         let mut txn = env.write_txn().map_err(fault(&place, "open"))?;
         let lmdb = Self::new(env.clone(), &place, &mut |name| {
@@ -263,44 +261,6 @@ impl Lmdb {
     }
 }
 
-/// Creates LMDB's lock file in its full size and allocates disk space for it.
-///
-/// LMDB maps this file and writes to it through the map. The file that LMDB itself creates is
-/// sparse. If the disk is full, the first write to one of its pages would kill the process.
-fn allocate_lock_file(path: &Path) -> Result<()> {
-    let mut lock = path.as_os_str().to_owned();
-    lock.push("-lock");
-    let io = |source: std::io::Error| match source.kind() {
-        std::io::ErrorKind::StorageFull => BackendError::DiskFull {
-            path: Path::new(&lock).display().to_string(),
-            reason: source.to_string(),
-        },
-        _ => BackendError::Io {
-            path: Path::new(&lock).display().to_string(),
-            source,
-        },
-    };
-    let mut options = File::options();
-    let file = options
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .mode(0o600)
-        .open(&lock)
-        .map_err(io)?;
-    match rustix::fs::fallocate(
-        &file,
-        rustix::fs::FallocateFlags::empty(),
-        0,
-        (u64::from(READERS_MAX) + 4) * READER_BYTES,
-    ) {
-        // Some file systems cannot allocate space in advance.
-        Ok(()) | Err(rustix::io::Errno::OPNOTSUPP) => Ok(()),
-        Err(errno) => Err(io(errno.into())),
-    }
-}
-
 /// Extends the file to the size that LMDB expects.
 ///
 /// A valid file may be shorter, because pages that a transaction allocated at the end and freed
@@ -440,46 +400,5 @@ mod tests {
             );
         }
         assert!(std::fs::read(&path).unwrap() == before);
-    }
-
-    /// Regression test: an idle member wrote LMDB's lock file again and again.
-    #[test]
-    fn periodic_work_changes_no_file() {
-        let directory = tempfile::tempdir().unwrap();
-        let lmdb = Lmdb::open(&directory.path().join("db")).unwrap();
-        let work = || {
-            lmdb.sizes().unwrap();
-            lmdb.pack(1).unwrap();
-            lmdb.check_pages().unwrap();
-        };
-        work();
-        // After a sync, the first write to a mapped page sets the time of its file.
-        let lock = File::open(directory.path().join("db-lock")).unwrap();
-        lock.sync_all().unwrap();
-        lock.set_modified(std::time::UNIX_EPOCH).unwrap();
-        work();
-        assert_eq!(
-            lock.metadata().unwrap().modified().unwrap(),
-            std::time::UNIX_EPOCH
-        );
-    }
-
-    /// Regression test: LMDB's lock file was sparse. When a member opened a received snapshot on a
-    /// full disk, SIGBUS killed it.
-    #[test]
-    fn lock_file_is_allocated_before_it_is_mapped() {
-        use std::os::unix::fs::MetadataExt;
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("state.mdb");
-        let lock = directory.path().join("state.mdb-lock");
-        allocate_lock_file(&path).unwrap();
-        let before = std::fs::metadata(&lock).unwrap();
-        assert!(before.blocks() * 512 >= before.len(), "{before:?}");
-        drop(Lmdb::open(&path).unwrap());
-        assert_eq!(
-            std::fs::metadata(&lock).unwrap().len(),
-            before.len(),
-            "LMDB asks for no more"
-        );
     }
 }

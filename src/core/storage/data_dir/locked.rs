@@ -210,7 +210,7 @@ impl DataDir {
         }
         fs::rename(path, state_file(&self.root)).map_err(io_error(path))?;
         sync_dir(&self.states())?;
-        // Only LMDB's lock file is left under the old name.
+        // At most LMDB's lock file is left under the old name.
         self.remove_state_file(path);
         Ok(())
     }

@@ -23,9 +23,6 @@ use crate::writeback::Writeback;
 const DISK_FULL_BYTES: u64 = 16 * 1024 * 1024;
 
 /// LMDB's handle for a file, with the open read transactions.
-///
-/// Each new transaction changes LMDB's lock file, which the system then writes to the disk. So
-/// periodic work must use the idle read transactions, or an idle member would wear its disk.
 pub(super) struct Environment {
     pub env: Env<WithoutTls>,
     pub file: Arc<OpenFile>,
