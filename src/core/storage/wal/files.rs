@@ -15,6 +15,7 @@
 use std::{
     fs::File,
     io::{Error, ErrorKind, Read, Result, Seek, SeekFrom, Write},
+    ops::Range,
     path::{Path, PathBuf},
     sync::{
         Arc, OnceLock,
@@ -30,6 +31,14 @@ use super::{
     durable::{Mark, Marker},
     tail,
 };
+
+/// While writes are smaller on average, zeros are written ahead. See [`Writer::write_zeros`].
+const SMALL_WRITE_BYTES: usize = 16 * 1024;
+/// How many zeros are written at a time.
+const ZEROS_BYTES: u64 = 128 * 1024;
+/// They are written in single pages. Linux would cache a larger write in one piece, and count all of
+/// it as written at each later change.
+const PAGE_BYTES: u64 = 4096;
 
 type SystemHandle = <DefaultFileSystem as FileSystem>::Handle;
 type SystemReader = <DefaultFileSystem as FileSystem>::Reader;
@@ -205,8 +214,36 @@ pub(super) struct Writer {
     writer: SystemWriter,
     context: FileContext,
     at: u64,
+    /// The part of the preallocated space that has never been written.
+    unwritten: Range<u64>,
+    /// A moving average of the size of the writes.
+    write_bytes: usize,
     end: Arc<AtomicU64>,
     reported_size: Option<Arc<AtomicUsize>>,
+}
+
+impl Writer {
+    /// Fills the next part of the preallocated space with zeros, as PostgreSQL does for its log.
+    ///
+    /// The first write to a preallocated block changes the metadata of the file, so its sync also
+    /// commits the journal of the file system. That writes several blocks. For small writes it is
+    /// cheaper to write each block twice. The content of the file does not change.
+    fn write_zeros(&mut self) -> Result<()> {
+        let end = self
+            .unwritten
+            .end
+            .min((self.at + ZEROS_BYTES).next_multiple_of(PAGE_BYTES));
+        let mut at = self.at;
+        while at < end {
+            let next = end.min((at + 1).next_multiple_of(PAGE_BYTES));
+            self.writer
+                .write_all(&[0; PAGE_BYTES as usize][..(next - at) as usize])?;
+            at = next;
+        }
+        self.writer.seek(SeekFrom::Start(self.at))?;
+        self.unwritten.start = end;
+        Ok(())
+    }
 }
 
 impl FileSystem for LogFiles {
@@ -262,6 +299,8 @@ impl FileSystem for LogFiles {
             writer,
             context: handle.context.clone(),
             at: 0,
+            unwritten: 0..0,
+            write_bytes: 2 * SMALL_WRITE_BYTES,
             end,
             reported_size,
         })
@@ -334,6 +373,11 @@ impl Write for Writer {
         let written = self.context.record("writing", written)?;
         self.at += written as u64;
         self.end.store(self.at, Ordering::Release);
+        self.write_bytes = (7 * self.write_bytes + written) / 8;
+        if self.write_bytes < SMALL_WRITE_BYTES && self.unwritten.contains(&self.at) {
+            let filled = self.write_zeros();
+            self.context.record("writing", filled)?;
+        }
         Ok(written)
     }
 
@@ -359,6 +403,7 @@ impl WriteExt for Writer {
         self.context
             .record("cutting off the end of", self.writer.truncate(length))?;
         self.at = length as u64;
+        self.unwritten = 0..0;
         Ok(())
     }
 
@@ -368,6 +413,8 @@ impl WriteExt for Writer {
         if self.reported_size.is_some() {
             return Ok(());
         }
-        self.writer.allocate(offset, length)
+        self.writer.allocate(offset, length)?;
+        self.unwritten = offset as u64..(offset + length) as u64;
+        Ok(())
     }
 }

@@ -619,3 +619,16 @@ fn blocks_survive_cuts_replacements_and_restarts() {
         }
     }
 }
+
+/// Regression: each block of small writes cost a commit of the file system's journal.
+#[cfg(target_os = "linux")]
+#[test]
+fn space_ahead_of_small_writes_is_written() {
+    let directory = tempfile::tempdir().unwrap();
+    let log = EngineLog::open(directory.path()).unwrap();
+    append(&log, 1..=20, 1);
+    let file = fs::File::open(newest_file(directory.path())).unwrap();
+    // Space that is only preallocated counts as a hole.
+    let written = rustix::fs::seek(&file, rustix::fs::SeekFrom::Hole(0)).unwrap();
+    assert!(written > 128 << 10, "{written}");
+}
