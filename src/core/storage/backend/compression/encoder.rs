@@ -57,7 +57,8 @@ impl Encoder {
         Some(packed)
     }
 
-    /// Whether a record is large, and samples from all its parts shrink by less than a tenth.
+    /// Whether a record is large, and samples from all its parts shrink by less than a fifth. The
+    /// first sample alone may vanish, because dictionaries are trained on the beginnings of records.
     pub(super) fn looks_random(&mut self, record: &[u8]) -> bool {
         if record.len() < PROBED_BYTES_MIN {
             return false;
@@ -68,7 +69,7 @@ impl Encoder {
             .collect::<Vec<_>>()
             .concat();
         let frame = self.context.compress(&samples);
-        frame.is_ok_and(|frame| frame.len() > samples.len() / 10 * 9)
+        frame.is_ok_and(|frame| frame.len() > samples.len() / 5 * 4)
     }
 
     pub(super) fn stored_bytes(&mut self, records: &[Vec<u8>]) -> usize {

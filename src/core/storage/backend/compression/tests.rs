@@ -48,6 +48,8 @@ fn large_record_is_skipped_only_if_all_its_parts_are_random() {
     let mut record = vec![0; PROBED_BYTES_MIN];
     StdRng::seed_from_u64(1).fill(&mut record[..]);
     assert!(encoder.looks_random(&record));
+    record[..PROBED_BYTES_MIN / 16].fill(0);
+    assert!(encoder.looks_random(&record), "only its beginning shrinks");
     record[PROBED_BYTES_MIN / 2..].fill(0);
     assert!(encoder.pack(&record).is_some());
 }

@@ -12,7 +12,7 @@ use rustix::mm::{Advice, madvise};
 pub(super) const STEP_BYTES: usize = 128 << 10;
 const AHEAD_BYTES_MAX: usize = 2 << 20;
 /// The size of the blocks of [`read_around`].
-const AROUND_BYTES: usize = 512 << 10;
+const AROUND_BYTES: usize = 1 << 20;
 /// Records within this distance are neighbours. On a disk with 3,000 operations and 125 MB a
 /// second, one operation costs as much as 40 KiB.
 const GAP_BYTES_MAX: usize = 16 << 10;
