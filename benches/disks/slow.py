@@ -12,8 +12,8 @@ import lab
 
 OPERATIONS, BYTES = 3000, 125_000_000
 SIZES = "--key-size 48 --val-size 600"
-# Linux writes changed pages and its journal within this many seconds.
-WRITEBACK_SECONDS = int(Path("/proc/sys/vm/dirty_expire_centisecs").read_text()) / 100 + 10
+# Quorate flushes a change within this time. etcd needs 0.1 s.
+FLUSH_SECONDS = 32
 
 
 class Disk:
@@ -21,6 +21,7 @@ class Disk:
 
     def __init__(self, stack):
         folder = stack.enter_context(lab.scratch())
+        self.flush_seconds = 0
         self.path = folder / "disk"
         self.path.mkdir()
         lab.run("truncate", "-s", "16G", folder / "image")
@@ -53,6 +54,7 @@ class Disk:
 
     def written_bytes(self):
         """Returns the total, including what the server and the system still had to write."""
+        time.sleep(self.flush_seconds)
         total = None
         for _ in range(10):
             time.sleep(3)
@@ -82,7 +84,7 @@ def measure(args, disk, server, uncompressed):
 
     with lab.cluster(args.quorate, disk.throttled + server, disk.path) as [member]:
         before = disk.written_bytes()
-        time.sleep(WRITEBACK_SECONDS * args.scale)
+        time.sleep(10 * args.scale)
         yield "idle: bytes written", disk.written_bytes() - before
         yield "Kubernetes at full speed: bytes per write", bytes_per_write(disk, member, kubernetes)
 
@@ -126,6 +128,7 @@ def main():
     with contextlib.ExitStack() as stack:
         disk = Disk(stack)
         of_etcd = dict(measure(args, disk, [args.etcd], []))
+        disk.flush_seconds = FLUSH_SECONDS
         print("| load | etcd | Quorate | ratio |\n|---|--:|--:|--:|")
         for title, own in measure(args, disk, [args.quorate, "serve"], lab.UNCOMPRESSED):
             ratio = f"{own / of_etcd[title]:.2f}" if of_etcd[title] else ""
