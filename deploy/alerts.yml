@@ -43,7 +43,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} reaches member {{ $labels.To }} only through member {{ $labels.Via }}."
+          summary: "{{ $labels.instance }} reaches member {{ $labels.To }} only through the connections of member {{ $labels.Via }}."
 
       - alert: QuorateFrequentElections
         expr: increase(etcd_server_leader_changes_seen_total{job=~".*quorate.*"}[15m]) >= 4
@@ -73,6 +73,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow or stalled. The other members work around it."
+
+      - alert: QuorateDiskFull
+        expr: quorate_disk_usable_bytes{job=~".*quorate.*"} < 10e6
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full. The member refuses writes, or will stop."
 
       - alert: QuorateOverloaded
         expr: rate(quorate_writes_refused_total{job=~".*quorate.*"}[5m]) > 0

@@ -77,6 +77,8 @@ pub mod metadata {
     pub const DETOUR: &str = "quorate-detour";
     /// Present in a `Status` response while the member works around its slow disk.
     pub const SLOW_DISK: &str = "quorate-slow-disk";
+    /// Present in a `Status` response while the member's disk has only its reserve left.
+    pub const FULL_DISK: &str = "quorate-full-disk";
     /// The beginning of the error with which `EndEtcdMode` is refused until all members run
     /// Quorate.
     pub const NOT_ALL_QUORATE: &str = "quorate: etcd mode continues, because ";

@@ -2,7 +2,8 @@
 
 use crate::{
     common::{
-        Cluster, ServerCommand,
+        Cluster, Member, ServerCommand,
+        command::{output, quorate},
         faults::{
             disk::SmallDisks,
             plan::Class,
@@ -88,6 +89,36 @@ async fn full_disk_refuses_puts_until_keys_are_deleted() {
     compact_all(&mut clients).await;
     wait_until("there is space", async || {
         put_batch(&mut clients, batches).await
+    })
+    .await;
+}
+
+/// Regression: the member refused the writes of its clients, although the cluster did not need it.
+#[tokio::test]
+async fn member_with_a_full_disk_accepts_writes_while_the_others_are_a_quorum() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
+    let data_dir = cluster.members[0].data_dir.clone();
+    let disk = SmallDisks::mount(std::slice::from_ref(&data_dir), 96);
+    cluster.members[0].wrap_command(disk.command_prefix());
+    cluster.members.iter_mut().for_each(Member::start);
+    cluster.all_ready().await.unwrap();
+    let mut clients = cluster.clients().await;
+
+    disk.fill(&data_dir, 8 << 20).unwrap();
+    wait_until("status names the full disk", async || {
+        let status = output(&mut quorate(&cluster.endpoints(), &["status"])).await;
+        String::from_utf8_lossy(&status.stdout).contains("its disk is full")
+    })
+    .await;
+    wait_until("the member knows the space of the others", async || {
+        put_batch(&mut clients, 0).await
+    })
+    .await;
+
+    cluster.members[1].kill();
+    wait_until("the member protects the quorum", async || {
+        let written = txn(&mut clients, [put_op("small", "")]).await;
+        written.is_err_and(|status| status.message() == storage::NO_SPACE)
     })
     .await;
 }

@@ -4,7 +4,7 @@ use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_proto::{
     CANNOT_COMMIT,
     etcdserverpb::{Member, RangeRequest, StatusRequest},
-    metadata::{DETOUR, ETCD_MODE, QUORATE, SLOW_DISK},
+    metadata::{DETOUR, ETCD_MODE, FULL_DISK, QUORATE, SLOW_DISK},
 };
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Response};
@@ -100,6 +100,7 @@ pub(super) async fn probe_endpoint(
     let is_quorate = response.metadata().contains_key(QUORATE);
     let is_etcd_mode = response.metadata().contains_key(ETCD_MODE);
     let has_slow_disk = response.metadata().contains_key(SLOW_DISK);
+    let has_full_disk = response.metadata().contains_key(FULL_DISK);
     let detours = response.metadata().get_all(DETOUR).into_iter();
     let detours = detours
         .filter_map(|text| parse_detour(text.to_str().ok()?))
@@ -135,6 +136,7 @@ pub(super) async fn probe_endpoint(
             read_error,
             detours,
             has_slow_disk,
+            has_full_disk,
         },
     })
 }

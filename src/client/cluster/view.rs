@@ -64,10 +64,13 @@ pub struct MemberStatus {
     pub etcd_mode: Option<String>,
     /// Why it cannot serve linearizable reads, or writes.
     pub read_error: Option<String>,
-    /// The members to which its link is cut, each with the member that relays its calls.
+    /// The members to which its link is cut, each with the member that relays its calls. That is
+    /// the same member if only its own connections work.
     pub detours: BTreeMap<u64, u64>,
     /// Whether it works around its own disk, which is slow or stalled.
     pub has_slow_disk: bool,
+    /// Whether its disk has only the reserve left.
+    pub has_full_disk: bool,
 }
 
 impl MemberStatus {
@@ -224,8 +227,16 @@ impl View {
             self.get(id)
                 .map_or_else(|| format!("{id:x}"), MemberView::title)
         };
-        let describe =
-            |(&to, &via)| format!("its link to {} is cut; {} relays", title(to), title(via));
+        let describe = |(&to, &via)| {
+            if via == to {
+                format!(
+                    "it cannot connect to {}, and uses that member's connections",
+                    title(to)
+                )
+            } else {
+                format!("its link to {} is cut; {} relays", title(to), title(via))
+            }
+        };
         let status = member.status().into_iter();
         status
             .flat_map(|status| &status.detours)
@@ -238,6 +249,9 @@ impl View {
         let mut faults = self.detours(member);
         if member.status().is_some_and(|status| status.has_slow_disk) {
             faults.push("its disk is slow or stalled".to_owned());
+        }
+        if member.status().is_some_and(|status| status.has_full_disk) {
+            faults.push("its disk is full".to_owned());
         }
         faults
     }

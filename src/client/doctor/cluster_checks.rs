@@ -180,7 +180,7 @@ fn unhealthy_member(view: &View, member: &MemberView) -> Option<Finding> {
 
 /// Reports each cut link of `member` that is routed around.
 fn detours(view: &View, member: &MemberView) -> impl Iterator<Item = Finding> {
-    let remedy = "Repair the network between the two members. Do not stop the relay until then.";
+    let remedy = "Repair the network between the two members. Do not stop a relay until then.";
     view.detours(member).into_iter().map(move |detour| {
         Verdict::ok(detour)
             .warning(remedy)

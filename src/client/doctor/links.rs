@@ -49,7 +49,12 @@ pub(crate) fn slowest(member: &Facts) -> Option<(u64, f64)> {
 /// Whether a member's own link to a peer works, or `None` without metrics.
 fn reaches(member: &Facts, peer: u64) -> Option<bool> {
     // The metrics describe the route through the relay then.
-    if member.status.detours.contains_key(&peer) {
+    if member
+        .status
+        .detours
+        .get(&peer)
+        .is_some_and(|via| *via != peer)
+    {
         return Some(false);
     }
     if member.metrics.is_empty() {

@@ -110,7 +110,7 @@ fn space(member: &Facts) -> Option<Verdict> {
     .critical_if(
         usable.is_some_and(|usable| usable < USABLE_BYTES_MIN),
         "Free space or inodes on the disk now, and check that the data directory exists. The \
-         member refuses writes.",
+         member refuses writes, or will stop.",
     )
     .critical_if(share >= 0.95, shrink)
     .warning_if(

@@ -245,12 +245,12 @@ impl Peer for PeerService {
         &self,
         request: Request<Streaming<wire::Ping>>,
     ) -> Result<Response<Self::ProbeStream>, Status> {
-        self.admit(request.metadata())?;
+        let from = self.admit(request.metadata())?;
         let router = Arc::clone(&self.outbox()?.router);
         let pings = request
             .into_inner()
             .take_until(stopped(self.stopping.clone()));
-        let pongs = pings.map_ok(move |ping| router.respond(ping));
+        let pongs = pings.map_ok(move |ping| router.respond(from, ping));
         Ok(Response::new(pongs.boxed()))
     }
 

@@ -208,6 +208,7 @@ impl Assembly {
             shared_reads: SharedReads::default(),
             shared_renewals: SharedReads::default(),
             reserved_space: 0.into(),
+            quorum_space: None.into(),
             on_fault,
         });
         let inbound = Arc::new(PeerHandler {

@@ -11,6 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use crossbeam_utils::atomic::AtomicCell;
 use prost::Message;
 use quorate_proto::etcdserverpb::{ResponseHeader, alarm_request::AlarmAction};
 use quorate_state::{
@@ -123,6 +124,8 @@ pub struct ServerParts {
     pub shared_renewals: SharedReads<Result<u64, Unavailable>>,
     /// Bytes of the writes that have passed the check for space, and are not applied yet.
     pub reserved_space: AtomicU64,
+    /// Bytes of new data for which a quorum of disks has space. `None` if no other voter reports it.
+    pub quorum_space: AtomicCell<Option<u64>>,
     /// Set when the other members have removed this one. It stops then.
     pub removed: Arc<AtomicBool>,
     /// Stops this member, with the reason for the log.

@@ -68,7 +68,7 @@ pub(crate) use self::{
         auto_compaction::run_auto_compaction,
         defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError},
         flush_signal::FlushSignal,
-        space::{run_nospace_recovery, run_space_warnings},
+        space::{run_nospace_recovery, run_space_warnings, space_of_quorum},
     },
     members::{changes::ChangeError, publishing::agree_on_origin, removal::OnRemoved},
     metrics::stages::{Stage, Stages},

@@ -117,6 +117,7 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
         shared_reads: Default::default(),
         shared_renewals: Default::default(),
         reserved_space: 0.into(),
+        quorum_space: None.into(),
         metrics: Arc::new(Metrics::new(&[], false)),
         clock,
     }

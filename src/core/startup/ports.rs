@@ -67,9 +67,14 @@ impl ServingPorts {
         all_ended(&mut self.clients).await;
     }
 
+    /// Begins to close the connections of other members.
+    pub(crate) fn close_peers(&self) {
+        self.close_peers.cancel();
+    }
+
     /// Closes the connections of other members and waits for their listeners.
     pub(crate) async fn end_peers(mut self) {
-        self.close_peers.cancel();
+        self.close_peers();
         all_ended(&mut self.peers).await;
     }
 }

@@ -243,6 +243,11 @@ fn shut_down(
     // Watch streams end at once, so that open connections do not wait for them. Meanwhile
     // leadership is handed over.
     member.begin_stop();
+    if !member.is_healthy() {
+        // Consensus has ended. The others replace a member at once if it has no connections left.
+        serving.close_peers();
+        member.server().transport.set_peers(Vec::new());
+    }
     jobs.block_on(async {
         if timeout(REQUESTS_GRACE, serving.clients_ended())
             .await

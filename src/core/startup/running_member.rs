@@ -344,7 +344,7 @@ impl RunningMember {
         self.server.node.stop(self.is_healthy());
     }
 
-    fn is_healthy(&self) -> bool {
+    pub(crate) fn is_healthy(&self) -> bool {
         self.faults.first.lock().is_none()
     }
 

@@ -15,13 +15,15 @@ use crate::{
     server::{
         ServerHandle,
         corruption::{Comparison, exclusion},
-        run_nospace_recovery, run_pin_expiry, run_space_warnings,
+        run_nospace_recovery, run_pin_expiry, run_space_warnings, space_of_quorum,
     },
 };
 
 /// How often the member checks whether a CORRUPT alarm names it, and whether its peers have
 /// changed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// Checks to skip after an attempt to transfer leadership, because writes wait during each attempt.
+const CHECKS_BETWEEN_TRANSFERS: u32 = 100;
 
 /// Checks a member that has caught up, and starts its jobs.
 ///
@@ -41,7 +43,7 @@ pub(crate) async fn start(
 
     let comparison = Comparison {
         server: server.clone(),
-        link: outbox,
+        link: outbox.clone(),
     };
     let has_old_data = is_restart || server.state.is_etcd_mode();
     let compares_hashes = config.hash_check_interval.is_some() && !saved.peers.is_empty();
@@ -64,6 +66,7 @@ pub(crate) async fn start(
     if config.auto_disarm_nospace {
         spawn_task(run_nospace_recovery(server.clone()));
     }
+    spawn_task(follow_peers(server.clone(), outbox));
     spawn_task(run_pin_expiry(server.clone()));
     spawn_task(run_space_warnings(server.clone()));
     spawn_task(follow_cluster(
@@ -72,6 +75,59 @@ pub(crate) async fn start(
         saved,
     ));
     Ok(())
+}
+
+/// Acts on what the pings show: the space on the disks, and a leader to which no voter can connect.
+async fn follow_peers(server: ServerHandle, outbox: Arc<Outbox>) {
+    let mut checks_until_transfer = 0_u32;
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let own = server.identity.member_id;
+        let mut others: Vec<_> = server
+            .state
+            .members
+            .read()
+            .voters()
+            .map(|voter| voter.id)
+            .collect();
+        others.retain(|id| *id != own);
+        share_disk_space(&server, &outbox, &others);
+
+        // Followers renew leases over their own connections to the leader.
+        checks_until_transfer = checks_until_transfer.saturating_sub(1);
+        let may_transfer = checks_until_transfer == 0 && server.is_leader() && others.len() > 1;
+        if may_transfer && outbox.router.is_unreachable_for(&others) {
+            tracing::warn!("no other voter can connect to this leader; transferring leadership");
+            server.node.hand_over();
+            checks_until_transfer = CHECKS_BETWEEN_TRANSFERS;
+        }
+    }
+}
+
+/// Reports this member's disk space to the `others`, and updates the space of the quorum.
+fn share_disk_space(server: &ServerHandle, outbox: &Outbox, others: &[u64]) {
+    let own = server.flush.usable_bytes();
+    outbox.router.set_usable_bytes(own);
+    let runs = |id| {
+        // Members of etcd are not pinged.
+        if server.transport.runs_etcd(id) {
+            server.transport.active_since(id).is_some()
+        } else {
+            outbox.router.is_reached(id)
+        }
+    };
+    let reports: Vec<_> = others
+        .iter()
+        .filter(|id| runs(**id))
+        .map(|id| outbox.router.usable_bytes_of(*id))
+        .collect();
+    if reports.iter().all(Option::is_none) {
+        return server.quorum_space.store(None);
+    }
+    // A voter that reports nothing, such as one that runs etcd, probably has a disk like this one.
+    let usable = reports.iter().map(|report| report.unwrap_or(own));
+    let space = space_of_quorum(usable.chain([own]).collect(), others.len() + 1);
+    server.quorum_space.store(space);
 }
 
 /// Saves the peers when they change, removes etcd's files when etcd mode has ended, and stops the

@@ -102,6 +102,50 @@ async fn follower_serves_through_each_cut(mut scenario: Scenario<'_>) {
     scenario.finish().await;
 }
 
+/// Regression: such a leader stayed. Its followers could not renew leases, and nothing was reported.
+#[test]
+fn leader_to_which_no_voter_can_connect_hands_over() {
+    let network = TestNetwork::new(3);
+    network.run(async || {
+        let firewall = Rule {
+            refuses_peers: true,
+            ..Rule::default()
+        };
+        network.set_rule(firewall, |_, to| to == 2);
+        let scenario = Scenario::start_by_address(&network, 3, &[STEADY_LEADER]).await;
+        let id = scenario.ids[2];
+        wait_for_status(&format!("it cannot connect to m3 ({id:x})")).await;
+        scenario.lead(2).await;
+        wait_until("m3 hands over", async || scenario.leader().await != 2).await;
+        scenario.finish().await;
+    });
+}
+
+/// Regression: the request waited for 7 s, which is too late to renew a short lease elsewhere.
+#[test]
+fn follower_that_can_connect_to_no_voter_refuses_requests_for_the_leader() {
+    let network = TestNetwork::new(3);
+    network.run(async || {
+        let mut scenario = Scenario::start_by_address(&network, 3, &[STEADY_LEADER]).await;
+        scenario.stop_load();
+        scenario.lead(0).await;
+        let firewall = Rule {
+            refuses_peers: true,
+            ..Rule::default()
+        };
+        network.set_rule(firewall, |from, _| from == 2);
+        scenario.cluster.members[2].kill();
+        scenario.restart(2);
+        for to in ["m1", "m2"] {
+            wait_for_status(&format!("it cannot connect to {to}")).await;
+        }
+        let request = LeaseTimeToLiveRequest { id: 1, keys: false };
+        let mut follower = Clients::to(&endpoint(2)).await;
+        let refused = follower.lease.lease_time_to_live(request).await;
+        assert_eq!(refused.unwrap_err().message(), "etcdserver: no leader");
+    });
+}
+
 #[test]
 fn cut_link_is_routed_around() {
     let network = TestNetwork::new(3);

@@ -84,7 +84,11 @@ fn reserve(
     let charged = server.flush.disk_sizes().charged;
     let quota_used = charged.saturating_sub(uncounted as u64);
     let quota_left = server.limits.space_quota().saturating_sub(quota_used);
-    let disk_left = server.flush.usable_bytes() / DISK_BYTES_PER_BYTE;
+    let usable = server
+        .quorum_space
+        .load()
+        .unwrap_or(server.flush.usable_bytes());
+    let disk_left = usable / DISK_BYTES_PER_BYTE;
     let flush_may_fill_quota = cost + of_others + in_memory * QUOTA_BYTES_PER_BYTE >= quota_left;
     let flush_may_fill_disk = cost + of_others + in_memory >= disk_left;
 

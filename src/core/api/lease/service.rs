@@ -26,7 +26,7 @@ use crate::{
         space_quota::{LEASE_COST_BYTES, check_space},
     },
     config::limits,
-    peer::LeaderLink,
+    peer::{Detour, LeaderLink},
     security::{audit::Change, users::Caller},
     server::{
         ServerHandle, Unavailable,
@@ -299,7 +299,10 @@ impl LeaseService {
             }
             // A member that is cut off fails early, so that its client can renew at another one.
             let is_cut_off = leader == 0 && self.server.node.status().is_cut_off;
-            if is_cut_off || self.server.clock.now() >= deadline {
+            if is_cut_off || self.connects_to_no_voter() {
+                return Err(ApiError::NoLeader.into());
+            }
+            if self.server.clock.now() >= deadline {
                 let leader = self.server.node.status().leader;
                 let error = if leader == 0 {
                     ApiError::NoLeader
@@ -310,6 +313,16 @@ impl LeaseService {
             }
             self.server.clock.sleep(LEADER_POLL).await;
         }
+    }
+
+    /// Whether this follower has only the connections that others have made, which carry no calls.
+    fn connects_to_no_voter(&self) -> bool {
+        let detours = self.server.transport.detours();
+        let is_one_way = |id| detours.contains(&Detour { to: id, via: id });
+        let own = self.server.identity.member_id;
+        let members = self.server.state.members.read();
+        let mut others = members.voters().filter(|voter| voter.id != own);
+        !detours.is_empty() && !self.server.is_leader() && others.all(|voter| is_one_way(voter.id))
     }
 }
 

@@ -177,6 +177,12 @@ impl maintenance_server::Maintenance for MaintenanceService {
                 MetadataValue::from_static("1"),
             );
         }
+        if self.server.flush.usable_bytes() == 0 {
+            response.metadata_mut().insert(
+                quorate_proto::metadata::FULL_DISK,
+                MetadataValue::from_static("1"),
+            );
+        }
         for detour in self.server.transport.detours() {
             let text = format!("{:x} via {:x}", detour.to, detour.via);
             response.metadata_mut().append(

@@ -129,6 +129,7 @@ async fn run_quorate_link(
         on_connected(peer, stream, &dialled, inbound);
         let connected = tokio::select! {
             reason = serve_stream(peer, stream, &dialled, &mut responses, inbound) => return reason,
+            () = peer.became_one_way.notified() => return "the peer does not respond".to_owned(),
             connected = connect_over_next_route(peer, stream, dialled.via) => connected,
         };
         dialled = match connected {

@@ -41,7 +41,7 @@ pub(crate) struct Outbox {
     pub(in crate::peer) dialer: Dialer,
     inbound: Arc<dyn Inbound>,
     pub(in crate::peer) source: Arc<dyn SnapshotSource>,
-    pub(in crate::peer) router: Arc<Router>,
+    pub(crate) router: Arc<Router>,
     runtime: Handle,
     /// The URLs at which this member can be reached.
     own_urls: Arc<[String]>,

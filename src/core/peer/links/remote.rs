@@ -53,6 +53,9 @@ pub(crate) struct Peer {
     /// The route that the links should take. `None` is the direct one.
     relay: watch::Sender<Option<Relay>>,
     is_rejected: AtomicBool,
+    is_one_way: AtomicBool,
+    /// Notified when it is found that only the peer's connections work.
+    pub(super) became_one_way: Notify,
     /// The server version that the peer last reported.
     pub version: ArcSwapOption<String>,
     /// Set if the peer ran etcd when it last answered.
@@ -82,6 +85,8 @@ impl Peer {
             direct_channel: ArcSwapOption::empty(),
             relay: watch::Sender::new(None),
             is_rejected: AtomicBool::new(false),
+            is_one_way: AtomicBool::new(false),
+            became_one_way: Notify::new(),
             version: ArcSwapOption::empty(),
             etcd: ArcSwapOption::empty(),
             etcd_streams: Streams::default(),
@@ -116,6 +121,15 @@ impl Peer {
     /// Makes the links move to another route.
     pub(crate) fn set_relay(&self, relay: Option<Relay>) {
         self.relay.send_replace(relay);
+    }
+
+    /// Sets whether only the peer's connections work. When that begins, the links close theirs, so
+    /// that the return streams take the messages.
+    pub(crate) fn set_one_way(&self, is_one_way: bool) {
+        let was_one_way = self.is_one_way.swap(is_one_way, Ordering::Relaxed);
+        if is_one_way && !was_one_way {
+            self.became_one_way.notify_waiters();
+        }
     }
 
     /// Completes when [`Peer::via`] differs from `via`.

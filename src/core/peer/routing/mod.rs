@@ -14,6 +14,8 @@
 //! 4. The relay passes on whole gRPC calls without decoding them: [`relay`]. So messages, snapshots
 //!    and calls to the leader all work. The two ends still compare their data directories, and
 //!    HTTP/2 still limits the bytes in flight.
+//! 5. Without a relay, a link may still work in one direction. The links then give up their own
+//!    connections, and use those of the peer.
 //!
 //! Members of etcd are not pinged. So they are neither relays nor reached through one.
 

@@ -66,9 +66,31 @@ impl Router {
         self.state.lock().routes.is_link_cut(one, other)
     }
 
-    /// See [`Routes::respond`].
-    pub(crate) fn respond(&self, ping: wire::Ping) -> wire::Pong {
-        self.state.lock().routes.respond(ping)
+    /// See [`Routes::usable_bytes`].
+    pub(crate) fn set_usable_bytes(&self, bytes: u64) {
+        self.state.lock().routes.usable_bytes = Some(bytes);
+    }
+
+    /// See [`Routes::usable_bytes_of`].
+    pub(crate) fn usable_bytes_of(&self, peer: u64) -> Option<u64> {
+        self.state.lock().routes.usable_bytes_of(peer)
+    }
+
+    /// See [`Routes::is_reached`].
+    pub(crate) fn is_reached(&self, peer: u64) -> bool {
+        self.state.lock().routes.is_reached(peer)
+    }
+
+    /// See [`Routes::is_unreachable_for`].
+    pub(crate) fn is_unreachable_for(&self, peers: &[u64]) -> bool {
+        self.state.lock().routes.is_unreachable_for(peers)
+    }
+
+    /// Records a ping, and returns its response.
+    pub(crate) fn respond(&self, from: u64, ping: wire::Ping) -> wire::Pong {
+        let routes = &mut self.state.lock().routes;
+        routes.on_ping(from);
+        routes.respond(ping)
     }
 
     pub(super) fn on_response(&self, from: u64, pong: &wire::Pong) {
@@ -106,6 +128,7 @@ impl State {
     /// Notifies the links whose route has changed.
     fn publish(&self) {
         for peer in self.peers.values() {
+            peer.set_one_way(self.routes.is_one_way(peer.id));
             let via = self.routes.relay(peer.id);
             if via == peer.via() {
                 continue;

@@ -24,14 +24,24 @@ const FORGET_TICKS: u64 = 600;
 /// A detour is reported to operators if the direct link is silent at this age of the detour, or
 /// later.
 const REPORT_TICKS: u64 = 5;
+/// A peer that can connect to this member sends a ping within these ticks and round trips.
+const CONNECT_TICKS: u64 = 10;
+const CONNECT_ROUND_TRIPS: u64 = 10;
 
 /// A cut link that is being routed around.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Detour {
     /// The member that cannot be reached directly.
     pub to: u64,
-    /// The relay.
+    /// The relay. It equals `to` if the messages use the connections which that member has made.
     pub via: u64,
+}
+
+impl Detour {
+    /// Whether a third member carries the messages.
+    pub fn has_relay(&self) -> bool {
+        self.via != self.to
+    }
 }
 
 /// The routes from one member to its peers.
@@ -39,6 +49,8 @@ pub struct Detour {
 pub struct Routes {
     now: u64,
     links: BTreeMap<u64, Link>,
+    /// The space for new data on this member's disk, which its responses report.
+    pub usable_bytes: Option<u64>,
 }
 
 /// The direct link to one peer. All times are ticks.
@@ -61,6 +73,16 @@ struct Link {
     lost_relays: u32,
     /// The members that the peer reaches only through a relay, according to its last response.
     peer_detours: Vec<u64>,
+    /// The space for new data on the peer's disk, likewise.
+    peer_usable_bytes: Option<u64>,
+    /// When the peer's last ping arrived.
+    pinged_at: u64,
+    /// For how long its pings have arrived, while ours had no response and no relay was found.
+    one_way_ticks: u64,
+    /// Recent times at which the link became one-way.
+    one_way_count: u32,
+    /// Whether only the connections that the peer makes work.
+    is_one_way: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -79,6 +101,7 @@ impl Routes {
         for &id in peers {
             let link = self.links.entry(id).or_insert(Link {
                 heard_at: self.now,
+                pinged_at: self.now,
                 round_trip: FIRST_ROUND_TRIP_TICKS,
                 ..Link::default()
             });
@@ -98,8 +121,16 @@ impl Routes {
         self.now += 1;
         for link in self.links.values_mut() {
             link.tick(self.now);
+            link.check_direction(self.now);
         }
         wire::Ping { tick: self.now }
+    }
+
+    /// Records that a ping has arrived.
+    pub fn on_ping(&mut self, from: u64) {
+        if let Some(link) = self.links.get_mut(&from) {
+            link.pinged_at = self.now;
+        }
     }
 
     /// Returns the response to another member's ping.
@@ -116,6 +147,7 @@ impl Routes {
             tick: ping.tick,
             hears: offered.map(|(id, _)| *id).collect(),
             relayed: relayed.map(|(id, _)| *id).collect(),
+            usable_bytes: self.usable_bytes,
         }
     }
 
@@ -129,6 +161,7 @@ impl Routes {
         sender.round_trip = now.saturating_sub(pong.tick);
         sender.works_since.get_or_insert(now);
         sender.peer_detours.clone_from(&pong.relayed);
+        sender.peer_usable_bytes = pong.usable_bytes;
         let patience = sender.patience();
 
         for (id, link) in &mut self.links {
@@ -171,7 +204,10 @@ impl Routes {
     /// Returns the detours that operators should see, which excludes false alarms.
     pub fn detours(&self) -> Vec<Detour> {
         let reported = self.links.iter().filter_map(|(&to, link)| {
-            let via = link.relay.filter(|relay| relay.is_reported)?.id;
+            let relay = link.relay.filter(|relay| relay.is_reported);
+            let via = relay
+                .map(|relay| relay.id)
+                .or(link.is_one_way.then_some(to))?;
             Some(Detour { to, via })
         });
         reported.collect()
@@ -184,6 +220,35 @@ impl Routes {
             link.is_some_and(|link| !link.is_silent(self.now) && link.peer_detours.contains(&to))
         };
         reports(one, other) || reports(other, one)
+    }
+
+    /// Returns the space for new data that a peer has reported in the last minute, in bytes.
+    pub fn usable_bytes_of(&self, peer: u64) -> Option<u64> {
+        let link = self.links.get(&peer)?;
+        // With a single peer there are no pings, and the time stands still.
+        let is_recent = self.links.len() > 1 && self.now < link.heard_at + FORGET_TICKS;
+        link.peer_usable_bytes.filter(|_| is_recent)
+    }
+
+    /// Returns whether a peer runs and is reached in some way. A short silence does not count.
+    pub fn is_reached(&self, peer: u64) -> bool {
+        self.links.get(&peer).is_some_and(|link| {
+            let last_sign = link.heard_at.max(link.pinged_at);
+            self.now < last_sign + 2 * link.patience() || link.relay.is_some()
+        })
+    }
+
+    /// Returns whether only the connections that this peer makes work.
+    pub fn is_one_way(&self, peer: u64) -> bool {
+        self.links.get(&peer).is_some_and(|link| link.is_one_way)
+    }
+
+    /// Returns whether none of these peers can connect to this member, although one of them responds.
+    pub fn is_unreachable_for(&self, peers: &[u64]) -> bool {
+        let links = || peers.iter().filter_map(|id| self.links.get(id));
+        let patience = |link: &Link| CONNECT_TICKS + CONNECT_ROUND_TRIPS * link.round_trip;
+        links().all(|link| self.now >= link.pinged_at + patience(link))
+            && links().any(|link| link.has_worked_for(patience(link), self.now))
     }
 }
 
@@ -199,6 +264,25 @@ impl Link {
 
     fn has_worked_for(&self, ticks: u64, now: u64) -> bool {
         self.works_since.is_some_and(|since| now >= since + ticks)
+    }
+
+    /// Finds out whether the link is one-way. A relay is better, so it gets the time to be found.
+    fn check_direction(&mut self, now: u64) {
+        if self.has_worked_for(FORGET_TICKS, now) {
+            self.one_way_count = 0;
+        }
+        let is_recent = |tick| now < tick + SILENCE_TICKS;
+        if is_recent(self.heard_at) || !is_recent(self.pinged_at) || self.relay.is_some() {
+            self.one_way_ticks = 0;
+            self.is_one_way = false;
+        } else if !self.is_one_way {
+            self.one_way_ticks += 1;
+            // Like a change of route, this repeats the entries in flight. So the wait doubles too.
+            if self.one_way_ticks > doubled(self.patience(), self.one_way_count) {
+                self.is_one_way = true;
+                self.one_way_count += 1;
+            }
+        }
     }
 
     fn tick(&mut self, now: u64) {

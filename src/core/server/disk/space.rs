@@ -7,12 +7,12 @@
 //! | limit | effect | ends |
 //! |---|---|---|
 //! | space quota | NOSPACE alarm: all members refuse new data | when a tenth of it is free |
-//! | disk | this member refuses new data; other members may have more space | as soon as there is space |
+//! | disk | new data is refused unless a quorum of disks has space for it | as soon as there is space |
 
-use std::time::Duration;
+use std::{cmp::Reverse, time::Duration};
 
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
-use quorate_state::{alarm::AlarmKind, mvcc::KeptDeletes};
+use quorate_state::{alarm::AlarmKind, membership::quorum, mvcc::KeptDeletes};
 use quorate_storage::backend::{BackendError, Sizes};
 
 use crate::server::handle::ServerHandle;
@@ -60,6 +60,16 @@ pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, Back
     Ok(estimate.min(server.limits.space_quota() as usize))
 }
 
+/// Returns the bytes of new data for which a quorum of `voters` has space. `usable` has those bytes
+/// for each voter that runs.
+///
+/// The cluster can lose the members with less. A refusal at such a member would not even save it,
+/// because it must also store the writes that the others accept.
+pub(crate) fn space_of_quorum(mut usable: Vec<u64>, voters: usize) -> Option<u64> {
+    usable.sort_by_key(|bytes| Reverse(*bytes));
+    usable.into_iter().take(quorum(voters)).next_back()
+}
+
 /// Logs a warning every few minutes while space is short. It never returns.
 pub(crate) async fn run_space_warnings(server: ServerHandle) {
     loop {
@@ -82,8 +92,7 @@ pub(crate) async fn run_space_warnings(server: ServerHandle) {
             tracing::warn!(
                 in_use,
                 usable,
-                "the disk is nearly full; this member refuses new data when no usable bytes are \
-                 left"
+                "the disk is nearly full; free space, or this member will refuse new data or stop"
             );
         } else {
             continue;
@@ -149,4 +158,17 @@ fn alarms_to_check(server: &ServerHandle) -> Vec<u64> {
     };
     ids.retain(|id| *id == server.identity.member_id || (server.is_leader() && is_absent(*id)));
     ids
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn space_is_that_of_the_fullest_disk_that_the_quorum_needs() {
+        assert_eq!(space_of_quorum(vec![0, 70, 50], 3), Some(50));
+        assert_eq!(space_of_quorum(vec![70, 0, 0], 3), Some(0));
+        assert_eq!(space_of_quorum(vec![70, 0], 3), Some(0));
+        assert_eq!(space_of_quorum(vec![70], 3), Some(70));
+    }
 }

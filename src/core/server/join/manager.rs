@@ -22,7 +22,10 @@ use super::{
     },
 };
 use crate::{
-    peer::join::{KnownMember, MemberReport, Query, Report, Standing, Stopping},
+    peer::{
+        Detour,
+        join::{KnownMember, MemberReport, Query, Report, Standing, Stopping},
+    },
     server::{
         handle::ServerHandle,
         members::changes::{ChangeError, change_members, promote_member_here},
@@ -278,7 +281,8 @@ impl Manager {
         };
         // A member whose log has failed is about to stop. It must not rank as a survivor.
         let last = self.log.state().map(|log| log.last).unwrap_or_default();
-        let detours = server.transport.detours();
+        let mut detours = server.transport.detours();
+        detours.retain(Detour::has_relay);
         let state = self.state.lock();
         let report = MemberReport {
             cluster_id: server.identity.cluster_id,

@@ -165,7 +165,9 @@ fn connected(server: &ServerHandle, members: &[u64]) -> usize {
 /// Returns whether this member reaches `id` only through a relay.
 fn is_relayed(server: &ServerHandle, id: u64) -> bool {
     let detours = server.transport.detours();
-    detours.iter().any(|detour| detour.to == id)
+    detours
+        .iter()
+        .any(|detour| detour.to == id && detour.has_relay())
 }
 
 /// Transfers leadership away from `id` if it leads. Returns `false` if no other member took

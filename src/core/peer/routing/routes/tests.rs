@@ -35,6 +35,19 @@ impl Network {
         routes.len() - 1
     }
 
+    /// Runs while the first member of each pair cannot connect to the second.
+    fn run_one_way(&mut self, ticks: u64, blocked: &[(usize, usize)]) {
+        let size = self.0.len();
+        for from in (0..ticks).flat_map(|_| 0..size) {
+            let ping = self.0[from].tick();
+            for to in (0..size).filter(|to| *to != from && !blocked.contains(&(from, *to))) {
+                self.0[to].on_ping(from as u64);
+                let pong = self.0[to].respond(ping);
+                self.0[from].on_response(to as u64, &pong);
+            }
+        }
+    }
+
     fn route(&self) -> Option<u64> {
         self.0[0].relay(1)
     }
@@ -156,4 +169,52 @@ fn long_round_trips_delay_the_alarm() {
     network.0[0].on_response(1, &late);
     assert_eq!(network.run(10, &[(0, 1)]), 0);
     assert_eq!(network.run(1, &[(0, 1)]), 1);
+}
+
+/// Regression: such a member waited 7 s for its dead connections, and its clients' writes failed.
+#[test]
+fn link_without_a_relay_is_one_way_while_only_the_pings_of_the_peer_arrive() {
+    let mut network = Network::healthy(3);
+    network.run_one_way(50, &[(0, 1)]);
+    assert_eq!(network.0[0].detours(), [Detour { to: 1, via: 2 }]);
+    network.run_one_way(50, &[]);
+
+    let blocked = [(0, 1), (0, 2)];
+    network.run_one_way(5, &blocked);
+    assert!(!network.0[0].is_one_way(1));
+    network.run_one_way(1, &blocked);
+    let one_way = [1, 2].map(|to| Detour { to, via: to });
+    assert_eq!(network.0[0].detours(), one_way);
+    network.run_one_way(2, &[]);
+    assert_eq!(network.0[0].detours(), []);
+
+    network.run(50, &blocked);
+    assert_eq!(network.0[0].detours(), []);
+}
+
+/// Regression: such a leader stayed, and the leases that were renewed at its followers expired.
+#[test]
+fn member_is_unreachable_only_if_no_peer_can_connect_and_one_responds() {
+    let is_unreachable = |blocked: &[(usize, usize)]| {
+        let mut network = Network::healthy(3);
+        network.run_one_way(5, &[]);
+        network.run_one_way(11, blocked);
+        network.0[0].is_unreachable_for(&[1, 2])
+    };
+    assert!(is_unreachable(&[(1, 0), (2, 0)]));
+    assert!(!is_unreachable(&[(1, 0)]));
+    assert!(!is_unreachable(&[(1, 0), (2, 0), (0, 1), (0, 2)]));
+}
+
+/// Regression: the disk of a frozen member counted for seconds, and that of one that reconnected did not.
+#[test]
+fn peer_is_reached_until_it_has_been_silent_for_all() {
+    let mut network = Network::healthy(3);
+    network.run(50, &[(0, 1)]);
+    assert!(network.0[0].is_reached(1));
+    network.run(50, &[]);
+    network.run(5, &[(0, 1), (2, 1)]);
+    assert!(network.0[0].is_reached(1));
+    network.run(1, &[(0, 1), (2, 1)]);
+    assert!(!network.0[0].is_reached(1));
 }
