@@ -6,8 +6,8 @@
 //! - its small rows, with the applied index;
 //! - one slice of the sweep, which deletes compacted records.
 //!
-//! The raft log may be cut only below a completed flush. Between flushes, the thread packs records
-//! and runs defragmentations ([`defragmenting`]).
+//! The raft log may be cut only below a completed flush. Between flushes, the thread sweeps
+//! further slices ([`sweeping`]), packs records and runs defragmentations ([`defragmenting`]).
 //!
 //! **Long read transactions.** A commit copies the pages it changes. Old pages are reused only when
 //! no read transaction needs them. While an old one is open, for example to send a snapshot, each
@@ -16,6 +16,7 @@
 
 mod defragmenting;
 mod measurements;
+mod sweeping;
 #[cfg(test)]
 mod tests;
 
@@ -54,6 +55,8 @@ const GROWTH_PART: u64 = 8;
 const RECORDS_PER_PLAN: usize = 500_000;
 /// A defragmentation runs for this time between two flushes, or for as long as the last flush took.
 const DEFRAGMENT_TURN_MIN: Duration = Duration::from_millis(500);
+/// A sweep or packing runs for this time between two flushes, unless one is requested.
+const MAINTENANCE_TURN: Duration = Duration::from_secs(4);
 /// Rows deleted in one slice of the sweep. Each may copy a page, so small slices keep the file
 /// small. They grow with the writes, so that the sweep keeps up, but only to a part of the file.
 const SWEEP_ROWS_MIN: usize = 500;
@@ -142,12 +145,14 @@ impl Flusher {
         loop {
             let stopping = self.signal.is_stopped();
             let began = self.clock.now();
-            let has_more_to_sweep = self.flush(&mut on_disk)?;
+            self.flush(&mut on_disk)?;
             if stopping {
                 return Ok(());
             }
 
             let flush_time = self.clock.now() - began;
+            self.continue_sweep(&mut on_disk)?;
+            let has_more_to_sweep = self.slice(&on_disk).is_some();
             let is_defragmenting = self.defragment_for(DEFRAGMENT_TURN_MIN.max(flush_time))?;
             let mut has_work = has_more_to_sweep || is_defragmenting;
             if !has_work {

@@ -169,6 +169,11 @@ impl SweepProgress {
         })
     }
 
+    /// Whether [`Self::rows`] would continue an earlier plan for this slice.
+    pub(super) fn has_plan(&self, slice: Slice) -> bool {
+        matches!(*self.plan.lock(), Some((replaced, _)) if replaced == slice.replaced)
+    }
+
     /// Returns the rows to delete for a slice of `state`, in about `pages_max` pages at most.
     /// Without a remaining plan, it plans up to `records_max` records ahead.
     ///

@@ -2,7 +2,7 @@
 //!
 //! Each entry of the index knows from which revision on it is not needed, and the summaries lead to
 //! these entries. So a sweep reads no record, and only the nodes that it changes. A sweep changes
-//! no result, so each member sweeps at its own pace, in slices, as part of ordinary flushes.
+//! no result, so each member sweeps at its own pace, in slices, in and between flushes.
 //!
 //! The disk copies each page that a commit changes. So a large part of history is planned at once,
 //! and its rows are deleted in the order in which they are stored:

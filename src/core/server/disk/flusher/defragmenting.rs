@@ -7,7 +7,7 @@ use std::{
 
 use quorate_storage::backend::{Compressor, Result};
 
-use super::{CHECK_INTERVAL, Defragmenting, Flusher};
+use super::{Defragmenting, Flusher, MAINTENANCE_TURN};
 use crate::server::disk::{
     defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation},
     flush_signal::DefragmentReply,
@@ -92,10 +92,10 @@ impl Flusher {
         Ok(false)
     }
 
-    /// Packs records for at most a second. Returns whether there may be more to pack.
+    /// Packs records for at most one turn. Returns whether there may be more to pack.
     pub(super) fn pack(&self) -> Result<bool> {
         let durable = Arc::clone(&self.backend.state().durable);
-        let until = self.clock.now() + CHECK_INTERVAL;
+        let until = self.clock.now() + MAINTENANCE_TURN;
         // A step needs new pages before it frees the old ones.
         let free = || {
             self.files
@@ -106,7 +106,7 @@ impl Flusher {
         let part_of_free = free() / PACK_FREE_SPACE_PART;
         let step_bytes = DEFRAGMENT_STEP_BYTES.min(part_of_data.min(part_of_free) as usize);
         while durable.grown_under_reader() == 0 && free() > PACK_FREE_BYTES_MIN {
-            let has_more = durable.pack(step_bytes)?;
+            let has_more = self.paced(|| durable.pack(step_bytes))?;
             if !has_more {
                 break;
             }

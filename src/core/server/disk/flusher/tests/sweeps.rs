@@ -89,6 +89,26 @@ fn open_view_keeps_swept_versions() {
     assert_eq!(quorate_state::mvcc::hash_view(&view, 2).unwrap(), hash);
 }
 
+/// Regression: each slice flushed the few changes since the last one, and so overloaded a slow disk.
+#[test]
+fn sweep_continues_without_flushing_once_its_compaction_is_on_disk() {
+    const KEYS: u64 = 3000;
+    let world = World::new();
+    let (flusher, mut on_disk) = overwritten(&world, KEYS);
+    flusher.continue_sweep(&mut on_disk).unwrap();
+    assert_eq!(records(&world), 2 * KEYS);
+
+    assert!(flusher.flush(&mut on_disk).unwrap());
+    world.apply([put(2 * KEYS + 2, "later")]);
+    while world.sweep.slice(on_disk.main_revision).is_some() {
+        flusher.continue_sweep(&mut on_disk).unwrap();
+    }
+    assert_eq!(records(&world), KEYS);
+    assert_eq!(world.keys().len() as u64, KEYS + 1);
+    drop(flusher);
+    assert_eq!(world.keys_after_restart().len() as u64, KEYS);
+}
+
 /// Regression: each slice deleted rows from the whole index and rewrote most of it.
 #[test]
 fn sweep_writes_each_page_about_once() {
