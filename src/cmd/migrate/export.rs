@@ -23,11 +23,11 @@ use crate::cmd::{
 ///
 /// With --in-place, the directory PATH of a stopped member becomes one of etcd again. etcd then
 /// starts on it with its old flags. This works from the conversion of the directory until
-/// `quorate migrate finish`. Stop all members, and run it for each of them.
+/// `quorate migrate finish`. Take one member at a time, and the cluster keeps serving.
 ///
 /// Otherwise the data comes from a running member, or from PATH: the data directory of a member
-/// that does not run, or a snapshot. Keys with their history, leases, users, roles and alarms are
-/// kept.
+/// that does not run, or a snapshot. Keys with their history, leases, users and roles are kept.
+/// Alarms are left out. Use the directory of the last leader, because others may lack writes.
 ///
 /// For a cluster of several members, run this once for each of them, with the same PATH and the
 /// same --initial-cluster.
