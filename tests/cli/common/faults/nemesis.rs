@@ -84,6 +84,15 @@ impl FaultInjector<'_> {
             sleep(step.rest).await;
             self.restart_after_full_disk(cluster, &mut was_full)?;
         }
+        // A member whose disk was full may still be stopping, and would end after the last check.
+        for (i, member) in cluster.members.iter_mut().enumerate() {
+            if was_full[i] {
+                let status = member.terminate().await;
+                self.event_log
+                    .note(&format!("{} stopped with {status}", member.name));
+                self.start(member, i);
+            }
+        }
         Ok(())
     }
 

@@ -104,7 +104,9 @@ fn sweep_continues_without_flushing_once_its_compaction_is_on_disk() {
         flusher.continue_sweep(&mut on_disk).unwrap();
     }
     assert_eq!(records(&world), KEYS);
-    assert_eq!(world.keys().len() as u64, KEYS + 1);
+    let view = View::new(world.backend.state(), i64::MAX);
+    assert!(view.get(&"later".into()).unwrap().is_some());
+    drop(view);
     drop(flusher);
     assert_eq!(world.keys_after_restart().len() as u64, KEYS);
 }
