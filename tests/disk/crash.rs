@@ -19,6 +19,22 @@ pub struct Record {
     allowed: Vec<AllowedStates>,
 }
 
+impl Record {
+    /// Returns what a power cut leaves after all events, and the states that are allowed then.
+    /// Where `on_disk` has a file, it was that content and not the one that the process could read.
+    pub fn cut_at_end(&self, on_disk: &Image, rng: &mut StdRng) -> (Image, &AllowedStates) {
+        let mut base = self.base.clone();
+        for (path, bytes) in &mut base.files {
+            if let Some(written) = on_disk.files.get(path) {
+                bytes.clone_from(written);
+            }
+        }
+        let mut power = DiskModel::new(&base);
+        self.events.iter().for_each(|event| power.apply(event));
+        (power.cut(Loss::None, rng), self.allowed.last().unwrap())
+    }
+}
+
 /// How much was tested.
 #[derive(Debug, Default)]
 pub struct Tally {

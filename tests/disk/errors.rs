@@ -143,6 +143,15 @@ fn fail(seed: u64, steps: usize, fault: Fault, references: &References) -> bool 
             panic!("{what}: after {:?}, image {number}: {fault}", ended.fault);
         }
     }
+    if fault.kind == Kind::Sync {
+        // Regression: a restart trusted what a failed sync had left in the cache alone.
+        let restart = open(&ended.files_at_exit, &ended.allowed, references).unwrap();
+        let on_disk = ended.power.cut(Loss::None, &mut rng);
+        let (image, allowed) = restart.cut_at_end(&on_disk, &mut rng);
+        if let Err(fault) = open(&image, allowed, references) {
+            panic!("{what}: after a restart and then a reboot: {fault}");
+        }
+    }
     ended.fault.is_none()
 }
 

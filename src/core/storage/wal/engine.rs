@@ -181,8 +181,8 @@ impl EngineLog {
             place: place.clone(),
             detail,
         };
-        let end = durable::read(directory).and_then(|mark| tail::check(directory, mark));
-        match end.map_err(|error| io(&error))? {
+        let mark = durable::read(directory).map_err(|error| io(&error))?;
+        match tail::check(directory, mark).map_err(|error| io(&error))? {
             End::Whole => {}
             // The engine removes the record. Its own log message about this looks like damage, so
             // `cmd/support/logging` drops it.
@@ -192,6 +192,9 @@ impl EngineLog {
                  was never acknowledged and is dropped"
             ),
             End::Damaged(detail) => return Err(corrupt(detail)),
+        }
+        if !read_only {
+            tail::make_durable(directory, mark).map_err(|error| io(&error))?;
         }
         let marker = Arc::new(Mutex::new(Marker::open(seen).map_err(|error| io(&error))?));
         let config = engine_config(

@@ -22,7 +22,13 @@
 //!          without entries there is no checksum of them)
 //! ```
 
-use std::{ffi::OsStr, fs, io, path::Path};
+use std::{
+    ffi::OsStr,
+    fs::{self, File},
+    io::{self, Read, Seek, SeekFrom},
+    os::unix::fs::FileExt,
+    path::{Path, PathBuf},
+};
 
 use super::durable::Mark;
 
@@ -32,6 +38,8 @@ const ALIGNMENT_BYTES: usize = 8;
 const RECORD_HEAD_BYTES: usize = 16;
 const CHECKSUM_BYTES: usize = 4;
 const SUFFIX: &str = ".raftlog";
+/// The engine copies live records to these files before it removes old ones.
+const REWRITE_SUFFIX: &str = ".rewrite";
 
 /// The state of the end of a log.
 #[derive(Debug, PartialEq, Eq)]
@@ -46,7 +54,7 @@ pub(super) enum End {
 
 /// Checks the newest file of a log. All data before `mark` must be valid.
 pub(super) fn check(directory: &Path, mark: Mark) -> io::Result<End> {
-    let newest = newest_file(directory)?;
+    let newest = newest_file(directory, SUFFIX)?;
     let number = newest.as_ref().map_or(0, |(number, _)| *number);
     if number < mark.file {
         return Ok(End::Damaged(format!(
@@ -70,16 +78,47 @@ pub(super) fn check(directory: &Path, mark: Mark) -> io::Result<End> {
     })
 }
 
+/// Writes again what is not known to be durable at the end of a log, and syncs it.
+///
+/// After a failed sync, Linux keeps the data in its cache but never writes it. A restart without a
+/// reboot would read that data, and append acknowledged entries behind a hole.
+pub(super) fn make_durable(directory: &Path, mark: Mark) -> io::Result<()> {
+    if let Some((number, path)) = newest_file(directory, SUFFIX)? {
+        write_again(&path, if mark.file == number { mark.bytes } else { 0 })?;
+    }
+    if let Some((_, path)) = newest_file(directory, REWRITE_SUFFIX)? {
+        write_again(&path, 0)?;
+    }
+    Ok(())
+}
+
+fn write_again(path: &Path, from: u64) -> io::Result<()> {
+    let mut file = File::options().read(true).write(true).open(path)?;
+    let mut bytes = Vec::new();
+    file.seek(SeekFrom::Start(from))?;
+    file.read_to_end(&mut bytes)?;
+    // Zeros at the end are preallocated space, or equal to it.
+    let Some(last) = bytes.iter().rposition(|&byte| byte != 0) else {
+        return Ok(());
+    };
+    file.write_all_at(&bytes[..=last], from)?;
+    file.sync_data()
+}
+
 fn file_name(number: u64) -> String {
     format!("{number:016}{SUFFIX}")
 }
 
 /// Returns the number in the name of a `.raftlog` file.
 pub(super) fn file_number(name: &OsStr) -> Option<u64> {
-    name.to_str()?.strip_suffix(SUFFIX)?.parse().ok()
+    number_before(SUFFIX, name)
 }
 
-fn newest_file(directory: &Path) -> io::Result<Option<(u64, std::path::PathBuf)>> {
+fn number_before(suffix: &str, name: &OsStr) -> Option<u64> {
+    name.to_str()?.strip_suffix(suffix)?.parse().ok()
+}
+
+fn newest_file(directory: &Path, suffix: &str) -> io::Result<Option<(u64, PathBuf)>> {
     let listing = match fs::read_dir(directory) {
         Ok(listing) => listing,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -88,7 +127,7 @@ fn newest_file(directory: &Path) -> io::Result<Option<(u64, std::path::PathBuf)>
     let mut newest = None;
     for entry in listing {
         let entry = entry?;
-        if let Some(number) = file_number(&entry.file_name()) {
+        if let Some(number) = number_before(suffix, &entry.file_name()) {
             newest = newest.max(Some((number, entry.path())));
         }
     }
