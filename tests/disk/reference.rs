@@ -23,7 +23,7 @@ pub struct Machine {
     pub backend: Arc<Backend>,
     pub applier: Applier,
     sweep: SweepProgress,
-    main_on_disk: i64,
+    compact_on_disk: i64,
 }
 
 impl Machine {
@@ -34,7 +34,7 @@ impl Machine {
             backend,
             applier,
             sweep,
-            main_on_disk: revisions.current,
+            compact_on_disk: revisions.compact,
         })
     }
 
@@ -72,7 +72,7 @@ impl Machine {
     /// Flushes the applied entries and compacts about `rows` rows. Returns whether there is
     /// more to compact.
     pub fn flush(&mut self, rows: usize) -> Result<bool, String> {
-        let slice = self.sweep.slice(self.main_on_disk);
+        let slice = self.sweep.slice(self.compact_on_disk);
         let closed = self
             .applier
             .close_generation()
@@ -80,7 +80,7 @@ impl Machine {
         let ClosedGeneration {
             generation,
             state,
-            revision,
+            compact_revision,
             ..
         } = closed;
         let rows = slice
@@ -89,11 +89,11 @@ impl Machine {
         let flush = Flush::new(state, generation, rows.map_err(|error| error.to_string())?);
         flush.commit().map_err(|error| error.to_string())?;
         let swept = flush.finish(&self.backend);
-        self.main_on_disk = revision;
+        self.compact_on_disk = compact_revision;
         if let (Some(slice), Some(swept)) = (slice, swept) {
             self.sweep.advance(slice, swept.end);
         }
-        Ok(self.sweep.slice(self.main_on_disk).is_some())
+        Ok(self.sweep.slice(self.compact_on_disk).is_some())
     }
 
     pub fn flush_all(&mut self, rows: usize) -> Result<(), String> {
@@ -108,7 +108,7 @@ impl Machine {
             .install(durable)
             .map_err(|error| error.to_string())?;
         self.sweep.reset(revisions.compact, revisions.swept);
-        self.main_on_disk = revisions.current;
+        self.compact_on_disk = revisions.compact;
         Ok(())
     }
 

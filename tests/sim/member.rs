@@ -573,6 +573,7 @@ impl Process {
                 if flusher.defragment_step(STEP_BYTES).map_err(text)? {
                     flusher.signal.now();
                 }
+                flusher.sweep_slice(&mut self.on_disk).map_err(text)?;
                 planted::damage_history(self.bug, &self.assembly.server.state.store)
                     .map_err(text)?;
                 self.flushing = flusher

@@ -38,6 +38,8 @@ use crate::{
 /// Longest time to apply a batch before its outcomes are delivered. So early entries of a large
 /// batch do not wait for the later ones.
 const BATCH_TIME_MAX: Duration = Duration::from_millis(20);
+/// How often a wait for the flusher checks whether that has stopped.
+const FLUSHER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Installs the received snapshot of this index and opens it.
 pub(crate) type InstallReceived = Box<dyn Fn(u64) -> Result<Arc<dyn Durable>, String> + Send>;
@@ -371,9 +373,13 @@ impl ApplyLoop {
             return;
         }
         self.flush.now();
-        if self.backend.state().closed.is_some() {
+        let has_room = || {
+            self.backend
+                .wait_for_room(self.generation_bytes_max, FLUSHER_CHECK_INTERVAL)
+        };
+        if !has_room() {
             tracing::warn!(overlay_bytes = bytes, "apply waits for the disk");
-            self.backend.wait_flushed(|| self.flush.is_stopped());
+            while !self.flush.is_stopped() && !has_room() {}
         }
     }
 

@@ -63,6 +63,8 @@ const SWEEP_ROWS_MIN: usize = 500;
 const SWEEP_ROWS_MAX: usize = 5_000;
 const SWEEP_ROWS_PER_CHANGE: usize = 8;
 const SWEEP_PART: usize = 32;
+/// Rows in a slice that is committed without a flush.
+const SWEEP_ROWS_ALONE: usize = 2_000;
 /// What a changed or swept row is assumed to cost the disk: a page.
 const BYTES_PER_ROW: usize = 4096;
 
@@ -115,7 +117,7 @@ pub struct Defragmenting {
 /// What the disk contains as of the last flush.
 pub struct OnDisk {
     applied_index: u64,
-    main_revision: i64,
+    compact_revision: i64,
     /// When the unfinished sweep began.
     sweep_started: Option<Instant>,
 }
@@ -124,7 +126,7 @@ pub struct OnDisk {
 pub struct Flushing {
     flush: Flush,
     applied: AppliedState,
-    main_revision: i64,
+    compact_revision: i64,
     slice: Option<Slice>,
     versions: usize,
     /// An estimate of the bytes that the commit writes.
@@ -182,7 +184,7 @@ impl Flusher {
             let entries_before = self.signal.replay().entries;
             // A timeout is the normal case: the interval has passed.
             let request = self.woken.recv_timeout(CHECK_INTERVAL).ok();
-            // The revision of the last flush is no limit here: a received snapshot is beyond it.
+            // A compaction that is not on the disk yet needs a flush before its sweep.
             let may_sweep = self.sweep.slice(i64::MAX).is_some() && !self.is_growing();
             if request.is_some() || may_sweep {
                 return Ok(request);
@@ -224,7 +226,7 @@ impl Flusher {
         self.signal.set_flushed(&applied);
         Ok(OnDisk {
             applied_index: applied.index,
-            main_revision: StoredRevisions::read(disk.as_ref())?.current,
+            compact_revision: StoredRevisions::read(disk.as_ref())?.compact,
             sweep_started: None,
         })
     }
@@ -283,14 +285,11 @@ impl Flusher {
             generation,
             state,
             applied,
-            revision: main_revision,
+            compact_revision,
         } = closed;
         let versions = generation.len();
         let started = self.clock.now();
-        let part_of_file = self.signal.disk_sizes().in_use as usize / BYTES_PER_ROW / SWEEP_PART;
-        let rows_max = (SWEEP_ROWS_PER_CHANGE * versions)
-            .min(part_of_file)
-            .clamp(SWEEP_ROWS_MIN, SWEEP_ROWS_MAX);
+        let rows_max = self.sweep_rows(SWEEP_ROWS_PER_CHANGE * versions);
         let rows = match slice {
             Some(slice) => Some(self.sweep.rows(slice, &state, RECORDS_PER_PLAN, rows_max)?),
             None => None,
@@ -301,7 +300,7 @@ impl Flusher {
         Ok(Some(Flushing {
             flush,
             applied,
-            main_revision,
+            compact_revision,
             slice,
             versions,
             bytes,
@@ -361,7 +360,7 @@ impl Flusher {
         let Flushing {
             flush,
             applied,
-            main_revision,
+            compact_revision,
             slice,
             started,
             ..
@@ -378,7 +377,7 @@ impl Flusher {
 
         self.signal.set_flushed(&applied);
         on_disk.applied_index = applied.index;
-        on_disk.main_revision = main_revision;
+        on_disk.compact_revision = compact_revision;
         self.node.progress(Progress::Flushed(applied));
         if let Some(slice) = slice
             && let Some(swept) = swept
@@ -391,8 +390,16 @@ impl Flusher {
 
     /// The next slice to sweep. `None` while a long read transaction makes the file grow.
     fn slice(&self, on_disk: &OnDisk) -> Option<Slice> {
-        let slice = self.sweep.slice(on_disk.main_revision)?;
+        let slice = self.sweep.slice(on_disk.compact_revision)?;
         if self.is_growing() { None } else { Some(slice) }
+    }
+
+    /// Returns the size of a slice that is nearest to `wanted` rows.
+    fn sweep_rows(&self, wanted: usize) -> usize {
+        let part_of_file = self.signal.disk_sizes().in_use as usize / BYTES_PER_ROW / SWEEP_PART;
+        wanted
+            .min(part_of_file)
+            .clamp(SWEEP_ROWS_MIN, SWEEP_ROWS_MAX)
     }
 
     /// Whether the file has grown so much during read transactions that less must be written.
@@ -410,8 +417,7 @@ impl Flusher {
             // The member is stopping. The log has all entries that are not flushed.
             return None;
         }
-        // The slice is taken under the lock, so that it belongs to the same state, and its
-        // compaction is in this generation or an earlier one.
+        // The slice is taken under the lock, so that it belongs to the same state.
         let slice = self.slice(on_disk);
         if applier.applied().index == on_disk.applied_index && slice.is_none() {
             return None;

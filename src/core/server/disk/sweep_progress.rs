@@ -156,22 +156,19 @@ impl SweepProgress {
         self.moved.notify_waiters();
     }
 
-    /// Returns the next slice to sweep among the records up to `main_on_disk`. `None` if there is
-    /// nothing to do.
-    pub fn slice(&self, main_on_disk: i64) -> Option<Slice> {
+    /// Returns the next slice to sweep. `None` if there is nothing to do.
+    ///
+    /// A sweep waits until the state file has its compaction, which `compact_on_disk` tells. If it
+    /// began with the revisions that are there already, the rest would rewrite the same pages again.
+    pub fn slice(&self, compact_on_disk: i64) -> Option<Slice> {
         let sweep = self.sweep.lock();
         // The newest version of each key at the oldest pinned revision is needed.
-        let to = sweep.wanted.min(main_on_disk).min(sweep.oldest_pinned());
+        let to = sweep.wanted.min(compact_on_disk).min(sweep.oldest_pinned());
         (sweep.swept < to).then_some(Slice {
             to,
             compact: sweep.wanted,
             replaced: sweep.replaced,
         })
-    }
-
-    /// Whether [`Self::rows`] would continue an earlier plan for this slice.
-    pub(super) fn has_plan(&self, slice: Slice) -> bool {
-        matches!(*self.plan.lock(), Some((replaced, _)) if replaced == slice.replaced)
     }
 
     /// Returns the rows to delete for a slice of `state`, in about `pages_max` pages at most.
@@ -190,7 +187,11 @@ impl SweepProgress {
         let unfinished = self.plan.lock().take();
         let mut plan = match unfinished {
             Some((replaced, plan)) if replaced == slice.replaced => plan,
-            _ => SweepPlan::new(&*disk, slice.to, records_max)?,
+            _ => {
+                let plan = SweepPlan::new(&*disk, slice.to, records_max)?;
+                state.durable.plan_sweep(plan.records())?;
+                plan
+            }
         };
         let rows = plan.next_slice(&*disk, pages_max)?;
         if rows.end.is_none() {

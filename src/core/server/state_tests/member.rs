@@ -20,7 +20,7 @@ pub(crate) struct TestMember {
     pub state: SharedState,
     applier: Applier,
     sweep: SweepProgress,
-    main_on_disk: i64,
+    compact_on_disk: i64,
     under_way: Option<(Flush, Option<Slice>, i64, bool)>,
 }
 
@@ -39,14 +39,14 @@ impl TestMember {
         let applier = Applier::open(state.clone()).unwrap();
         let revisions = StoredRevisions::read(disk.read().unwrap().as_ref()).unwrap();
         let sweep = SweepProgress::new(revisions.compact, revisions.swept);
-        let main_on_disk = revisions.current;
+        let compact_on_disk = revisions.compact;
         Self {
             disk,
             backend,
             state,
             applier,
             sweep,
-            main_on_disk,
+            compact_on_disk,
             under_way: None,
         }
     }
@@ -81,17 +81,17 @@ impl TestMember {
         if self.under_way.is_some() {
             return;
         }
-        let slice = self.sweep.slice(self.main_on_disk);
+        let slice = self.sweep.slice(self.compact_on_disk);
         let ClosedGeneration {
             generation,
             state,
-            revision,
+            compact_revision,
             ..
         } = self.applier.close_generation().unwrap();
         // Small plans, because a plan may end between any two revisions.
         let rows = slice.map(|slice| self.sweep.rows(slice, &state, 3 * rows, rows).unwrap());
         let flush = Flush::new(state, generation, rows);
-        self.under_way = Some((flush, slice, revision, false));
+        self.under_way = Some((flush, slice, compact_revision, false));
     }
 
     pub(crate) fn commit(&mut self) {
@@ -103,11 +103,11 @@ impl TestMember {
 
     pub(crate) fn finish(&mut self) {
         self.commit();
-        let Some((flush, slice, main, _)) = self.under_way.take() else {
+        let Some((flush, slice, compact, _)) = self.under_way.take() else {
             return;
         };
         let swept = flush.finish(&self.backend);
-        self.main_on_disk = main;
+        self.compact_on_disk = compact;
         if let Some(slice) = slice
             && let Some(swept) = swept
         {
@@ -150,7 +150,7 @@ impl TestMember {
         loop {
             self.close(7);
             self.finish();
-            if self.sweep.slice(self.main_on_disk).is_none() {
+            if self.sweep.slice(self.compact_on_disk).is_none() {
                 return;
             }
         }

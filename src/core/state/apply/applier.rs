@@ -52,8 +52,7 @@ pub struct ClosedGeneration {
     pub generation: Arc<Generation>,
     pub state: Arc<State>,
     pub applied: AppliedState,
-    /// The current revision.
-    pub revision: i64,
+    pub compact_revision: i64,
 }
 
 /// Applies committed entries in order.
@@ -121,12 +120,12 @@ impl Applier {
         let backend = self.state.store.backend();
         let generation = backend.rotate()?;
         let applied = self.applied.clone();
-        let revision = self.state.store.current_revision();
+        let compact_revision = self.state.store.compact_revision();
         Some(ClosedGeneration {
             generation,
             state: backend.state(),
             applied,
-            revision,
+            compact_revision,
         })
     }
 

@@ -1,7 +1,7 @@
 //! Sweeping: deletes history from disk that is unreadable after a compaction.
 //!
 //! Each entry of the index knows from which revision on it is not needed, and the summaries lead to
-//! these entries. So a sweep reads no record, and only the nodes that it changes. A sweep changes
+//! these entries. So a plan reads no record, and only the nodes that it changes. A sweep changes
 //! no result, so each member sweeps at its own pace, in slices, in and between flushes.
 //!
 //! The disk copies each page that a commit changes. So a large part of history is planned at once,
@@ -67,6 +67,11 @@ impl SweepPlan {
             to: window.to,
             records: records.into_iter(),
         })
+    }
+
+    /// Returns the records that are left to delete, sorted, as in [`SweepSlice::records`].
+    pub fn records(&self) -> &[(Revision, bool)] {
+        self.records.as_slice()
     }
 
     /// Returns the next slice, which changes about `pages_max` pages at most. `disk` must lack the

@@ -1,6 +1,7 @@
 //! The interface of the tables on disk. LMDB implements it, and so does the memory store of tests.
 
 use super::{BackendError, Dictionaries, NodeCache, Preload, Result, Table};
+use crate::revision::Revision;
 
 /// Disk usage in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,6 +25,11 @@ pub trait Durable: Send + Sync + 'static {
     /// Returns the size beyond which the file cannot grow, even if the disk has space.
     fn bytes_max(&self) -> u64 {
         u64::MAX
+    }
+    /// Announces that the next commits delete these records, so that they can fill the gaps at once.
+    /// Each has its revision and whether it is a tombstone. They must be sorted. Changes no row.
+    fn plan_sweep(&self, _records: &[(Revision, bool)]) -> Result<()> {
+        Ok(())
     }
     /// Continues to fill the gaps that deleted records have left in pages. Handles about this many
     /// bytes, and changes no row. In etcd mode it first counts the remaining records for

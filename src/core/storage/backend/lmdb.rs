@@ -15,6 +15,7 @@ mod etcd_pages;
 mod etcd_size;
 mod lock_file;
 mod packing;
+mod packing_batch;
 mod preload;
 mod raw;
 mod read;
@@ -37,6 +38,7 @@ use self::{
     etcd_pages::EtcdPages,
     lock_file::{LockFile, READERS_MAX},
     packing::Packing,
+    packing_batch::PackingBatch,
     raw::Tree,
     read::LmdbRead,
     removal::GradualRemoval,
@@ -47,6 +49,7 @@ use super::{
     BackendError, Batch, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages,
     table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE, meta},
 };
+use crate::revision::Revision;
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
 const MAP_BYTES: usize = 1 << 40;
@@ -303,16 +306,25 @@ impl Durable for Lmdb {
     }
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
+        let mut packing = self.packing.lock();
         let deleted = self.environment.write(|txn| {
             let mut batch = LmdbBatch::new(txn, &self.environment.file)?;
-            fill(&mut batch)?;
+            if packing.follows_sweep {
+                PackingBatch::fill(&mut batch, &self.environment, fill)?;
+            } else {
+                fill(&mut batch)?;
+            }
             let deleted = batch.deleted_records;
             let etcd_bytes = batch.etcd_bytes;
             self.environment.file.change_etcd_size(txn, etcd_bytes)?;
             Ok(deleted)
         })?;
-        self.packing.lock().deleted += deleted;
+        packing.deleted += deleted;
         Ok(())
+    }
+
+    fn plan_sweep(&self, records: &[(Revision, bool)]) -> Result<()> {
+        self.packing.lock().plan_sweep(&self.environment, records)
     }
 
     fn pack(&self, bytes: usize) -> Result<bool> {

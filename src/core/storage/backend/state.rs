@@ -1,6 +1,6 @@
 //! The current generations and disk file, and how they are replaced while readers use them.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use arc_swap::ArcSwap;
 use parking_lot::{Condvar, Mutex};
@@ -23,7 +23,8 @@ pub struct Backend {
     state: ArcSwap<State>,
     /// Locked while `state` is being replaced.
     change: Mutex<()>,
-    flushed: Condvar,
+    /// Notified when a new generation becomes active.
+    emptied: Condvar,
 }
 
 impl Backend {
@@ -38,7 +39,7 @@ impl Backend {
         Ok(Self {
             state: ArcSwap::from_pointee(state),
             change: Mutex::new(()),
-            flushed: Condvar::new(),
+            emptied: Condvar::new(),
         })
     }
 
@@ -69,6 +70,7 @@ impl Backend {
             closed: Some(Arc::clone(&closed)),
             ..(*state).clone()
         }));
+        self.emptied.notify_all();
         Some(closed)
     }
 
@@ -87,16 +89,16 @@ impl Backend {
                 ..(*state).clone()
             }));
         }
-        self.flushed.notify_all();
     }
 
-    /// Waits until no closed generation is left, or `should_stop`, called every 200 ms, is true.
-    pub fn wait_flushed(&self, should_stop: impl Fn() -> bool) {
-        let mut change = self.change.lock();
-        while self.state.load().closed.is_some() && !should_stop() {
-            self.flushed
-                .wait_for(&mut change, std::time::Duration::from_millis(200));
-        }
+    /// Waits until the active generation has at most `bytes_max` bytes, which takes a rotation.
+    /// Returns `false` if that did not happen within `limit`.
+    pub fn wait_for_room(&self, bytes_max: usize, limit: Duration) -> bool {
+        let is_full = |_: &mut ()| self.state.load().active.bytes() > bytes_max;
+        let waited = self
+            .emptied
+            .wait_while_for(&mut self.change.lock(), is_full, limit);
+        !waited.timed_out()
     }
 
     /// Replaces the whole content by that of another disk file, for example a received snapshot.
@@ -111,7 +113,7 @@ impl Backend {
             closed: None,
             durable,
         }));
-        self.flushed.notify_all();
+        self.emptied.notify_all();
     }
 
     /// Replaces the disk file by a copy with the same rows, after a defragmentation.

@@ -106,8 +106,7 @@ impl Flusher {
         let part_of_free = free() / PACK_FREE_SPACE_PART;
         let step_bytes = DEFRAGMENT_STEP_BYTES.min(part_of_data.min(part_of_free) as usize);
         while durable.grown_under_reader() == 0 && free() > PACK_FREE_BYTES_MIN {
-            let has_more = self.paced(|| durable.pack(step_bytes))?;
-            if !has_more {
+            if !durable.pack(step_bytes)? {
                 break;
             }
             if !self.woken.is_empty() || self.clock.now() >= until {

@@ -8,6 +8,8 @@
 //!
 //! Both happen in small steps, and each step reuses the pages that earlier steps have freed. The
 //! cost is proportional to the number of deleted records.
+//!
+//! A sweep that would thin out most pages moves the records itself; see [`super::packing_batch`].
 
 use super::{
     super::{DurableRead, Result, Table, pages},
@@ -16,7 +18,7 @@ use super::{
     rows::CHECKSUM_BYTES,
     write::LmdbBatch,
 };
-use crate::disk_space::DiskSpace;
+use crate::{disk_space::DiskSpace, revision::Revision};
 
 /// A measurement begins when one in this many records was deleted.
 const DELETED_PART: usize = 10;
@@ -26,9 +28,21 @@ const SAVED_PART: usize = 6;
 /// file with less than a million records is measured right after the start.
 const DELETED_AT_START: usize = 100_000;
 
+/// A sweep may move records if it deletes more than one in this many.
+const SWEPT_PART: usize = 4;
+/// It does so if one in this many records near the deleted ones stays. Otherwise it frees whole pages.
+const KEPT_PART: usize = 4;
+/// That is estimated at this many places, from this many records each.
+const SAMPLES: usize = 32;
+const RECORDS_PER_SAMPLE: usize = 8;
+/// With less free disk space, a sweep moves no records.
+const SWEEP_FREE_BYTES_MIN: u64 = 64 << 20;
+
 pub(crate) struct Packing {
     /// Records that were deleted since the last measurement began.
     pub deleted: usize,
+    /// Whether the running sweep moves the records that it keeps.
+    pub follows_sweep: bool,
     measuring: Option<Measurement>,
 }
 
@@ -36,6 +50,7 @@ impl Default for Packing {
     fn default() -> Self {
         Self {
             deleted: DELETED_AT_START,
+            follows_sweep: false,
             measuring: None,
         }
     }
@@ -52,8 +67,37 @@ struct Measurement {
 }
 
 impl Packing {
+    /// Decides whether the sweep of these `records` moves the others. They must be sorted.
+    pub(crate) fn plan_sweep(
+        &mut self,
+        environment: &Environment,
+        records: &[(Revision, bool)],
+    ) -> Result<()> {
+        let disk = LmdbRead::begin(environment)?;
+        let (mut entries, mut leaves, mut overflow_pages) = (0, 0, 0);
+        for tree in environment.file.trees_of(Table::Record) {
+            let size = tree
+                .stat(disk.txn())
+                .map_err(fault(&environment.file.place, "read"))?;
+            entries += size.entries;
+            leaves += size.leaf_pages;
+            overflow_pages += size.overflow_pages;
+        }
+        // A large record has its own pages, and leaves no gap.
+        self.follows_sweep = records.len() > entries / SWEPT_PART
+            && leaves > overflow_pages
+            && free_bytes(environment) >= SWEEP_FREE_BYTES_MIN
+            && are_scattered(&disk, records)?;
+        if self.follows_sweep {
+            self.measuring = None;
+        }
+        Ok(())
+    }
+
     /// Measures or moves about this many bytes, if needed. Returns whether there may be more to do.
     pub(crate) fn step(&mut self, environment: &Environment, bytes_max: usize) -> Result<bool> {
+        // Steps run only between sweeps.
+        self.follows_sweep = false;
         let disk = LmdbRead::begin(environment)?;
         let trees = environment.file.record_trees(disk.txn())?;
         let is_moving = !trees
@@ -66,10 +110,8 @@ impl Packing {
                 .stat(disk.txn())
                 .map_err(fault(&environment.file.place, "read"))?;
             if self.measuring.is_none() && self.deleted > size.entries / DELETED_PART {
-                *self = Self {
-                    deleted: 0,
-                    measuring: Some(Measurement::default()),
-                };
+                self.deleted = 0;
+                self.measuring = Some(Measurement::default());
             }
             let Some(measuring) = &mut self.measuring else {
                 return Ok(false);
@@ -121,14 +163,30 @@ impl Measurement {
     }
 }
 
+/// Returns whether many other records lie between these sorted `records`.
+fn are_scattered(disk: &LmdbRead, records: &[(Revision, bool)]) -> Result<bool> {
+    let key_of = |(revision, is_tombstone): &(Revision, bool)| revision.record_key(*is_tombstone);
+    let (mut seen, mut kept) = (0, 0);
+    for first in records.iter().step_by(records.len().div_ceil(SAMPLES)) {
+        let rows = disk.scan(Table::Record, key_of(first).as_ref())?;
+        for row in rows.take(RECORDS_PER_SAMPLE) {
+            let (key, _) = row?;
+            let found = records.binary_search_by(|record| key_of(record).as_ref().cmp(key));
+            seen += 1;
+            kept += usize::from(found.is_err());
+        }
+    }
+    Ok(kept > seen / KEPT_PART)
+}
+
+fn free_bytes(environment: &Environment) -> u64 {
+    let disk = environment.env.path().parent().and_then(DiskSpace::of);
+    disk.map_or(u64::MAX, |disk| disk.free)
+}
+
 /// Moves about `bytes_max` bytes of records to the front tree. `false` if the disk is too full.
 fn move_records(environment: &Environment, bytes_max: usize) -> Result<bool> {
-    let free = environment
-        .env
-        .path()
-        .parent()
-        .and_then(DiskSpace::of)
-        .map_or(u64::MAX, |disk| disk.free);
+    let free = free_bytes(environment);
     environment.write(|txn| {
         // Opened inside the write transaction, so that it has the same rows.
         let disk = LmdbRead::begin(environment)?;

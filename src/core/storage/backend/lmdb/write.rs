@@ -20,7 +20,7 @@ pub(crate) struct LmdbBatch<'a, 't> {
     txn: &'a mut RwTxn<'t>,
     file: &'a OpenFile,
     pub records: RecordTrees,
-    /// The last key of the front when the batch began. Empty if there was none.
+    /// No key of the front is above this one, and each key of the back is. Empty without a front.
     front_end: Vec<u8>,
     pub deleted_records: usize,
     /// By how much the batch changes the size of the records in etcd.
@@ -48,17 +48,19 @@ impl<'a, 't> LmdbBatch<'a, 't> {
         })
     }
 
-    /// Moves the first record of the back to the front. The batch must not be used for other
-    /// writes.
+    /// Moves the first record of the back to the front.
     pub(crate) fn move_record(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
-        self.write(
-            self.records.front,
-            Table::Record,
-            key,
-            value,
-            PutFlags::APPEND,
-        )?;
-        self.delete(Table::Record, key)
+        self.remove(Table::Record, key)?;
+        key.clone_into(&mut self.front_end);
+        self.append(Table::Record, key, value)
+    }
+
+    fn remove(&mut self, table: Table, key: &[u8]) -> Result<()> {
+        self.subtract(table, key)?;
+        self.tree(table, key)
+            .delete(self.txn, key)
+            .map(drop)
+            .map_err(fault(&self.file.place, "write"))
     }
 
     /// Takes a record out of `etcd_bytes`, before it is replaced or deleted.
@@ -73,9 +75,13 @@ impl<'a, 't> LmdbBatch<'a, 't> {
         Ok(())
     }
 
+    pub(super) fn is_in_front(&self, record_key: &[u8]) -> bool {
+        *record_key <= *self.front_end
+    }
+
     fn tree(&self, table: Table, key: &[u8]) -> Tree {
         match table {
-            Table::Record if *key <= *self.front_end => self.records.front,
+            Table::Record if self.is_in_front(key) => self.records.front,
             Table::Record => self.records.back,
             _ => self.file.trees[table as usize],
         }
@@ -131,13 +137,9 @@ impl Batch for LmdbBatch<'_, '_> {
     }
 
     fn delete(&mut self, table: Table, key: &[u8]) -> Result<()> {
-        self.subtract(table, key)?;
         if table == Table::Record {
             self.deleted_records += 1;
         }
-        self.tree(table, key)
-            .delete(self.txn, key)
-            .map(drop)
-            .map_err(fault(&self.file.place, "write"))
+        self.remove(table, key)
     }
 }

@@ -26,9 +26,9 @@ fn entries_applied_before_the_thread_started_are_flushed() {
     world.apply([put(1, "a"), put(2, "b")]);
     let (flusher, _) = world.flusher();
     let mut on_disk = flusher.on_disk().unwrap();
-    assert_eq!((on_disk.applied_index, on_disk.main_revision), (0, 1));
+    assert_eq!(on_disk.applied_index, 0);
     flusher.flush(&mut on_disk).unwrap();
-    assert_eq!((on_disk.applied_index, on_disk.main_revision), (2, 3));
+    assert_eq!(on_disk.applied_index, 2);
     drop(flusher);
     assert_eq!(world.keys_after_restart(), ["a", "b"]);
 }
@@ -97,9 +97,7 @@ fn full_disk_stops_the_flusher_and_releases_waiting_threads() {
         error.contains("the state") && error.contains("no storage space"),
         "{error}"
     );
-    // The apply thread would wait here, because the generation stays closed.
-    assert!(world.backend.state().closed.is_some() && signal.is_stopped());
-    world.backend.wait_flushed(|| signal.is_stopped());
+    assert!(signal.is_stopped(), "the apply thread would wait for ever");
     assert_eq!(
         world.keys(),
         ["a", "b"],
@@ -259,4 +257,15 @@ fn entries_that_a_failing_log_has_not_synced_are_not_flushed() {
     assert!(error.contains("the raft log"), "{error}");
     drop(flusher);
     assert_eq!(world.keys_after_restart(), ["a"]);
+}
+
+/// Regression: without a closed generation, apply went on while a commit of the sweep hung.
+#[test]
+fn full_generation_has_room_only_after_a_rotation() {
+    let world = World::new();
+    world.apply([put(1, "a")]);
+    let has_room = || world.backend.wait_for_room(1, Duration::ZERO);
+    assert!(!has_room());
+    world.backend.rotate().unwrap();
+    assert!(has_room());
 }

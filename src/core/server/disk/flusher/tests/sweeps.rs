@@ -100,7 +100,7 @@ fn sweep_continues_without_flushing_once_its_compaction_is_on_disk() {
 
     assert!(flusher.flush(&mut on_disk).unwrap());
     world.apply([put(2 * KEYS + 2, "later")]);
-    while world.sweep.slice(on_disk.main_revision).is_some() {
+    while world.sweep.slice(on_disk.compact_revision).is_some() {
         flusher.continue_sweep(&mut on_disk).unwrap();
     }
     assert_eq!(records(&world), KEYS);
@@ -111,19 +111,32 @@ fn sweep_continues_without_flushing_once_its_compaction_is_on_disk() {
     assert_eq!(world.keys_after_restart().len() as u64, KEYS);
 }
 
+/// Regression: a sweep began with the flushed revisions. The few others then needed a second one,
+/// which rewrote pages all over the file.
+#[test]
+fn sweep_begins_only_after_the_flush_of_its_compaction() {
+    let world = World::new();
+    let (flusher, mut on_disk) = overwritten(&world, 100);
+    assert!(flusher.flush(&mut on_disk).unwrap());
+    assert_eq!(records(&world), 200);
+    assert!(!flusher.flush(&mut on_disk).unwrap());
+    assert_eq!(records(&world), 100);
+}
+
 /// Regression: each slice deleted rows from the whole index and rewrote most of it.
 #[test]
 fn sweep_writes_each_page_about_once() {
     const KEYS: u64 = 10_000;
     const ROWS: usize = 500;
     let world = World::new();
-    let (flusher, on_disk) = overwritten(&world, KEYS);
+    let (flusher, mut on_disk) = overwritten(&world, KEYS);
+    flusher.flush(&mut on_disk).unwrap();
     let disk = &world.hooked.disk;
     let before = world.hooked.sizes().unwrap().allocated;
     // While this is open no page is reused, so the file grows by everything that is written.
     let _read_transaction = disk.read().unwrap();
     let mut slices = 0;
-    while let Some(slice) = world.sweep.slice(on_disk.main_revision) {
+    while let Some(slice) = world.sweep.slice(on_disk.compact_revision) {
         let generation = world.backend.rotate().unwrap();
         let state = world.backend.state();
         let rows = world.sweep.rows(slice, &state, usize::MAX, ROWS).unwrap();
@@ -158,7 +171,7 @@ fn sweep_pauses_when_a_read_transaction_makes_the_file_grow() {
     let snapshot = disk.read().unwrap();
     while flusher.flush(&mut on_disk).unwrap() {}
     assert!(
-        world.sweep.slice(on_disk.main_revision).is_some(),
+        world.sweep.slice(on_disk.compact_revision).is_some(),
         "the sweep waits"
     );
     let grown = disk.grown_under_reader();
@@ -178,7 +191,7 @@ fn sweep_pauses_when_a_read_transaction_makes_the_file_grow() {
     drop(snapshot);
     while flusher.flush(&mut on_disk).unwrap() {}
     assert_eq!(
-        world.sweep.slice(on_disk.main_revision),
+        world.sweep.slice(on_disk.compact_revision),
         None,
         "the sweep continues by itself"
     );
@@ -225,9 +238,8 @@ fn previous_value_swept_during_the_read_is_none() {
     *world.hooked.before_read.lock() = Some(Box::new(move || {
         meanwhile.apply([compact(4, 4)]);
         let (flusher, _) = meanwhile.flusher();
-        flusher
-            .commit(&flusher.begin(&flusher.on_disk().unwrap()).unwrap().unwrap())
-            .unwrap();
+        let mut on_disk = flusher.on_disk().unwrap();
+        while flusher.flush(&mut on_disk).unwrap() {}
     }));
     assert_eq!(history.previous(long.as_bytes(), 3).unwrap(), None);
 }

@@ -1,0 +1,202 @@
+//! Lets a sweep move the records that it keeps, while they are being [packed](super::packing).
+//!
+//! Otherwise the sweep would write each thinned page, and packing would write its records again.
+//! The sweep would also free only some pages here and there. Whatever reuses those needs one
+//! operation of the disk for each page.
+
+use std::{collections::HashSet, iter::Peekable};
+
+use super::{
+    super::{Batch, Result, Table},
+    environment::Environment,
+    read::{LmdbRead, TreeScan},
+    write::LmdbBatch,
+};
+
+/// A commit moves at most this many bytes, and this part of the data. It needs new pages for them.
+const MOVED_BYTES_MAX: usize = 8 << 20;
+const MOVED_PART: usize = 32;
+
+/// A batch in which the delete of a record first moves the records before it to the front tree.
+pub(super) struct PackingBatch<'b, 'a, 't> {
+    batch: &'b mut LmdbBatch<'a, 't>,
+    /// The rest of the back tree, as of the last commit. `None` after a record was replaced.
+    unmoved: Option<Peekable<TreeScan<'b>>>,
+    deleted: HashSet<Vec<u8>>,
+    /// Bytes that may still move.
+    allowance: usize,
+}
+
+impl PackingBatch<'_, '_, '_> {
+    /// Calls `fill` with such a batch on top of `batch`, which must have no changes yet.
+    pub(super) fn fill(
+        batch: &mut LmdbBatch<'_, '_>,
+        environment: &Environment,
+        fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>,
+    ) -> Result<()> {
+        let disk = LmdbRead::begin(environment)?;
+        let back = disk.scan_tree(Table::Record, batch.records.back, &[])?;
+        fill(&mut PackingBatch {
+            batch,
+            unmoved: Some(back.peekable()),
+            deleted: HashSet::new(),
+            allowance: MOVED_BYTES_MAX.min(environment.bytes_in_use()? as usize / MOVED_PART),
+        })
+    }
+
+    /// Moves the records below `swept`, as far as the allowance goes.
+    fn move_below(&mut self, swept: &[u8]) -> Result<()> {
+        // A sweep in the front began before an earlier packing had ended. That must end first.
+        let moves_all = self.batch.is_in_front(swept);
+        let Some(unmoved) = &mut self.unmoved else {
+            return Ok(());
+        };
+        while let Some(row) = unmoved.next_if(|row| match row {
+            Ok((key, value)) => {
+                (moves_all || *key < swept) && key.len() + value.len() <= self.allowance
+            }
+            Err(_) => true,
+        }) {
+            let (key, value) = row?;
+            if !self.deleted.contains(key) {
+                self.allowance -= key.len() + value.len();
+                self.batch.move_record(key, value)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Batch for PackingBatch<'_, '_, '_> {
+    fn get(&mut self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
+        self.batch.get(table, key)
+    }
+
+    fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
+        if table == Table::Record {
+            self.unmoved = None;
+        }
+        self.batch.put(table, key, value)
+    }
+
+    fn append(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
+        self.batch.append(table, key, value)
+    }
+
+    fn delete(&mut self, table: Table, key: &[u8]) -> Result<()> {
+        if table == Table::Record {
+            self.move_below(key)?;
+            self.deleted.insert(key.to_vec());
+        }
+        self.batch.delete(table, key)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+
+    use super::*;
+    use crate::{
+        backend::{Durable, Lmdb},
+        memory_store::MemoryStore,
+        revision::Revision,
+    };
+
+    const RECORDS: i64 = 20_000;
+
+    fn record(main: i64) -> (Revision, bool) {
+        (Revision::new(main, 0), false)
+    }
+
+    fn append(batch: &mut dyn Batch, mains: Range<i64>) -> Result<()> {
+        mains.into_iter().try_for_each(|main| {
+            let bytes = if main % 97 == 0 { 5000 } else { 300 };
+            let key = Revision::new(main, 0).record_key(false);
+            batch.append(Table::Record, key.as_ref(), &vec![main as u8; bytes])
+        })
+    }
+
+    fn delete(batch: &mut dyn Batch, records: &[(Revision, bool)]) -> Result<()> {
+        records.iter().try_for_each(|(revision, is_tombstone)| {
+            batch.delete(Table::Record, revision.record_key(*is_tombstone).as_ref())
+        })
+    }
+
+    fn filled(directory: &tempfile::TempDir) -> Lmdb {
+        let lmdb = Lmdb::open_unsynced(&directory.path().join("state")).unwrap();
+        lmdb.commit(&mut |batch| append(batch, 0..RECORDS)).unwrap();
+        lmdb
+    }
+
+    fn front_records(lmdb: &Lmdb) -> u64 {
+        let disk = LmdbRead::begin(&lmdb.environment).unwrap();
+        let trees = lmdb.environment.file.record_trees(disk.txn()).unwrap();
+        trees.front.len(disk.txn()).unwrap()
+    }
+
+    #[test]
+    fn scattered_sweep_leaves_full_pages() {
+        let directory = tempfile::tempdir().unwrap();
+        let lmdb = filled(&directory);
+        let before = lmdb.sizes().unwrap().in_use;
+        let swept: Vec<_> = (0..RECORDS).step_by(2).map(record).collect();
+        lmdb.plan_sweep(&swept).unwrap();
+        for slice in swept.chunks(200) {
+            lmdb.commit(&mut |batch| delete(batch, slice)).unwrap();
+        }
+        let after = lmdb.sizes().unwrap().in_use;
+        assert!(after < before / 10 * 6, "from {before} to {after} bytes");
+    }
+
+    #[test]
+    fn sweep_that_is_small_or_frees_whole_pages_moves_nothing() {
+        for mains in [(0..RECORDS).step_by(10), (100..RECORDS / 2).step_by(1)] {
+            let directory = tempfile::tempdir().unwrap();
+            let lmdb = filled(&directory);
+            let swept: Vec<_> = mains.map(record).collect();
+            lmdb.plan_sweep(&swept).unwrap();
+            lmdb.commit(&mut |batch| delete(batch, &swept)).unwrap();
+            assert_eq!(front_records(&lmdb), 0);
+        }
+    }
+
+    /// The moves begin far behind the deletes, and each sweep finds the last packing unfinished.
+    #[test]
+    fn sweeps_keep_all_other_records() {
+        let directory = tempfile::tempdir().unwrap();
+        let lmdb = filled(&directory);
+        let model = MemoryStore::default();
+        model
+            .commit(&mut |batch| append(batch, 0..RECORDS))
+            .unwrap();
+        let mut stored: Vec<_> = (0..RECORDS).map(record).collect();
+        let mut next = RECORDS;
+        for _ in 0..4 {
+            let swept: Vec<_> = stored[2000..].iter().step_by(2).copied().collect();
+            stored.retain(|record| swept.binary_search(record).is_err());
+            lmdb.plan_sweep(&swept).unwrap();
+            assert!(lmdb.packing.lock().follows_sweep);
+            for slice in swept.chunks(100) {
+                for store in [&lmdb as &dyn Durable, &model] {
+                    let committed = store.commit(&mut |batch| {
+                        append(batch, next..next + 80)?;
+                        delete(batch, slice)
+                    });
+                    committed.unwrap();
+                }
+                stored.extend((next..next + 80).map(record));
+                next += 80;
+            }
+            assert_ne!(front_records(&lmdb), 0);
+
+            let (found, expected) = (lmdb.read().unwrap(), model.read().unwrap());
+            let rows = found.scan(Table::Record, &[]).unwrap();
+            assert_eq!(rows.map(Result::unwrap).count(), stored.len());
+            for row in expected.scan(Table::Record, &[]).unwrap() {
+                let (key, value) = row.unwrap();
+                assert_eq!(found.get(Table::Record, key).unwrap(), Some(value));
+            }
+        }
+    }
+}
