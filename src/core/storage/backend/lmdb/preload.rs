@@ -19,8 +19,8 @@ use super::read_ahead::STEP_BYTES;
 /// Bytes that are read at a time. A sync of the log waits behind one such read.
 const CHUNK_BYTES: u64 = 1 << 20;
 
-/// The reading of one file. While it exists, reads of records also request their surroundings,
-/// which are about to be read anyway.
+/// The reading of one file. While it exists, reads of records and nodes also request their
+/// surroundings, which are about to be read anyway.
 pub struct Preload {
     file: File,
     /// Shared with the open store.

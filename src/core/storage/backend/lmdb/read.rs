@@ -12,7 +12,7 @@ use super::{
     super::{BackendError, Dictionaries, DurableRead, NodeCache, Result, Row, Rows, Table, pages},
     environment::{Commit, Environment, OpenFile, Readers, fault, page_error},
     raw::{MappedRow, MappedRows, RawValue, ReadTxn, Tree},
-    read_ahead::{ListReadAhead, ReadAhead, read_around},
+    read_ahead::{AROUND_NODE_BYTES, AROUND_RECORD_BYTES, ListReadAhead, ReadAhead, read_around},
     rows::{checked_joined_row, checked_row},
 };
 
@@ -59,12 +59,14 @@ impl LmdbRead {
         self.txn.as_ref().expect("only dropping takes it")
     }
 
-    /// Requests the pages near a record, if they are likely to be needed.
-    fn read_near(&self, record: &[u8]) {
-        if self.file.is_preloading.load(Ordering::Relaxed) {
-            read_around(record);
-        } else {
-            self.read_ahead.borrow_mut().visit(record);
+    /// Requests the pages near a value, if they are likely to be needed.
+    fn read_near(&self, table: Table, value: &[u8]) {
+        let is_preloading = || self.file.is_preloading.load(Ordering::Relaxed);
+        match table {
+            Table::Record if is_preloading() => read_around(value, AROUND_RECORD_BYTES),
+            Table::Record => self.read_ahead.borrow_mut().visit(value),
+            Table::Node if is_preloading() => read_around(value, AROUND_NODE_BYTES),
+            _ => {}
         }
     }
 
@@ -124,9 +126,7 @@ impl DurableRead for LmdbRead {
             let found =
                 RawValue::get(self.txn(), tree, key).map_err(fault(&self.file.place, "read"))?;
             if let Some(value) = found {
-                if table == Table::Record {
-                    self.read_near(value.bytes());
-                }
+                self.read_near(table, value.bytes());
                 return self.file.checked_value(table, key, value).map(Some);
             }
         }

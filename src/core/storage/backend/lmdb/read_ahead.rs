@@ -11,8 +11,11 @@ use rustix::mm::{Advice, madvise};
 /// this distance count as sequential.
 pub(super) const STEP_BYTES: usize = 128 << 10;
 const AHEAD_BYTES_MAX: usize = 2 << 20;
-/// The size of the blocks of [`read_around`].
-const AROUND_BYTES: usize = 1 << 20;
+/// The size of the blocks for [`read_around`] a record.
+pub(super) const AROUND_RECORD_BYTES: usize = 1 << 20;
+/// The same for a node of the index. One flush writes its nodes together, and the replay of the log
+/// needs many of them. The blocks are smaller, because the start waits for them.
+pub(super) const AROUND_NODE_BYTES: usize = 128 << 10;
 /// Records within this distance are neighbours. On a disk with 3,000 operations and 125 MB a
 /// second, one operation costs as much as 40 KiB.
 const GAP_BYTES_MAX: usize = 16 << 10;
@@ -97,9 +100,9 @@ fn extend(requested: &mut Range<usize>, at: usize, end: usize) -> Range<usize> {
 }
 
 /// Requests the block of the memory map in which `bytes` begin.
-pub(super) fn read_around(bytes: &[u8]) {
+pub(super) fn read_around(bytes: &[u8], block_bytes: usize) {
     let at = bytes.as_ptr().addr();
-    request(at - at % AROUND_BYTES, AROUND_BYTES);
+    request(at - at % block_bytes, block_bytes);
 }
 
 /// Asks the system to read mapped pages, without waiting for them.
