@@ -193,9 +193,6 @@ impl EngineLog {
             ),
             End::Damaged(detail) => return Err(corrupt(detail)),
         }
-        if !read_only {
-            tail::make_durable(directory, mark).map_err(|error| io(&error))?;
-        }
         let marker = Arc::new(Mutex::new(Marker::open(seen).map_err(|error| io(&error))?));
         let config = engine_config(
             seen.to_str().ok_or_else(|| io(&"the path is not UTF-8"))?,
@@ -222,6 +219,14 @@ impl EngineLog {
             other => corrupt(other.to_string()),
         })?;
         sync_with_parent(seen).map_err(|error| io(&error))?;
+        // Only now does the engine hold the lock of the directory.
+        if !read_only {
+            let written = tail::make_durable(directory, mark);
+            // A recorded failure keeps the engine from syncing when it is dropped.
+            failure
+                .record("syncing the end of", directory, written)
+                .map_err(|error| io(&error))?;
+        }
 
         let engine = Arc::new(SharedEngine {
             engine,

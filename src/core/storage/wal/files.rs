@@ -64,7 +64,7 @@ impl FirstFailure {
     }
 
     /// Records a failure, with the operation and the path.
-    fn record<T>(&self, operation: &str, path: &Path, result: Result<T>) -> Result<T> {
+    pub(super) fn record<T>(&self, operation: &str, path: &Path, result: Result<T>) -> Result<T> {
         result.map_err(|error| {
             if error.kind() == ErrorKind::Interrupted {
                 return error;

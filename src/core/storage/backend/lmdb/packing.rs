@@ -30,11 +30,11 @@ const DELETED_AT_START: usize = 100_000;
 
 /// A sweep may move records if it deletes more than one in this many.
 const SWEPT_PART: usize = 4;
-/// It does so if one in this many records near the deleted ones stays. Otherwise it frees whole pages.
-const KEPT_PART: usize = 4;
-/// That is estimated at this many places, from this many records each.
+/// The gaps that it would leave are estimated at this many places, from this many records each.
 const SAMPLES: usize = 32;
 const RECORDS_PER_SAMPLE: usize = 8;
+/// A place has gaps if one in this many records stays. Otherwise LMDB merges or frees its pages.
+const KEPT_PART: usize = 4;
 /// With less free disk space, a sweep moves no records.
 const SWEEP_FREE_BYTES_MIN: u64 = 64 << 20;
 
@@ -84,10 +84,13 @@ impl Packing {
             overflow_pages += size.overflow_pages;
         }
         // A large record has its own pages, and leaves no gap.
-        self.follows_sweep = records.len() > entries / SWEPT_PART
+        let may_follow = records.len() > entries / SWEPT_PART
             && leaves > overflow_pages
-            && free_bytes(environment) >= SWEEP_FREE_BYTES_MIN
-            && are_scattered(&disk, records)?;
+            && free_bytes(environment) >= SWEEP_FREE_BYTES_MIN;
+        let page_bytes = environment.file.page_bytes;
+        self.follows_sweep = may_follow
+            && gap_bytes(&disk, records, page_bytes)? / page_bytes
+                > (leaves + overflow_pages) / SAVED_PART;
         if self.follows_sweep {
             self.measuring = None;
         }
@@ -163,20 +166,26 @@ impl Measurement {
     }
 }
 
-/// Returns whether many other records lie between these sorted `records`.
-fn are_scattered(disk: &LmdbRead, records: &[(Revision, bool)]) -> Result<bool> {
+/// Estimates the gaps that deleting these sorted `records` leaves in pages with other records.
+fn gap_bytes(disk: &LmdbRead, records: &[(Revision, bool)], page_bytes: usize) -> Result<usize> {
     let key_of = |(revision, is_tombstone): &(Revision, bool)| revision.record_key(*is_tombstone);
-    let (mut seen, mut kept) = (0, 0);
-    for first in records.iter().step_by(records.len().div_ceil(SAMPLES)) {
-        let rows = disk.scan(Table::Record, key_of(first).as_ref())?;
-        for row in rows.take(RECORDS_PER_SAMPLE) {
-            let (key, _) = row?;
+    let step = records.len().div_ceil(SAMPLES);
+    let mut bytes = 0;
+    for sample in records.iter().step_by(step) {
+        let rows = disk.scan(Table::Record, key_of(sample).as_ref())?;
+        let rows: Vec<_> = rows.take(RECORDS_PER_SAMPLE).collect::<Result<_>>()?;
+        let is_kept = |key: &[u8]| {
             let found = records.binary_search_by(|record| key_of(record).as_ref().cmp(key));
-            seen += 1;
-            kept += usize::from(found.is_err());
+            found.is_err()
+        };
+        let kept = rows.iter().filter(|(key, _)| is_kept(key)).count();
+        if kept >= RECORDS_PER_SAMPLE / KEPT_PART {
+            let (key, value) = rows[0];
+            bytes +=
+                step * pages::bytes_in_leaf(key.len(), value.len() + CHECKSUM_BYTES, page_bytes);
         }
     }
-    Ok(kept > seen / KEPT_PART)
+    Ok(bytes)
 }
 
 fn free_bytes(environment: &Environment) -> u64 {

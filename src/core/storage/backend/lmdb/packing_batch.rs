@@ -161,6 +161,27 @@ mod tests {
         }
     }
 
+    /// Regression: each compaction of small heartbeats rewrote all the large, unchanged objects.
+    #[test]
+    fn sweep_of_tiny_records_moves_no_large_ones() {
+        let directory = tempfile::tempdir().unwrap();
+        let lmdb = filled(&directory);
+        let tiny: Vec<_> = (RECORDS..2 * RECORDS).map(record).collect();
+        lmdb.commit(&mut |batch| {
+            tiny.iter().try_for_each(|(revision, _)| {
+                batch.append(Table::Record, revision.record_key(false).as_ref(), b"v")
+            })
+        })
+        .unwrap();
+        let swept: Vec<_> = tiny
+            .into_iter()
+            .filter(|(at, _)| at.main % 3 != 0)
+            .collect();
+        lmdb.plan_sweep(&swept).unwrap();
+        lmdb.commit(&mut |batch| delete(batch, &swept)).unwrap();
+        assert_eq!(front_records(&lmdb), 0);
+    }
+
     /// The moves begin far behind the deletes, and each sweep finds the last packing unfinished.
     #[test]
     fn sweeps_keep_all_other_records() {
