@@ -169,7 +169,7 @@ fn failed_write_is_reported_and_stops_the_log() {
 /// Regression test: a failed sync of the log while the member stopped aborted the process.
 #[test]
 fn failed_sync_is_reported_and_its_data_counts_as_lost() {
-    fail_each(&[Kind::Sync], 3);
+    fail_each(&[Kind::Sync], 1);
 }
 
 #[test]

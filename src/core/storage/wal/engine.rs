@@ -218,15 +218,15 @@ impl EngineLog {
             Error::Other(error) => io(&error),
             other => corrupt(other.to_string()),
         })?;
-        sync_with_parent(seen).map_err(|error| io(&error))?;
         // Only now does the engine hold the lock of the directory.
+        let mut synced = sync_with_parent(seen);
         if !read_only {
-            let written = tail::make_durable(directory, mark);
-            // A recorded failure keeps the engine from syncing when it is dropped.
-            failure
-                .record("syncing the end of", directory, written)
-                .map_err(|error| io(&error))?;
+            synced = synced.and_then(|()| tail::make_durable(directory, mark));
         }
+        // A recorded failure keeps the engine from marking the log as durable when it is dropped.
+        failure
+            .record("syncing", directory, synced)
+            .map_err(|error| io(&error))?;
 
         let engine = Arc::new(SharedEngine {
             engine,
