@@ -98,6 +98,7 @@ def measure(args, disk, server, uncompressed):
         report = member.bench(f"{updates} --compact-interval {15 * args.scale}s")
         yield "updates with compactions: per second", report["requests_per_second"]
         yield "updates with compactions: p99 in ms", report["latency_us"]["p99"] / 1000
+        yield "updates with compactions: slowest in ms", report["latency_us"]["max"] / 1000
 
     with lab.cluster(args.quorate, plain, disk.path) as [member]:
         keys = int(1_000_000 * args.scale)
