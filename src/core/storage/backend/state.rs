@@ -94,7 +94,7 @@ impl Backend {
     /// Waits until the active generation has at most `bytes_max` bytes, which takes a rotation.
     /// Returns `false` if that did not happen within `limit`.
     pub fn wait_for_room(&self, bytes_max: usize, limit: Duration) -> bool {
-        let is_full = |_: &mut ()| self.state.load().active.bytes() > bytes_max;
+        let is_full = |(): &mut ()| self.state.load().active.bytes() > bytes_max;
         let waited = self
             .emptied
             .wait_while_for(&mut self.change.lock(), is_full, limit);
