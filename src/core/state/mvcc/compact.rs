@@ -49,24 +49,28 @@ impl SweepPlan {
     /// Plans the sweep of a compaction at main revision `to`, or of an earlier revision if that has
     /// more than `records_max` records. `to` must not be above the newest revision on disk.
     pub fn new(disk: &dyn DurableRead, to: i64, records_max: usize) -> Result<Self> {
-        let mut window = Window::new(
-            Summary::of_tree(disk, Tree::History)?.until.min(to),
-            to,
-            records_max,
-        );
-        let mut cursor = Cursor::new(disk, Tree::History, &[], None)?;
-        while let Some(entry) = cursor.next_entry(|summary| summary.until <= window.to)? {
-            window.add(
-                entry.until.unwrap_or(i64::MAX),
-                (entry.revision, entry.version.tombstone),
-            );
+        let mut from = Summary::of_tree(disk, Tree::History)?.until.min(to);
+        let mut records = Vec::new();
+        loop {
+            let mut window = Window::new(from, to, records_max - records.len());
+            let mut cursor = Cursor::new(disk, Tree::History, &[], None)?;
+            while let Some(entry) = cursor.next_entry(|summary| summary.until <= window.to)? {
+                window.add(
+                    entry.until.unwrap_or(i64::MAX),
+                    (entry.revision, entry.version.tombstone),
+                );
+            }
+            records.extend(window.items.into_iter().map(|(_, record)| record));
+            // A small plan would rewrite nearly as many pages as a large one.
+            if window.to == to || records.len() >= records_max / 2 {
+                records.sort_unstable();
+                return Ok(Self {
+                    to: window.to,
+                    records: records.into_iter(),
+                });
+            }
+            from = window.to + 1;
         }
-        let mut records: Vec<_> = window.items.into_iter().map(|(_, record)| record).collect();
-        records.sort_unstable();
-        Ok(Self {
-            to: window.to,
-            records: records.into_iter(),
-        })
     }
 
     /// Returns the records that are left to delete, sorted, as in [`SweepSlice::records`].

@@ -9,7 +9,7 @@
 //! Both happen in small steps, and each step reuses the pages that earlier steps have freed. The
 //! cost is proportional to the number of deleted records.
 //!
-//! A sweep that would thin out most pages moves the records itself; see [`super::packing_batch`].
+//! A sweep that would thin out many pages moves the records itself; see [`super::packing_batch`].
 
 use super::{
     super::{DurableRead, Result, Table, pages},
@@ -28,12 +28,12 @@ const SAVED_PART: usize = 6;
 /// file with less than a million records is measured right after the start.
 const DELETED_AT_START: usize = 100_000;
 
-/// A sweep may move records if it deletes more than one in this many.
-const SWEPT_PART: usize = 4;
-/// The gaps that it would leave are estimated at this many places, from this many records each.
-const SAMPLES: usize = 32;
+/// A sweep moves the records if it would otherwise rewrite more than one in this many of their pages.
+const THINNED_PART: usize = 3;
+/// That is estimated at this many places, from this many records each.
+const SAMPLES: usize = 64;
 const RECORDS_PER_SAMPLE: usize = 8;
-/// A place has gaps if one in this many records stays. Otherwise LMDB merges or frees its pages.
+/// Pages are thinned out where one in this many records stays. Otherwise LMDB merges or frees them.
 const KEPT_PART: usize = 4;
 /// With less free disk space, a sweep moves no records.
 const SWEEP_FREE_BYTES_MIN: u64 = 64 << 20;
@@ -74,23 +74,17 @@ impl Packing {
         records: &[(Revision, bool)],
     ) -> Result<()> {
         let disk = LmdbRead::begin(environment)?;
-        let (mut entries, mut leaves, mut overflow_pages) = (0, 0, 0);
-        for tree in environment.file.trees_of(Table::Record) {
-            let size = tree
-                .stat(disk.txn())
-                .map_err(fault(&environment.file.place, "read"))?;
-            entries += size.entries;
-            leaves += size.leaf_pages;
-            overflow_pages += size.overflow_pages;
+        let file = &environment.file;
+        let mut pages = 0;
+        for tree in file.trees_of(Table::Record) {
+            let size = tree.stat(disk.txn()).map_err(fault(&file.place, "read"))?;
+            pages += size.leaf_pages + size.overflow_pages;
         }
-        // A large record has its own pages, and leaves no gap.
-        let may_follow = records.len() > entries / SWEPT_PART
-            && leaves > overflow_pages
-            && free_bytes(environment) >= SWEEP_FREE_BYTES_MIN;
-        let page_bytes = environment.file.page_bytes;
-        self.follows_sweep = may_follow
-            && gap_bytes(&disk, records, page_bytes)? / page_bytes
-                > (leaves + overflow_pages) / SAVED_PART;
+        let thinned_max = pages / THINNED_PART;
+        // Each record thins out at most one page, so small sweeps need no estimate.
+        self.follows_sweep = records.len() > thinned_max
+            && free_bytes(environment) >= SWEEP_FREE_BYTES_MIN
+            && thinned_pages(&disk, records, file.page_bytes)? > thinned_max;
         if self.follows_sweep {
             self.measuring = None;
         }
@@ -166,26 +160,31 @@ impl Measurement {
     }
 }
 
-/// Estimates the gaps that deleting these sorted `records` leaves in pages with other records.
-fn gap_bytes(disk: &LmdbRead, records: &[(Revision, bool)], page_bytes: usize) -> Result<usize> {
+/// Estimates the number of pages that have some of these sorted `records`, and others too.
+fn thinned_pages(
+    disk: &LmdbRead,
+    records: &[(Revision, bool)],
+    page_bytes: usize,
+) -> Result<usize> {
     let key_of = |(revision, is_tombstone): &(Revision, bool)| revision.record_key(*is_tombstone);
     let step = records.len().div_ceil(SAMPLES);
-    let mut bytes = 0;
+    let mut thinned_bytes = 0;
     for sample in records.iter().step_by(step) {
+        let (mut bytes, mut kept, mut deleted) = (0, 0, 0);
         let rows = disk.scan(Table::Record, key_of(sample).as_ref())?;
-        let rows: Vec<_> = rows.take(RECORDS_PER_SAMPLE).collect::<Result<_>>()?;
-        let is_kept = |key: &[u8]| {
-            let found = records.binary_search_by(|record| key_of(record).as_ref().cmp(key));
-            found.is_err()
-        };
-        let kept = rows.iter().filter(|(key, _)| is_kept(key)).count();
-        if kept >= RECORDS_PER_SAMPLE / KEPT_PART {
-            let (key, value) = rows[0];
-            bytes +=
-                step * pages::bytes_in_leaf(key.len(), value.len() + CHECKSUM_BYTES, page_bytes);
+        for row in rows.take(RECORDS_PER_SAMPLE) {
+            let (key, value) = row?;
+            bytes += pages::bytes_in_leaf(key.len(), value.len() + CHECKSUM_BYTES, page_bytes);
+            match records.binary_search_by(|record| key_of(record).as_ref().cmp(key)) {
+                Ok(_) => deleted += 1,
+                Err(_) => kept += 1,
+            }
+        }
+        if deleted > 0 && kept >= RECORDS_PER_SAMPLE / KEPT_PART {
+            thinned_bytes += step * page_bytes.min(bytes / deleted);
         }
     }
-    Ok(bytes)
+    Ok(thinned_bytes / page_bytes)
 }
 
 fn free_bytes(environment: &Environment) -> u64 {

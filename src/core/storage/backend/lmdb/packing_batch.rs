@@ -149,9 +149,21 @@ mod tests {
         assert!(after < before / 10 * 6, "from {before} to {after} bytes");
     }
 
+    /// Regression: a sweep of a tenth of the records freed single pages all over the file.
+    #[test]
+    fn sparse_sweep_of_most_pages_moves_records() {
+        let directory = tempfile::tempdir().unwrap();
+        let lmdb = filled(&directory);
+        let swept: Vec<_> = (0..RECORDS).step_by(10).map(record).collect();
+        lmdb.plan_sweep(&swept).unwrap();
+        lmdb.commit(&mut |batch| delete(batch, &swept[..10]))
+            .unwrap();
+        assert_eq!(front_records(&lmdb), 9 * 9);
+    }
+
     #[test]
     fn sweep_that_is_small_or_frees_whole_pages_moves_nothing() {
-        for mains in [(0..RECORDS).step_by(10), (100..RECORDS / 2).step_by(1)] {
+        for mains in [(0..RECORDS).step_by(100), (100..RECORDS / 2).step_by(1)] {
             let directory = tempfile::tempdir().unwrap();
             let lmdb = filled(&directory);
             let swept: Vec<_> = mains.map(record).collect();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_state::{
     apply::read_applied,
-    mvcc::{Flush, View},
+    mvcc::{Flush, SweepPlan, View},
 };
 use quorate_storage::backend::{BackendError, Durable};
 
@@ -121,6 +121,19 @@ fn sweep_begins_only_after_the_flush_of_its_compaction() {
     assert_eq!(records(&world), 200);
     assert!(!flusher.flush(&mut on_disk).unwrap());
     assert_eq!(records(&world), 100);
+}
+
+/// Regression: with few replaced versions in the first half of the revisions, the first plan was tiny.
+#[test]
+fn plan_that_is_cut_has_at_least_half_of_its_limit() {
+    let world = World::new();
+    let key = |index| if (3..400).contains(&index) { index } else { 0 };
+    world.apply((1..=550).map(|index| put(index, &key(index).to_string())));
+    let (flusher, _) = world.flusher();
+    flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
+    let plan = SweepPlan::new(&*world.hooked.read().unwrap(), 551, 100).unwrap();
+    let records = plan.records().len();
+    assert!((50..=100).contains(&records), "{records}");
 }
 
 /// Regression: each slice deleted rows from the whole index and rewrote most of it.
