@@ -1,7 +1,7 @@
 //! Sweeping: deletes history from disk that is unreadable after a compaction.
 //!
 //! Each entry of the index knows from which revision on it is not needed, and the summaries lead to
-//! these entries. So a plan reads no record, and only the nodes that it changes. A sweep changes
+//! these entries. So a plan reads no record, and only the nodes with such entries. A sweep changes
 //! no result, so each member sweeps at its own pace, in slices, in and between flushes.
 //!
 //! The disk copies each page that a commit changes. So a large part of history is planned at once,

@@ -28,7 +28,7 @@ const SAVED_PART: usize = 6;
 /// file with less than a million records is measured right after the start.
 const DELETED_AT_START: usize = 100_000;
 
-/// A sweep moves the records if it would otherwise rewrite more than one in this many of their pages.
+/// A sweep moves the records if it would otherwise rewrite more than one in this many leaves.
 const THINNED_PART: usize = 3;
 /// That is estimated at this many places, from this many records each.
 const SAMPLES: usize = 64;
@@ -75,12 +75,12 @@ impl Packing {
     ) -> Result<()> {
         let disk = LmdbRead::begin(environment)?;
         let file = &environment.file;
-        let mut pages = 0;
+        let mut thinned_max = 0;
         for tree in file.trees_of(Table::Record) {
             let size = tree.stat(disk.txn()).map_err(fault(&file.place, "read"))?;
-            pages += size.leaf_pages + size.overflow_pages;
+            // Large records have their own pages. Moving them gains nothing.
+            thinned_max += size.leaf_pages / THINNED_PART + size.overflow_pages;
         }
-        let thinned_max = pages / THINNED_PART;
         // Each record thins out at most one page, so small sweeps need no estimate.
         self.follows_sweep = records.len() > thinned_max
             && free_bytes(environment) >= SWEEP_FREE_BYTES_MIN

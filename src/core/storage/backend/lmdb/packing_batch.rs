@@ -194,6 +194,19 @@ mod tests {
         assert_eq!(front_records(&lmdb), 0);
     }
 
+    /// Regression: each compaction copied the large values, which have no gaps.
+    #[test]
+    fn sweep_moves_nothing_if_large_records_fill_half_of_the_pages() {
+        let directory = tempfile::tempdir().unwrap();
+        let lmdb = filled(&directory);
+        let key = Revision::new(RECORDS, 0).record_key(false);
+        lmdb.commit(&mut |batch| batch.append(Table::Record, key.as_ref(), &vec![0; 6 << 20]))
+            .unwrap();
+        let swept: Vec<_> = (0..RECORDS).step_by(2).map(record).collect();
+        lmdb.plan_sweep(&swept).unwrap();
+        assert!(!lmdb.packing.lock().follows_sweep);
+    }
+
     /// The moves begin far behind the deletes, and each sweep finds the last packing unfinished.
     #[test]
     fn sweeps_keep_all_other_records() {
