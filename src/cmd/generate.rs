@@ -148,6 +148,8 @@ fn pages(command: Command, parent: Option<&str>, files: &mut Files) -> Result<()
     for sub in command.get_subcommands() {
         pages(sub.clone(), Some(&name), files)?;
     }
+    // clap_mangen prints no description for an option that the short help leaves out.
+    let command = command.mut_args(|arg| arg.hide_short_help(false));
     let page = clap_mangen::Man::new(command.name(name.clone()).display_name(name.clone()))
         .source("quorate")
         .manual("Quorate");
@@ -186,6 +188,17 @@ mod tests {
                     files.len(),
                     "{directory}/ has obsolete files: {REMEDY}"
                 );
+            }
+        }
+    }
+
+    #[test]
+    fn manual_describes_every_option() {
+        for (name, page) in manual(&root()).unwrap() {
+            // An entry has a line with the option, and then its description.
+            for entry in String::from_utf8(page).unwrap().split("\n.TP\n").skip(1) {
+                let description = entry.lines().nth(1).unwrap_or_default();
+                assert!(!description.is_empty(), "{name}: {entry}");
             }
         }
     }
