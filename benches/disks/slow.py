@@ -3,6 +3,7 @@
 Markdown table. It needs root, a loop device, `ss`, and 16 GB below the current directory."""
 
 import contextlib
+import math
 import os
 import re
 import time
@@ -71,9 +72,11 @@ class Disk:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
-def bytes_per_write(disk, member, load):
+def bytes_per_write(disk, member, *loads, pause_seconds=0):
     written, revision = disk.written_bytes(), member.revision()
-    member.bench(load)
+    for load in loads:
+        member.bench(load)
+        time.sleep(pause_seconds)
     return (disk.written_bytes() - written) / (member.revision() - revision)
 
 
@@ -92,10 +95,13 @@ def measure(args, disk, server, uncompressed):
     with lab.cluster(args.quorate, plain, disk.path) as [member]:
         for keys, rate in [(2000, 10), (int(300_000 * args.scale), 500)]:
             member.bench(f"load {SIZES} --clients 500 --total {keys}")
-            updates = f"put {SIZES} --clients 200 --key-space-size {keys} {duration}"
-            figure = bytes_per_write(disk, member, f"{updates} --rate {rate}")
+            updates = f"put {SIZES} --clients 200 --key-space-size {keys}"
+            figure = bytes_per_write(disk, member, f"{updates} {duration} --rate {rate}")
             yield f"{rate} updates a second among {keys:,} keys: bytes per update", figure
-        report = member.bench(f"{updates} --compact-interval {15 * args.scale}s")
+        bursts = [f"{updates} --total 100 --seed {n + 1}" for n in range(math.ceil(20 * args.scale))]
+        figure = bytes_per_write(disk, member, *bursts, pause_seconds=3)
+        yield "100 of these updates at once, every 3 s: bytes per update", figure
+        report = member.bench(f"{updates} {duration} --compact-interval {15 * args.scale}s")
         yield "updates with compactions: per second", report["requests_per_second"]
         yield "updates with compactions: p99 in ms", report["latency_us"]["p99"] / 1000
         yield "updates with compactions: slowest in ms", report["latency_us"]["max"] / 1000
