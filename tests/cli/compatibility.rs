@@ -45,6 +45,20 @@ async fn backup_of_each_release_is_restored() {
     .await;
 }
 
+#[tokio::test]
+async fn encrypted_backup_of_each_release_is_restored() {
+    check_releases(|files, member| {
+        let backup = files.join("encrypted").display().to_string();
+        let key = format!("--identity={}", files.join("key.txt").display());
+        quorate(&["backup", "verify", &backup, &key]);
+        make_dir(
+            &["backup", "restore", &backup, &key, "--keep-revision"],
+            member,
+        );
+    })
+    .await;
+}
+
 #[test]
 fn answers_may_only_gain_fields() {
     let recorded = json!([{"a": 1}]);
@@ -81,7 +95,6 @@ fn check_answers(release: &Path, member: &Member) {
             endpoints.as_str(),
             "--dial-timeout=60s",
             "--command-timeout=60s",
-            "--write-out=json",
         ];
         words.extend(line.split(' '));
         serde_json::from_str(&quorate(&words)).unwrap()
@@ -97,7 +110,7 @@ fn check_answers(release: &Path, member: &Member) {
             release.display()
         );
     }
-    let written = ask("--user=root:fixture put /last again --prev-kv");
+    let written = ask("--user=root:fixture put /last again --prev-kv -w json");
     assert_eq!(written["prev_kv"]["version"], 1);
 }
 

@@ -3,10 +3,11 @@
 
 Usage: make.py QUORATE
 
-Writes two files into a folder beside this script, named after the program's version:
+Needs `age-keygen`. Writes two files into a folder beside this script, named after the program's version:
 
-  files.tar.gz   `killed/`, `snapshot.db` and `backup/`, all with the same content
-  answers.json   commands, and what the release printed for them with `-w json`
+  files.tar.gz   `killed/`, `snapshot.db`, `backup/` and `encrypted/`, all with the same content.
+                 The last is a backup too, and `key.txt` decrypts it.
+  answers.json   commands with `-w json` or `-o json`, and what the release printed for them
 
 Never replace the fixtures of a version that has been published.
 """
@@ -31,7 +32,7 @@ DEADLINE_SECS = 60
 TTL_SECS = 3_000_000_000
 ROOT = "--user=root:fixture"
 # Fields that change with a restore, or with time.
-UNSTABLE = {"cluster_id", "member_id", "raft_term", "ttl", "Endpoint"}
+UNSTABLE = {"cluster_id", "member_id", "raft_term", "ttl", "Endpoint", "endpoint"}
 
 
 def run(line, stdin=""):
@@ -103,32 +104,44 @@ def answer(line):
     def stable(fields):
         return {name: value for name, value in fields.items() if name not in UNSTABLE}
 
-    return json.loads(run(f"{line} -w json"), object_hook=stable)
+    return json.loads(run(line), object_hook=stable)
 
 
-def backup_has(revision):
+def backup_has(backup, revision):
     Path("probe.db").unlink(missing_ok=True)
-    line = f"backup restore backup --rev={revision} --snapshot-file=probe.db"
+    line = f"backup restore {backup} --rev={revision} --snapshot-file=probe.db"
     done = subprocess.run([PROGRAM, *line.split()], capture_output=True)
     return done.returncode == 0 and b"password" not in done.stderr
 
 
-def back_up(revision):
-    """Begins or continues the backup, until it has a revision and all passwords."""
-    with running(f"{ROOT} backup run backup", "backup.log"):
-        wait_until("the backup is complete", lambda: backup_has(revision))
+def back_up(revision, encrypted_only=False):
+    """Begins or continues the backups, until they have a revision and all passwords."""
+    recipient = subprocess.check_output(["age-keygen", "-y", "key.txt"], text=True).strip()
+    backups = [(f"encrypted --recipient={recipient}", "encrypted --identity=key.txt")]
+    if not encrypted_only:
+        backups.append(("backup", "backup"))
+    for to_write, to_read in backups:
+        with running(f"{ROOT} backup run {to_write}", "backup.log") as process:
+            wait_until("the backup is complete", lambda: backup_has(to_read, revision))
+            process.terminate()
+            assert process.wait(DEADLINE_SECS) == 0
 
 
 def revision_of(line):
-    return answer(f"{ROOT} {line}")["header"]["revision"]
+    return answer(f"{ROOT} {line} -w json")["header"]["revision"]
 
 
 def make_files():
-    """Makes the three fixtures in the current directory. Returns the answers."""
+    """Makes the fixtures in the current directory. Returns the answers."""
+    subprocess.run(["age-keygen", "-o", "key.txt"], check=True)
     with member() as process:
         run("put /compacted first")
         run("put /compacted second")
         run("compaction 3")
+        # A backup continues its history only if it can compare an event that is not compacted.
+        run("put /compacted third")
+        back_up(4, encrypted_only=True)
+        first_objects = set(Path("encrypted").iterdir())
         # A dictionary is trained from the first MiB.
         for batch in range(3):
             put_large(f"/large/sample{batch}/", 100)
@@ -151,11 +164,16 @@ def make_files():
 
     with member():
         reads += [f"{ROOT} {line}" for line in ("auth status", "quota list", "endpoint hashkv")]
-        answers = {line: answer(line) for line in reads}
+        lines = [f"{line} {flag} json" for line in reads for flag in ("-w", "-o")]
+        answers = {line: answer(line) for line in lines}
         run(f"{ROOT} snapshot save snapshot.db")
         back_up(last)
 
-    in_state_file = answer("snapshot status killed/member/snap/db")["revision"]
+    # Encrypted snapshots do not compress. The small first one and the segments have all the data.
+    for snapshot in set(Path("encrypted").glob("*_snapshot_*")) - first_objects:
+        snapshot.unlink()
+
+    in_state_file = answer("snapshot status killed/member/snap/db -w json")["revision"]
     assert in_state_file == flushed, f"revisions {flushed + 1} to {in_state_file} were flushed"
     state = Path("killed/member/snap/db").read_bytes()
     assert b"/large/flushed/1," * 250 not in state, "the records must be compressed"
@@ -187,6 +205,6 @@ with tempfile.TemporaryDirectory() as scratch:
     release.mkdir(exist_ok=True)
     (release / "answers.json").write_text(json.dumps(recorded, indent=1) + "\n")
     with tarfile.open(release / "files.tar.gz", "w:gz") as archive:
-        for fixture in ("killed", "snapshot.db", "backup"):
+        for fixture in ("killed", "snapshot.db", "backup", "encrypted", "key.txt"):
             archive.add(fixture, filter=anonymous)
 print(f"Wrote {release}")
