@@ -39,6 +39,7 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 %files
 %config(noreplace) /etc/default/quorate
 %license /usr/share/licenses/quorate
+%doc /usr/share/doc/quorate
 %doc /usr/share/man/man1/*
 /usr/bin/quorate
 /usr/lib/systemd/system/*

@@ -16,19 +16,59 @@ use crate::{
     tools::Tools,
 };
 
-/// Code of other projects inside crates, which cargo does not know: crate, name and licence file.
-const BUNDLED: &[(&str, &str, &str)] = &[
-    ("aws-lc-sys", "AWS-LC", "aws-lc/LICENSE"),
-    (
-        "aws-lc-sys",
-        "fiat-crypto",
-        "aws-lc/third_party/fiat/LICENSE",
-    ),
-    ("libmimalloc-sys", "mimalloc", "c_src/mimalloc/v3/LICENSE"),
-    ("lmdb-master-sys", "LMDB", "lmdb/libraries/liblmdb/LICENSE"),
-    ("lz4-sys", "LZ4", "liblz4/lib/LICENSE"),
-    ("tracing-core", "spin", "src/spin/LICENSE"),
-    ("zstd-sys", "Zstandard", "zstd/LICENSE"),
+/// Code of another project inside a crate, which cargo does not know.
+struct Bundled {
+    in_crate: &'static str,
+    name: &'static str,
+    /// An SPDX expression.
+    licence: &'static str,
+    /// The path of the licence's text in the crate.
+    licence_file: &'static str,
+}
+
+const BUNDLED: &[Bundled] = &[
+    Bundled {
+        in_crate: "aws-lc-sys",
+        name: "AWS-LC",
+        licence: "ISC AND Apache-2.0 AND MIT AND BSD-3-Clause",
+        licence_file: "aws-lc/LICENSE",
+    },
+    Bundled {
+        in_crate: "aws-lc-sys",
+        name: "fiat-crypto",
+        licence: "MIT",
+        licence_file: "aws-lc/third_party/fiat/LICENSE",
+    },
+    Bundled {
+        in_crate: "libmimalloc-sys",
+        name: "mimalloc",
+        licence: "MIT",
+        licence_file: "c_src/mimalloc/v3/LICENSE",
+    },
+    Bundled {
+        in_crate: "lmdb-master-sys",
+        name: "LMDB",
+        licence: "OLDAP-2.8",
+        licence_file: "lmdb/libraries/liblmdb/LICENSE",
+    },
+    Bundled {
+        in_crate: "lz4-sys",
+        name: "LZ4",
+        licence: "BSD-2-Clause",
+        licence_file: "liblz4/lib/LICENSE",
+    },
+    Bundled {
+        in_crate: "tracing-core",
+        name: "spin",
+        licence: "MIT",
+        licence_file: "src/spin/LICENSE",
+    },
+    Bundled {
+        in_crate: "zstd-sys",
+        name: "Zstandard",
+        licence: "BSD-3-Clause",
+        licence_file: "zstd/LICENSE",
+    },
 ];
 
 /// The crates of other projects that the binaries depend on, as `cargo metadata` describes them.
@@ -128,7 +168,10 @@ impl Libraries {
                 .collect();
             component["licenses"] = json!([{"expression": choices.join(" OR ")}]);
             component["components"] = bundled_in(package)
-                .map(|(name, _)| json!({"type": "library", "name": name}))
+                .map(|bundled| {
+                    let licences = json!([{"expression": bundled.licence}]);
+                    json!({"type": "library", "name": bundled.name, "licenses": licences})
+                })
                 .collect();
         }
         Ok(bill)
@@ -177,9 +220,9 @@ fn licences_of(package: &Value, standard_texts: &Path) -> Result<Vec<(String, Pa
     for file in files_named(&root, &notices)? {
         found.push((heading.clone(), file));
     }
-    for (name, file) in bundled_in(package) {
-        let heading = format!("{name}, in {}", title(package));
-        let file = root.join(file);
+    for bundled in bundled_in(package) {
+        let heading = format!("{}, in {}", bundled.name, title(package));
+        let file = root.join(bundled.licence_file);
         for notice in files_named(&file.with_file_name(""), &notices)? {
             found.push((heading.clone(), notice));
         }
@@ -217,9 +260,10 @@ fn files_named(folder: &Path, prefixes: &[&str]) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-fn bundled_in(package: &Value) -> impl Iterator<Item = (&'static str, &'static str)> {
-    let rows = BUNDLED.iter().filter(|row| package["name"] == row.0);
-    rows.map(|&(_, name, file)| (name, file))
+fn bundled_in(package: &Value) -> impl Iterator<Item = &'static Bundled> {
+    BUNDLED
+        .iter()
+        .filter(|bundled| package["name"] == bundled.in_crate)
 }
 
 /// Returns the name and version, as in `heed v0.22.1`.
