@@ -645,7 +645,9 @@ async fn drill_in_the_documentation_works() {
 #[tokio::test]
 async fn fresh_backup_is_verified_without_a_warning() {
     let cluster = Cluster::single().await;
-    put(&mut cluster.clients().await, "key", "value").await;
+    for value in ["first", "second", "third"] {
+        put(&mut cluster.clients().await, "key", value).await;
+    }
     let backup = Backup::local();
     let process = backup.follow(&cluster.endpoints(), &[]).await;
     process.stop(&backup).await;

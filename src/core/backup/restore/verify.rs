@@ -198,8 +198,8 @@ impl Verifier<'_> {
         let is_repetition = |segment: &Object| {
             backup.catalog.segment(segment.run.id, segment.number) != Some(segment)
         };
-        // A backup begins with the revision that the cluster has before the first snapshot.
-        let is_beginning = |segment: &Object| segment.number == 0 && segment.first == segment.last;
+        // A history begins with the last revisions before its first snapshot.
+        let is_beginning = |segment: &Object| segment.number == 0;
         let lost = others
             .iter()
             .filter(|segment| !is_beginning(segment))
@@ -210,8 +210,8 @@ impl Verifier<'_> {
             && let Some(to) = last
         {
             (backup.warn)(format!(
-                "segments with revisions between {from} and {to} are on no snapshot's own chain; \
-                 `backup list` shows what is certain"
+                "some segments with revisions between {from} and {to} follow no snapshot; \
+                 `backup list` shows the revisions that can be restored"
             ));
         }
         let mut segments = pin!(backup.segments(others.into_iter()));
