@@ -32,6 +32,25 @@ pub(super) fn fetcher(settings: &Settings) -> anyhow::Result<Option<FetchSnapsho
     Ok(Some(Arc::new(move || {
         let reading = source.read(async |backup| Ok(backup.rebuild(Moment::Newest).await?.file));
         let runtime = runtime().map_err(|error| error.to_string())?;
-        runtime.block_on(reading).map_err(|error| error.to_string())
+        let file = runtime.block_on(reading);
+        file.map_err(|error| with_flags_of_serve(&error.to_string()))
     })))
+}
+
+/// Renames the flags of `backup restore` in the text of an error.
+fn with_flags_of_serve(text: &str) -> String {
+    text.replace(" --history", " --initial-restore-history")
+        .replace(" --identity", " --initial-restore-identity")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn remedies_name_the_flags_of_serve() {
+        let error = quorate_backup::Error::SeveralHistories(Vec::new());
+        let text = with_flags_of_serve(&error.to_string());
+        assert!(text.contains("with --initial-restore-history"), "{text}");
+    }
 }

@@ -9,11 +9,15 @@ const START: &str =
     "Is the server running? Start one with `quorate serve`, or name another with --endpoints.";
 const TLS: &str = "Check the scheme of the endpoint, --cacert, --cert and --key. \
     `quorate cert check` explains certificates.";
+/// A member that waits for its cluster answers only probes, over HTTP/1.1.
+const NO_GRPC: &str = "This port offers no gRPC. If it is a member's client port, the member may still \
+    wait for the others, or convert its data: see its log.";
 /// Parts of error texts, with their remedies.
-const REMEDIES: [(&str, &str); 6] = [
+const REMEDIES: [(&str, &str); 7] = [
     ("refused", START),
     ("No such file", START),
     ("lookup", "Check the host name in --endpoints."),
+    ("no application protocol", NO_GRPC),
     ("ertificate", TLS),
     ("corrupt message", TLS),
     ("handshake", TLS),

@@ -77,6 +77,11 @@ pub enum DataDirError {
     Moving { path: String },
     #[error("the files belong to user {0}; run this command as that user: sudo -u '#{0}'")]
     OtherOwner(u32),
+    #[error(
+        "{path} is not the data directory of a member; name the directory that contains the \
+         folder `member`"
+    )]
+    NoMemberFolder { path: String },
     #[error("{path} is missing or empty, though this directory was used; {FILE_REMEDY}")]
     StateLost { path: String },
     /// The log is empty although the state has applied entries, so the log was moved or lost.

@@ -47,6 +47,21 @@ fn any_part_of_an_old_layout_is_refused_and_left_unchanged() {
 }
 
 #[test]
+fn parent_of_a_data_directory_is_not_reported_as_damaged() {
+    let parent = tempfile::tempdir().unwrap();
+    drop(DataDir::open(&parent.path().join("default"), None).unwrap());
+    for error in [
+        ReadOnlyDir::open(parent.path()).err(),
+        DamagedDir::open(parent.path()).err(),
+    ] {
+        assert!(
+            matches!(error, Some(DataDirError::NoMemberFolder { .. })),
+            "{error:?}"
+        );
+    }
+}
+
+#[test]
 fn data_directory_is_locked_while_open() {
     let root = tempfile::tempdir().unwrap();
     let held = DataDir::open(root.path(), None).unwrap();

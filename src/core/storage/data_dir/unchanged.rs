@@ -34,8 +34,8 @@ impl ReadOnlyDir {
     /// Locks a directory that a member has used.
     ///
     /// # Errors
-    /// Those of [`super::DataDir::open`] and [`super::DataDir::identity`], and
-    /// [`DataDirError::StateLost`] if the directory was never used.
+    /// Those of [`super::DataDir::open`] and [`super::DataDir::identity`],
+    /// [`DataDirError::NoMemberFolder`], and [`DataDirError::StateLost`] if the identity is missing.
     pub fn open(root: &Path) -> Result<Self, DataDirError> {
         let held = lock_unchanged(root)?;
         let unused = || DataDirError::StateLost {
@@ -107,6 +107,9 @@ pub fn lock_unchanged(root: &Path) -> Result<Option<File>, DataDirError> {
     }
     if has_etcd_files(root, None)? {
         return Err(DataDirError::Etcd { path });
+    }
+    if !member_dir(root).exists() {
+        return Err(DataDirError::NoMemberFolder { path });
     }
     let held = lock_if_present(root)?;
     if Mark::Log.is_set(root) {
