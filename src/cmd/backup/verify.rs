@@ -14,8 +14,9 @@ use crate::cmd::support::{
 
 /// Read a whole backup, compare it with the hashes of the cluster, and print its age
 ///
-/// It exits with 1 if an object is missing or damaged, a hash differs, or the newest moment is
-/// older than --max-age.
+/// It exits with 1 if an object is damaged, a segment is missing between two others, no snapshot is
+/// left, a hash differs, or the newest moment is older than --max-age. Only --max-age can notice
+/// that the newest segments are lost.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]

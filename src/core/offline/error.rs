@@ -22,10 +22,13 @@ pub enum OfflineError {
          member; for the latter, use snapshot restore --skip-hash-check"
     )]
     NoDigest { path: String },
+    #[error("{path} is a directory; name the file of a snapshot")]
+    NotAFile { path: String },
     #[error(
-        "{path} is not the data directory of an etcd member: it has no member/snap/db; put it \
-         back. If it is lost, move the directory and its --wal-dir away, and replace the member \
-         (`quorate member replace`) or restore a backup"
+        "{path} is not the data directory of an etcd member: it has no member/snap/db; name \
+         the directory that contains the folder `member`, or put the file back. If it is lost, \
+         move the directory and its --wal-dir away, and replace the member (`quorate member \
+         replace`) or restore a backup"
     )]
     NoEtcdMember { path: String },
     #[error(

@@ -744,3 +744,21 @@ async fn member_with_a_damaged_log_of_etcd_is_replaced_or_another_one_is_importe
     imported.members[0].restart().await;
     assert_serves_value(&imported.members[0]).await;
 }
+
+/// Regression: a sound directory was called damaged or too old, with advice to replace the member.
+#[tokio::test]
+async fn wrong_path_is_not_reported_as_damage() {
+    let mut cluster = Cluster::single().await;
+    cluster.members[0].kill();
+    let data_dir = &cluster.members[0].data_dir;
+    let target = format!("--data-dir={}", cluster.dir().join("new").display());
+    for wrong in [cluster.dir(), &data_dir.join("member")] {
+        let wrong = wrong.to_str().unwrap();
+        for verb in ["export", "import"] {
+            let command = ["migrate", verb, wrong, &target];
+            refused_step(&cluster, &command, "contains the folder `member`").await;
+        }
+        let command = ["snapshot", "restore", wrong, &target];
+        refused_step(&cluster, &command, "name the file of a snapshot").await;
+    }
+}

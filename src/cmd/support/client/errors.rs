@@ -12,12 +12,12 @@ const TLS: &str = "Check the scheme of the endpoint, --cacert, --cert and --key.
 /// A member that waits for its cluster answers only probes, over HTTP/1.1.
 const NO_GRPC: &str = "This port offers no gRPC. If it is a member's client port, the member may still \
     wait for the others, or convert its data: see its log.";
-/// Parts of error texts, with their remedies.
+/// Parts of error texts, with their remedies. The first that occurs is used.
 const REMEDIES: [(&str, &str); 7] = [
+    ("no application protocol", NO_GRPC),
     ("refused", START),
     ("No such file", START),
     ("lookup", "Check the host name in --endpoints."),
-    ("no application protocol", NO_GRPC),
     ("ertificate", TLS),
     ("corrupt message", TLS),
     ("handshake", TLS),
@@ -102,5 +102,21 @@ fn remedy(diagnosis: &Diagnosis) -> &'static str {
             "A write may still take effect. Check the cluster with `quorate endpoint health`, or \
              raise --command-timeout."
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waiting_member_is_explained_while_the_others_are_down() {
+        let diagnosis = Diagnosis {
+            stage: Stage::Unreachable,
+            problem: "connection refused by a:2379; cannot connect to b:2379: authentication \
+                handshake failed: remote error: tls: no application protocol"
+                .to_owned(),
+        };
+        assert_eq!(remedy(&diagnosis), NO_GRPC);
     }
 }

@@ -43,6 +43,11 @@ pub fn hash_kv(path: &Path, revision: i64) -> Result<FileHash, OfflineError> {
 /// Opens a file. With `check_digest`, it must have a correct SHA-256; without, it may also be a
 /// state file of ours. A shared lock keeps etcd from using the file meanwhile.
 pub(crate) fn open(path: &Path, check_digest: bool) -> Result<Database<File>, OfflineError> {
+    if path.is_dir() {
+        return Err(OfflineError::NotAFile {
+            path: path.display().to_string(),
+        });
+    }
     let file = File::open(path).map_err(io_at(path))?;
     match flock(&file, FlockOperation::NonBlockingLockShared) {
         Ok(()) => {}

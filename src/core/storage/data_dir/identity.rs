@@ -53,8 +53,14 @@ pub fn is_used(root: &Path) -> bool {
 /// directory that is new or has a damaged identity.
 ///
 /// # Errors
-/// [`DataDirError::Older`], [`DataDirError::Newer`], and [`DataDirError::Io`].
+/// [`DataDirError::Older`], [`DataDirError::Newer`], [`DataDirError::Io`], and
+/// [`DataDirError::NoMemberFolder`] if `root` is itself the folder `member`.
 pub fn check_layout(root: &Path) -> Result<()> {
+    if root.join(IDENTITY).exists() && root.join("snap/db").exists() {
+        return Err(DataDirError::NoMemberFolder {
+            path: root.display().to_string(),
+        });
+    }
     if has_misplaced_files(root) {
         return Err(DataDirError::Older {
             path: root.display().to_string(),
