@@ -17,7 +17,7 @@ use quorate_core::{
     parts::{
         Assembly, AuthService, Authenticator, ClusterService, Flushing, Identity, LeaseService,
         LoopOptions, Metrics, OnDisk, Parts, RequestLimits, ServerHandle, Transport, Turn, Wake,
-        first_proposal_id, peers_of, publish, run_background_jobs, run_lease_ages,
+        first_proposal_id, peers_of, publish, run_background_jobs,
     },
     runtime::clock::Clock,
 };
@@ -343,11 +343,7 @@ impl Member {
         })
         .map_err(|error| text(&error))?;
         let serves_clients = Rc::new(Cell::new(options.bug == Some(Bug::ServedTooEarly)));
-        let mut pool = self.spawn_jobs(&assembly.server, &serves_clients);
-        pool.spawn(run_lease_ages(
-            assembly.server.clone(),
-            Arc::clone(&transport) as _,
-        ));
+        let pool = self.spawn_jobs(&assembly.server, &serves_clients);
         let mut process = Process {
             writes,
             pool,

@@ -44,10 +44,6 @@ pub(crate) struct LeaderCall {
 /// unreachable.
 pub(crate) enum LeaderRequest {
     RenewLeases(Vec<i64>, oneshot::Sender<Result<Vec<i64>, tonic::Status>>),
-    LeaseAges(
-        Vec<i64>,
-        oneshot::Sender<Result<wire::LeaseAgesReply, tonic::Status>>,
-    ),
     PromoteMember(
         u64,
         oneshot::Sender<Result<wire::PromoteVerdict, tonic::Status>>,
@@ -134,10 +130,6 @@ impl Transport for SimulatedTransport {
 impl LeaderLink for SimulatedTransport {
     fn lease_keep_alive(&self, leader: u64, ids: Vec<i64>) -> LeaderFuture<Vec<i64>> {
         self.call(leader, |reply| LeaderRequest::RenewLeases(ids, reply))
-    }
-
-    fn lease_ages(&self, member: u64, ids: Vec<i64>) -> LeaderFuture<wire::LeaseAgesReply> {
-        self.call(member, |reply| LeaderRequest::LeaseAges(ids, reply))
     }
 
     fn lease_time_to_live(

@@ -46,7 +46,7 @@ pub use crate::{
             rules::{entering::Entry, leaderless::Diagnosis},
         },
         metrics::Metrics,
-        peers_of, publish, run_background_jobs, run_lease_ages,
+        peers_of, publish, run_background_jobs,
         watch::{
             handle::WatchHandle,
             stream::{WatchRequests, WatchResponses},

@@ -54,8 +54,6 @@ pub trait Inbound: Send + Sync + 'static {
     /// Returns the remaining and the granted TTL of a lease in seconds, and with `keys` its keys.
     /// The remaining TTL is -1 if the lease does not exist.
     fn lease_time_to_live(&self, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply>;
-    /// Returns for how long this member has seen no renewal of each lease.
-    fn lease_ages(&self, ids: Vec<i64>) -> LeaderFuture<wire::LeaseAgesReply>;
     /// Promotes a learner to a voter, if this member is the leader.
     fn promote_member(&self, id: u64) -> LeaderFuture<wire::PromoteVerdict>;
     /// Returns a hash of this member's data, after it has applied all acknowledged writes.

@@ -96,8 +96,7 @@ pub fn weight(message: &wire::Message) -> usize {
         .entries
         .iter()
         .map(|entry| ENTRY + entry.data.len() + entry.context.len());
-    let leases = size_of_val(&message.renewed_leases[..]);
-    MESSAGE + message.context.len() + leases + entries.sum::<usize>()
+    MESSAGE + message.context.len() + entries.sum::<usize>()
 }
 
 #[cfg(test)]

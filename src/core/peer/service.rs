@@ -311,15 +311,6 @@ impl Peer for PeerService {
         }))
     }
 
-    async fn lease_ages(
-        &self,
-        request: Request<wire::LeaseAgesQuery>,
-    ) -> Result<Response<wire::LeaseAgesReply>, Status> {
-        self.admit(request.metadata())?;
-        let ages = self.inbound.lease_ages(request.into_inner().ids);
-        ages.await.map(Response::new)
-    }
-
     async fn lease_time_to_live(
         &self,
         request: Request<wire::LeaseTimeToLiveQuery>,

@@ -171,7 +171,6 @@ impl Assembly {
             Arc::clone(&leases),
             Arc::clone(&overdue_index),
             Arc::clone(&progress),
-            clock.clone(),
         );
         let (flush, woken) = FlushSignal::new(slow_apply);
         let StoredRevisions { compact, swept, .. } =
@@ -290,17 +289,15 @@ fn send_tasks(
     })
 }
 
-/// Returns a function that attaches renewals and the overdue index to heartbeats, and notes
+/// Returns a function that attaches the overdue index to heartbeats, and notes
 /// committed changes of leases.
 fn on_effects(
     leases: Arc<LeaseClock>,
     overdue_index: Arc<AtomicU64>,
     progress: Arc<ApplyProgress>,
-    clock: Clock,
 ) -> OnEffects {
     Box::new(move |effects| {
         announce_overdue(&mut effects.send, &overdue_index, progress.index());
-        leases.sending(&mut effects.send, || clock.now());
         if !effects.committed.is_empty() {
             leases.committed(&effects.committed, progress.index());
         }

@@ -91,7 +91,6 @@ pub use self::{
         sweep_progress::SweepProgress,
     },
     handle::{Identity, RequestLimits, ServerHandle},
-    leases::ages::run_lease_ages,
     members::publishing::publish,
     watch::history::StoreHistory,
 };

@@ -15,10 +15,7 @@ use super::{
     corruption::{Comparison, hashes::hash_here},
     disk::received_snapshots::ReceivedSnapshots,
     handle::ServerHandle,
-    leases::{
-        ages::lease_ages_here,
-        renewals::{lease_time_left_here, renew_leases_here},
-    },
+    leases::renewals::{lease_time_left_here, renew_leases_here},
     members::{
         changes::{ChangeError, promote_member_here},
         directory_conflicts::DirectoryConflicts,
@@ -48,10 +45,7 @@ impl Inbound for PeerHandler {
     fn deliver(&self, mut messages: Vec<wire::Message>) {
         let members = self.server.state.members.read();
         messages.retain(|message| !members.is_removed(message.from));
-        let is_etcd_mode = members.is_etcd_mode();
         drop(members);
-        let now = || self.server.clock.now();
-        self.server.leases.received(&messages, is_etcd_mode, now);
         note_overdue(&self.server, &messages);
         for batch in messages.chunk_by(|a, b| a.from == b.from) {
             let bytes = batch.iter().map(Message::encoded_len).sum();
@@ -138,11 +132,6 @@ impl Inbound for PeerHandler {
                 .map_err(status)?
                 .ok_or_else(|| status(Unavailable::NoLeader))
         })
-    }
-
-    fn lease_ages(&self, ids: Vec<i64>) -> LeaderFuture<wire::LeaseAgesReply> {
-        let server = self.server.clone();
-        Box::pin(async move { lease_ages_here(&server, &ids).await.map_err(status) })
     }
 
     fn lease_time_to_live(&self, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply> {

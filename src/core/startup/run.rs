@@ -34,7 +34,7 @@ use crate::{
     runtime::{background::return_free_memory, clock::now},
     server::{
         ServerHandle, agree_on_origin, join::manager::Manager, metrics::Metrics, peers_of, publish,
-        run_auto_compaction, run_background_jobs, run_lease_ages,
+        run_auto_compaction, run_background_jobs,
     },
 };
 
@@ -178,7 +178,6 @@ fn serve(
     let managed = join.map(|(join, participant)| Managed::new(join, participant, &member));
     let server = member.server().clone();
     preload_state(&server);
-    jobs.spawn(run_lease_ages(server.clone(), Arc::clone(member.outbox()) as _).boxed());
     jobs.spawn(run_background_jobs(server.clone()).boxed());
     if is_restart {
         jobs.spawn(

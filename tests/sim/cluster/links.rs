@@ -515,7 +515,6 @@ impl Cluster {
                     LeaderRequest::LeaseTimeToLive(id, keys, _) => {
                         drop(inbound.lease_time_to_live(id, keys).await);
                     }
-                    LeaderRequest::LeaseAges(ids, _) => drop(inbound.lease_ages(ids).await),
                     LeaderRequest::PromoteMember(id, _) => drop(inbound.promote_member(id).await),
                 }
             });
@@ -527,10 +526,6 @@ impl Cluster {
             let reply: Box<dyn FnOnce()> = match call.request {
                 LeaderRequest::RenewLeases(ids, reply) => {
                     let answer = inbound.lease_keep_alive(ids).await;
-                    Box::new(move || drop(reply.send(answer)))
-                }
-                LeaderRequest::LeaseAges(ids, reply) => {
-                    let answer = inbound.lease_ages(ids).await;
                     Box::new(move || drop(reply.send(answer)))
                 }
                 LeaderRequest::PromoteMember(id, reply) => {

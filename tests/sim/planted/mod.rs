@@ -104,8 +104,6 @@ pub enum Bug {
     LeaseKeepsKey,
     /// A new leader gives leases only its grace period.
     LeaseTimeLost,
-    /// Heartbeats do not name the leases that are being renewed.
-    RenewalsNotAnnounced,
     /// The keys of a revoked lease are deleted in separate revisions.
     RevokeInParts,
     /// Permission to read is checked before the wait for acknowledged entries.

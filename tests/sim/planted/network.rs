@@ -20,7 +20,6 @@ pub(crate) fn change_message(bug: Option<Bug>, members: &[Member], message: &mut
         (Some(Bug::ReceiptCounted), message_type::HEARTBEAT_RESPONSE) if message.index > 0 => {
             message.r#type = message_type::APPEND_RESPONSE;
         }
-        (Some(Bug::RenewalsNotAnnounced), _) => message.renewed_leases.clear(),
         (Some(Bug::CommittedOlderTerm), message_type::APPEND) => {
             let is_stored = |member: &&Member, index: u64, term: u64| {
                 member

@@ -45,11 +45,6 @@ const PLANTED: &[(Bug, Option<Scenario>, u64)] = &[
     (Bug::RenewedWithoutLeader, None, 1),
     (Bug::LeaseKeepsKey, None, 1),
     (Bug::LeaseTimeLost, None, 1),
-    (
-        Bug::RenewalsNotAnnounced,
-        Some(Scenario::SleepingLeaders),
-        198,
-    ),
     (Bug::RevokeInParts, Some(Scenario::SleepingLeaders), 5),
     (Bug::PermissionCheckedEarly, Some(Scenario::Users), 11),
     (Bug::PutNotChecked, Some(Scenario::Users), 1),

@@ -39,12 +39,6 @@ impl LeaderLink for Outbox {
         })
     }
 
-    fn lease_ages(&self, member: u64, ids: Vec<i64>) -> LeaderFuture<wire::LeaseAgesReply> {
-        self.call_until_route_changes(member, |client| async move {
-            bounded(client?.lease_ages(wire::LeaseAgesQuery { ids })).await
-        })
-    }
-
     fn lease_time_to_live(
         &self,
         leader: u64,

@@ -4,7 +4,7 @@ use std::{pin::Pin, sync::Arc};
 
 use quorate_proto::peer as wire;
 
-/// Calls to and from the leader. Implemented by `Outbox`.
+/// Calls to the leader. Implemented by `Outbox`.
 pub trait LeaderLink: Send + Sync + 'static {
     /// Renews leases at the leader and returns their TTLs in seconds, or 0 for a lease that does
     /// not exist.
@@ -20,8 +20,6 @@ pub trait LeaderLink: Send + Sync + 'static {
         id: i64,
         keys: bool,
     ) -> LeaderFuture<wire::LeaseTimeToLiveReply>;
-    /// Asks any member for how long it has seen no renewal of each lease.
-    fn lease_ages(&self, member: u64, ids: Vec<i64>) -> LeaderFuture<wire::LeaseAgesReply>;
     /// Asks the leader to promote a learner to a voter. If the call fails, the learner may have
     /// been promoted nevertheless. A leader that runs etcd needs the client's `token`.
     fn promote_member(

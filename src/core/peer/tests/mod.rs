@@ -179,10 +179,6 @@ impl Inbound for Recorder {
         }
     }
 
-    fn lease_ages(&self, _: Vec<i64>) -> LeaderFuture<wire::LeaseAgesReply> {
-        Box::pin(async { Ok(wire::LeaseAgesReply::default()) })
-    }
-
     fn lease_time_to_live(&self, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply> {
         let keys = if keys {
             vec![Bytes::from_static(b"k")]

@@ -130,13 +130,6 @@ impl Peer for UnresponsivePeer {
         Err(Status::unimplemented("deaf"))
     }
 
-    async fn lease_ages(
-        &self,
-        _: Request<wire::LeaseAgesQuery>,
-    ) -> Result<Response<wire::LeaseAgesReply>, Status> {
-        Err(Status::unimplemented("deaf"))
-    }
-
     async fn lease_time_to_live(
         &self,
         _: Request<wire::LeaseTimeToLiveQuery>,

@@ -410,7 +410,7 @@ impl ApplyLoop {
         );
 
         self.progress.set_role(&self.members.read(), self.member_id);
-        self.leases.reload(&self.clock);
+        self.leases.reload();
         self.progress.advance(applied.index, applied.term);
         (self.on_members_changed)();
         self.watch.reset();

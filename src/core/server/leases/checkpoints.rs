@@ -1,7 +1,7 @@
 //! Lease checkpoints: the leader replicates the remaining time of long leases every 5 minutes.
 //!
-//! As in etcd, they need the feature gate `LeaseCheckpoint`. They limit how much a restart of all
-//! members prolongs a lease. A renewal clears the checkpoint of its lease, and waits for that entry.
+//! As in etcd, they need the feature gate `LeaseCheckpoint`. They limit how much a new leader
+//! prolongs a lease. A renewal clears the checkpoint of its lease, and waits for that entry.
 
 use std::time::Duration;
 

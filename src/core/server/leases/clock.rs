@@ -16,16 +16,14 @@ use quorate_state::{
 };
 use tokio::sync::{Notify, Semaphore};
 
-use super::{
-    deadlines::Deadlines, heartbeats::Heartbeats, known::KnownLeases, unapplied::Unapplied,
-};
+use super::{deadlines::Deadlines, known::KnownLeases, unapplied::Unapplied};
 use crate::runtime::clock::Clock;
 
 /// At most this many blocking threads wait for the lessor. Further calls wait without a thread.
 const WAITING_THREADS_MAX: usize = 16;
-/// A new leader shortens no lease to less than this. A client that could not renew during the
-/// election needs the time to reconnect.
-const RECONNECT_TIME: Duration = Duration::from_secs(3);
+/// A new leader gives each lease its full TTL and this many election timeouts. etcd 3.7 adds one
+/// (`server/lease/lessor.go`), but it needs another one to replace a leader whose process has ended.
+const GRACE_ELECTIONS: u32 = 2;
 
 /// The result of a renewal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,21 +40,19 @@ pub(super) enum Renewal {
     Expired,
 }
 
-/// The ages of the leases, and their deadlines while this member leads.
+/// The leases, and their deadlines while this member leads.
 ///
-/// `inner` is locked before `known`. It may stay locked while all deadlines are sorted, so
-/// heartbeats never need it.
+/// `inner` is locked before `known`. It may stay locked while all deadlines are sorted, so checks
+/// of permissions never need it.
 pub struct LeaseClock {
     lessor: Arc<RwLock<Lessor>>,
     inner: Mutex<Inner>,
     origin: Instant,
-    pub(super) election_timeout: Duration,
+    /// What a new leader adds to the TTL of each lease.
+    grace: Duration,
     revoked: Notify,
-    pub(super) known: Mutex<KnownLeases>,
-    pub(super) heartbeats: Mutex<Heartbeats>,
+    known: Mutex<KnownLeases>,
     pub(super) unapplied: Mutex<Unapplied>,
-    /// Notified when this member has set the deadlines of its term.
-    pub(super) began_leading: Notify,
     /// A permit for each call that waits for the lessor on a blocking thread.
     pub(super) waiting: Arc<Semaphore>,
 }
@@ -82,17 +78,15 @@ struct Leading {
 impl LeaseClock {
     /// Creates the clock of a member that does not lead yet.
     pub fn new(lessor: Arc<RwLock<Lessor>>, election_timeout: Duration, now: Instant) -> Self {
-        let known = KnownLeases::load(&lessor.read(), now);
+        let known = KnownLeases::load(&lessor.read());
         Self {
             lessor,
             inner: Mutex::default(),
             origin: now,
-            election_timeout,
+            grace: election_timeout * GRACE_ELECTIONS,
             revoked: Notify::new(),
             known: Mutex::new(known),
-            heartbeats: Mutex::default(),
             unapplied: Mutex::default(),
-            began_leading: Notify::new(),
             waiting: Arc::new(Semaphore::new(WAITING_THREADS_MAX)),
         }
     }
@@ -107,7 +101,6 @@ impl LeaseClock {
         if is_self && inner.leading.is_some_and(|leading| leading.term == term) {
             return;
         }
-        self.known.lock().is_complete = false;
         *inner = Inner {
             leading: is_self.then_some(Leading {
                 term,
@@ -119,13 +112,10 @@ impl LeaseClock {
 
     /// Reads all leases again, because a received snapshot replaced them. This never happens on a
     /// leader.
-    pub(crate) fn reload(&self, clock: &Clock) {
-        let mut leases = KnownLeases::load(&self.lessor.read(), clock.now());
-        let mut known = self.known.lock();
-        std::mem::swap(&mut *known, &mut leases);
-        // Heartbeats have continued during the copy.
-        known.assume_all_renewed(clock.now());
-        drop(known);
+    pub(crate) fn reload(&self) {
+        let mut leases = KnownLeases::load(&self.lessor.read());
+        // The old leases are freed after the lock is released.
+        std::mem::swap(&mut *self.known.lock(), &mut leases);
 
         let mut inner = self.inner.lock();
         *inner = Inner {
@@ -144,12 +134,12 @@ impl LeaseClock {
     pub fn applied(&self, term: u64, effects: &[Effect], now: Instant) {
         let at = self.since_origin(now);
         let mut inner = self.inner.lock();
-        self.update_known(effects, now);
+        self.update_known(effects);
         match inner.leading {
             Some(leading) if leading.has_deadlines => apply_effects(&mut inner, effects, at),
             Some(leading) if leading.term <= term => {
                 let lessor = self.lessor.read();
-                let start = at + self.election_timeout;
+                let start = at + self.grace;
                 inner.deadlines.replace_all(
                     lessor
                         .iter()
@@ -159,8 +149,6 @@ impl LeaseClock {
                     has_deadlines: true,
                     ..leading
                 });
-                self.known.lock().is_complete = lessor.is_empty();
-                self.began_leading.notify_one();
             }
             _ => {}
         }
@@ -174,17 +162,15 @@ impl LeaseClock {
     }
 
     /// Copies the leases that `effects` have changed.
-    fn update_known(&self, effects: &[Effect], now: Instant) {
+    fn update_known(&self, effects: &[Effect]) {
         for effect in effects {
             match effect {
                 Effect::LeaseGranted { id, .. } | Effect::LeaseCheckpointed { id, .. } => {
                     // This never waits, because only the calling thread writes the lessor.
                     let lessor = self.lessor.read();
-                    self.known.lock().update(*id, lessor.get(*id), now);
+                    self.known.lock().update(*id, lessor.get(*id));
                 }
-                Effect::LeaseRevoked { id } => self.known.lock().update(*id, None, now),
-                // After two changes, a quorum may share no member with one that heard a renewal.
-                Effect::ConfChange { accepted: true, .. } => self.known.lock().doubt_ages(now),
+                Effect::LeaseRevoked { id } => self.known.lock().update(*id, None),
                 _ => {}
             }
         }
@@ -194,7 +180,7 @@ impl LeaseClock {
     /// `None` unless this member holds the deadlines of `term`.
     pub(super) fn renew(&self, term: u64, ids: &[i64], now: Instant) -> Option<Vec<Renewal>> {
         let mut inner = self.leading_in(term)?;
-        let mut known = self.known.lock();
+        let known = self.known.lock();
         let at = self.since_origin(now);
         let renew = |id: &i64| {
             let Some(deadline) = inner.deadlines.get(*id) else {
@@ -204,7 +190,7 @@ impl LeaseClock {
                 return Renewal::Expired;
             }
             let lease = known
-                .note_renewal(*id, now)
+                .get(*id)
                 .expect("a lease with a deadline is known");
             let renewed = at + seconds(lease.granted_secs);
             inner.deadlines.set(*id, renewed.max(deadline));
@@ -214,39 +200,6 @@ impl LeaseClock {
             }
         };
         Some(ids.iter().map(renew).collect())
-    }
-
-    /// Shortens the deadlines that this member has set in `term`, after a quorum has reported the
-    /// ages of these leases. Each keeps the rest of its TTL plus an election timeout.
-    pub(super) fn shorten(&self, term: u64, ids: &[i64], now: Instant) {
-        let Some(mut inner) = self.leading_in(term) else {
-            return;
-        };
-        for id in ids {
-            let known = self.known.lock();
-            let Some(lease) = known.get(*id) else {
-                continue;
-            };
-            let left = seconds(lease.granted_secs).saturating_sub(known.age(*id, now));
-            drop(known);
-            let deadline =
-                self.since_origin(now) + RECONNECT_TIME.max(left + self.election_timeout);
-            if inner.deadlines.get(*id).is_some_and(|set| deadline < set) {
-                inner.deadlines.set(*id, deadline);
-            }
-        }
-    }
-
-    /// Records that the ages cover all renewals before `term`, if this member still leads in it.
-    pub(super) fn finish_collection(&self, term: u64) {
-        if let Some(_inner) = self.leading_in(term) {
-            self.known.lock().is_complete = true;
-        }
-    }
-
-    /// Whether this member leads, and will shorten no deadline any more.
-    pub(super) fn knows_all_renewals(&self) -> bool {
-        self.known.lock().is_complete
     }
 
     /// Returns the keys of a lease for a check of permissions, without waiting for a write.

@@ -13,7 +13,7 @@
 //!    again after the request timeout.
 //!
 //! A new leader sets the deadlines once it has applied the first entry of its own term. Each lease
-//! gets its remaining time ([`ages`](super::ages)) plus an election timeout.
+//! gets its full TTL or its [checkpoint](super::checkpoints), plus two election timeouts.
 //!
 //! [`LeaseClock`]: super::clock::LeaseClock
 //! [`LeaseClock::applied`]: super::clock::LeaseClock::applied

@@ -6,14 +6,11 @@
 //! - [`clock`]: the leader's deadline for each lease, kept in the queue of [`deadlines`].
 //! - [`known`]: each member's copy of the leases, which no write locks.
 //! - [`unapplied`]: the only entries for which the answer to a renewal waits.
-//! - [`heartbeats`] and [`ages`]: how a new leader learns when each lease was renewed.
 
-pub(crate) mod ages;
 pub(crate) mod checkpoints;
 pub(crate) mod clock;
 mod deadlines;
 pub(crate) mod expiry;
-mod heartbeats;
 mod known;
 pub(crate) mod renewals;
 mod unapplied;

@@ -102,7 +102,7 @@ async fn renew_until_decided(
         let Some(renewals) = leases.renew(term, ids, now) else {
             return Ok(None);
         };
-        let Some(committed) = confirm_renewals(server, term, ids, &renewals).await? else {
+        let Some(committed) = commit_index_in(server, term).await? else {
             return Ok(None);
         };
         let committed = *committed_at_arrival.get_or_insert(committed);
@@ -124,21 +124,11 @@ async fn renew_until_decided(
     Err(Unavailable::Timeout)
 }
 
-/// Lets a quorum know of the renewed leases. Returns the commit index, or `None` after `term`.
-async fn confirm_renewals(
-    server: &ServerHandle,
-    term: u64,
-    ids: &[i64],
-    renewals: &[Renewal],
-) -> Result<Option<u64>, Unavailable> {
+/// Confirms that this member still leads in `term`. Returns the commit index if it does.
+async fn commit_index_in(server: &ServerHandle, term: u64) -> Result<Option<u64>, Unavailable> {
     if server.decides_alone() {
         return Ok(Some(server.leases.unapplied.lock().last_index));
     }
-    let renewed = ids
-        .iter()
-        .zip(renewals)
-        .filter(|(_, renewal)| matches!(renewal, Renewal::Renewed { .. }));
-    let _announced = server.leases.announce(renewed.map(|(id, _)| *id).collect());
     match server.confirmed_commit_index().await {
         // In a later term, another leader may have answered the round.
         _ if server.node.status().term != term => Ok(None),
@@ -192,9 +182,9 @@ pub(crate) async fn lease_time_left_here(
     }))
 }
 
-/// Returns whether this member holds the final deadlines, and still leads after a read-index round.
+/// Returns whether this member holds the deadlines, and still leads after a read-index round.
 async fn confirm_leadership(server: &ServerHandle) -> Result<bool, Unavailable> {
-    if !server.leases.knows_all_renewals() {
+    if !server.leases.is_leading() {
         return Ok(false);
     }
     server.linearizable().await?;

@@ -25,7 +25,7 @@ fn permissions_are_checked_during_a_write() {
         revision: server.state.auth.revision(),
     });
     server.state.lessor.write().grant(7, 60, &out);
-    server.leases.reload(&server.clock);
+    server.leases.reload();
 
     let mut applying = server.state.lessor.write();
     assert_eq!(count_renewable(&server, &other, &[7]).unwrap(), 1);
@@ -61,10 +61,6 @@ impl LeaderLink for ManualLink {
         _: i64,
         _: bool,
     ) -> LeaderFuture<wire::LeaseTimeToLiveReply> {
-        unreachable!()
-    }
-
-    fn lease_ages(&self, _: u64, _: Vec<i64>) -> LeaderFuture<wire::LeaseAgesReply> {
         unreachable!()
     }
 

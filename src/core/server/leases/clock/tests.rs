@@ -1,10 +1,8 @@
 //! Tests of the deadlines that a leader keeps.
 
-use quorate_proto::peer as wire;
 use quorate_storage::backend::Generation;
 
 use super::*;
-use crate::{peer::message_type::HEARTBEAT, server::leases::heartbeats::IDS_MAX};
 
 const ELECTION: Duration = Duration::from_secs(1);
 
@@ -69,43 +67,6 @@ impl World {
         let term = self.clock.leading_term().unwrap();
         self.clock.renew(term, &[id], self.at(secs)).unwrap()[0]
     }
-
-    /// Returns a follower that was granted the leases 1 and 2 of 60 s at second 0, and has had
-    /// heartbeats until second 20.
-    fn following() -> Self {
-        let world = Self::new();
-        world.grant(1, 60, 0.0);
-        world.grant(2, 60, 0.0);
-        (0..=20).for_each(|secs| world.hear(&[], secs.into()));
-        world
-    }
-
-    /// Receives a heartbeat from a leader that is renewing `ids`.
-    fn hear(&self, ids: &[i64], secs: f64) {
-        let leader = Self::leading();
-        drop(leader.clock.announce(vec![1, 2]));
-        let _announced = leader.clock.announce(ids.to_vec());
-        let mut sent = [heartbeat()];
-        leader.clock.sending(&mut sent, || leader.at(secs));
-        self.clock.received(&sent, false, || self.at(secs));
-    }
-
-    /// Becomes the leader, and returns the seconds that the leases 1 and 2 have left.
-    fn take_over(&self, secs: f64) -> [u64; 2] {
-        let now = self.at(secs);
-        self.clock.leadership(4, true);
-        self.clock.applied(4, &[], now);
-        self.clock.sending(&mut [heartbeat()], || now);
-        self.clock.shorten(4, &[1, 2], now);
-        [1, 2].map(|id| self.clock.time_left(id, now).unwrap().as_secs())
-    }
-}
-
-fn heartbeat() -> wire::Message {
-    wire::Message {
-        r#type: HEARTBEAT,
-        ..wire::Message::default()
-    }
 }
 
 fn renewed(ttl_secs: i64) -> Renewal {
@@ -150,7 +111,7 @@ fn delayed_renewal_neither_shortens_nor_revives_a_lease() {
 }
 
 #[test]
-fn new_leader_extends_leases_by_an_election_timeout() {
+fn new_leader_grants_the_full_ttl_and_two_election_timeouts() {
     let world = World::new();
     world.grant(1, 10, 0.0);
     world.grant(2, 600, 0.0);
@@ -163,10 +124,10 @@ fn new_leader_extends_leases_by_an_election_timeout() {
         "entries of its predecessor are not its own"
     );
     world.clock.applied(4, &[], world.at(60.0));
-    assert!(world.due(70.9).is_empty());
-    assert_eq!(world.due(71.0), [1]);
-    assert!(world.due(77.9).is_empty());
-    assert_eq!(world.due(91.0), [1, 2]);
+    assert!(world.due(71.9).is_empty());
+    assert_eq!(world.due(72.0), [1]);
+    assert!(world.due(78.9).is_empty());
+    assert_eq!(world.due(92.0), [1, 2]);
 }
 
 #[test]
@@ -224,72 +185,4 @@ fn checkpoint_overtaken_by_a_renewal_is_outdated() {
     assert!(world.clock.take_outdated(10).is_empty());
     world.clock.return_outdated(&[1]);
     assert_eq!(world.clock.take_outdated(10), [1]);
-}
-
-#[test]
-fn new_leader_continues_from_the_last_announced_renewal() {
-    let world = World::following();
-    world.hear(&[2], 21.0);
-    assert_eq!(world.take_over(23.0), [38, 59]);
-}
-
-#[test]
-fn lease_that_ended_during_the_election_can_still_be_renewed() {
-    let world = World::following();
-    (21..60).for_each(|secs| world.hear(&[], secs.into()));
-    assert_eq!(world.take_over(61.0), [3, 3]);
-}
-
-#[test]
-fn long_time_without_a_leader_restarts_all_leases() {
-    assert_eq!(World::following().take_over(26.0), [61, 61]);
-}
-
-#[test]
-fn id_that_is_granted_again_does_not_inherit_an_age() {
-    let world = World::following();
-    world.revoke(2, 20.0);
-    world.grant(2, 100, 20.0);
-    assert_eq!(world.take_over(21.0), [40, 100]);
-}
-
-#[test]
-fn member_that_may_have_missed_renewals_counts_all_leases_as_renewed() {
-    let causes: [fn(&World); 3] = [
-        |world| world.hear(&(9..).take(IDS_MAX + 1).collect::<Vec<_>>(), 20.0),
-        |world| {
-            world
-                .clock
-                .received(&[heartbeat()], true, || world.at(20.0));
-        },
-        |world| {
-            let change = Effect::ConfChange {
-                index: 1,
-                accepted: true,
-                configuration: Default::default(),
-            };
-            world.clock.applied(3, &[change], world.at(20.0));
-        },
-    ];
-    for cause in causes {
-        let world = World::following();
-        cause(&world);
-        assert_eq!(world.take_over(21.0), [60, 60]);
-    }
-}
-
-#[test]
-fn copied_ages_replace_only_what_was_known_before_the_question() {
-    for (doubted_at, expected) in [(19.0, [44, 60]), (20.0, [59, 60])] {
-        let world = World::following();
-        world.hear(&[2], 21.0);
-        let asked = world.at(20.0);
-        let mut known = world.clock.known.lock();
-        known.doubt_ages(world.at(doubted_at));
-        known.adopt(1, world.at(5.0), asked);
-        known.adopt(2, world.at(5.0), asked);
-        known.adopted_all(asked);
-        drop(known);
-        assert_eq!(world.take_over(22.0), expected);
-    }
 }

@@ -54,10 +54,9 @@ fn answer_read(server: &ServerHandle, index: u64) {
 
 /// Lets the member lead with the leases that it has now.
 fn lead(server: &ServerHandle) {
-    server.leases.reload(&server.clock);
+    server.leases.reload();
     server.leases.leadership(0, true);
     server.leases.applied(0, &[], server.clock.now());
-    server.leases.finish_collection(0);
 }
 
 /// Commits `command` as the entry 1.
