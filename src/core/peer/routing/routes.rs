@@ -19,6 +19,9 @@ const RETURN_TICKS: u64 = 10;
 /// Each end of a detour doubles the wait for the next such end, up to this many times. A change of
 /// route repeats the entries in flight, which on a slow link can cause the next silence.
 const DOUBLINGS_MAX: u32 = 5;
+/// Lost relays are forgotten when the direct link has worked for this long without a detour. A
+/// large transfer would have silenced it again by then.
+const CALM_TICKS: u64 = 20;
 /// Earlier detours are forgotten after this long without one.
 const FORGET_TICKS: u64 = 600;
 /// A detour is reported to operators if the direct link is silent at this age of the detour, or
@@ -70,6 +73,8 @@ struct Link {
     /// Recent detours that ended because the direct link worked.
     returns: u32,
     /// Recent detours that ended early, because the relay seemed lost while the direct link worked.
+    /// Each doubles the silence before the next detour. So a large transfer that silences whichever
+    /// route carries it gets the time to finish on the direct one.
     lost_relays: u32,
     /// The members that the peer reaches only through a relay, according to its last response.
     peer_detours: Vec<u64>,
@@ -89,8 +94,10 @@ struct Link {
 struct Relay {
     id: u64,
     chosen_at: u64,
-    /// When the relay counts as lost, unless it reports again that it hears the peer.
-    expires_at: u64,
+    /// When the relay last reported that it hears the peer.
+    confirmed_at: u64,
+    /// The patience of the link to the relay.
+    patience: u64,
     is_reported: bool,
 }
 
@@ -168,16 +175,20 @@ impl Routes {
             if *id == from || link.is_rejected || !pong.hears.contains(id) {
                 continue;
             }
-            let expires_at = now + doubled(patience, link.lost_relays);
             // The response to an earlier ping may list a peer that has stopped since.
-            let was_silent_at_ping = link.is_silent(pong.tick);
+            let needed_relay_at_ping =
+                pong.tick >= link.heard_at + doubled(link.patience(), link.lost_relays);
             match &mut link.relay {
-                Some(relay) if relay.id == from => relay.expires_at = expires_at,
-                None if was_silent_at_ping => {
+                Some(relay) if relay.id == from => {
+                    relay.confirmed_at = now;
+                    relay.patience = patience;
+                }
+                None if needed_relay_at_ping => {
                     link.relay = Some(Relay {
                         id: from,
                         chosen_at: now,
-                        expires_at,
+                        confirmed_at: now,
+                        patience,
                         is_reported: false,
                     });
                 }
@@ -293,13 +304,21 @@ impl Link {
         let Some(relay) = &mut self.relay else {
             if now >= self.relayed_at + FORGET_TICKS {
                 self.returns = 0;
+            }
+            if now >= self.relayed_at + CALM_TICKS && self.has_worked_for(CALM_TICKS, now) {
                 self.lost_relays = 0;
             }
             return;
         };
         self.relayed_at = now;
         relay.is_reported |= is_silent && now >= relay.chosen_at + REPORT_TICKS;
-        if now >= relay.expires_at || self.is_rejected {
+        // A working direct link never waits long for a relay, or a healthy quorum would be lost.
+        let patience = if is_silent {
+            relay.patience
+        } else {
+            SILENCE_TICKS
+        };
+        if now >= relay.confirmed_at + patience || self.is_rejected {
             self.relay = None;
             self.lost_relays += u32::from(!is_silent);
         } else if self.has_worked_for(doubled(RETURN_TICKS, self.returns), now) {

@@ -159,6 +159,30 @@ fn transfer_that_silences_its_route_gets_time_to_finish() {
     }
 }
 
+/// Regression: after some lost relays, a frozen one was kept for seconds, and the leader was lost.
+#[test]
+fn silent_relay_is_left_soon_whatever_happened_before() {
+    let second_faults: [&[_]; 3] = [&[(0, 2), (1, 2)], &[(0, 2)], &[(1, 2)]];
+    for second_fault in second_faults {
+        let mut network = Network::healthy(3);
+        for _ in 0..10 {
+            while network.route().is_none() {
+                network.run(1, &[(0, 1)]);
+            }
+            network.run(SILENCE_TICKS + 2, second_fault);
+            assert_eq!(network.route(), None);
+        }
+
+        network.run(2 * CALM_TICKS, &[]);
+        network.run(SILENCE_TICKS, &[(0, 1)]);
+        assert_eq!(
+            network.route(),
+            Some(2),
+            "the next cut is noticed as soon as the first"
+        );
+    }
+}
+
 #[test]
 fn long_round_trips_delay_the_alarm() {
     let mut network = Network::healthy(3);
