@@ -5,6 +5,7 @@
 //! compared with the recording too.
 
 mod recording_client;
+mod repeated_calls;
 
 use std::{
     future::poll_fn,

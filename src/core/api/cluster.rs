@@ -170,9 +170,9 @@ impl ClusterService {
                 Err(ChangeError::NotLeader) => {}
                 verdict => return verdict,
             }
-            let leader = self.server.node.status().leader;
-            if leader != 0 && leader != self.server.identity.member_id {
-                match self.leader.promote_member(leader, id, token.clone()).await {
+            let promote = |leader| self.leader.promote_member(leader, id, token.clone());
+            if let Some(answer) = self.server.call_leader(promote).await {
+                match answer {
                     Ok(PromoteVerdict::Promoted) => {
                         // The member list in the response must contain the promotion.
                         self.server.linearizable().await?;

@@ -8,8 +8,8 @@
 //! Malformed bytes or a panic in a handler close only the connection concerned.
 //! The limits for clients are in [`limits`](super::limits).
 //!
-//! On stop, a listener accepts no more connections. Open requests have [`STOP_GRACE`] to finish,
-//! then their connections are closed.
+//! On stop, a listener accepts no more connections. When the member's writes have ended, other
+//! open requests have [`STOP_GRACE`] to finish. Then their connections are closed.
 
 #[cfg(test)]
 mod tests;
@@ -54,8 +54,8 @@ struct ConnectionServer<G, H> {
 
 /// Serves a listener until `stop` is triggered: gRPC requests by `grpc`, all others by `http`.
 ///
-/// `grpc` must always be ready to be called. Returns about half a second after the stop, when all
-/// connections are closed.
+/// `grpc` must always be ready to be called. Returns after the stop, when all connections are
+/// closed.
 pub(crate) async fn serve<G, GB, H>(
     listener: Listener,
     serves: Serves,
@@ -70,6 +70,7 @@ pub(crate) async fn serve<G, GB, H>(
     H: HttpHandler,
 {
     let slots = Arc::clone(&limits.slots);
+    let writes_ended = limits.writes_ended.clone();
     let stopped = stop.clone().cancelled_owned();
     let task_for = move |accepted| {
         let server = ConnectionServer {
@@ -90,6 +91,11 @@ pub(crate) async fn serve<G, GB, H>(
         never = acceptor.serve(&slots, &mut connections, task_for) => match never {},
     }
 
+    if let Some(writes_ended) = writes_ended {
+        writes_ended
+            .run_until_cancelled(all_ended(&mut connections))
+            .await;
+    }
     if timeout(STOP_GRACE, all_ended(&mut connections))
         .await
         .is_err()
@@ -153,6 +159,7 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
                 usage,
                 after_upgrade: AfterUpgrade::default(),
                 calls: (protocol == Protocol::Http2).then(CallQueue::default),
+                input_ended: (protocol == Protocol::Http1).then(CancellationToken::new),
                 certificate: if limits.pass_certificate {
                     stream.get_ref().peer_certificate()
                 } else {

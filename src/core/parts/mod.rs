@@ -6,6 +6,7 @@ pub use crate::{
     api::{
         auth::AuthService,
         cluster::ClusterService,
+        coordination::{Claim, LocalClient, Won},
         grpc::{
             credentials::RequestCredentials,
             error::{ApiError, PREFIX_QUOTA_EXCEEDED},

@@ -7,11 +7,12 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicU64},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use bytes::Bytes;
 use crossbeam_utils::atomic::AtomicCell;
+use futures_util::FutureExt;
 use prost::Message;
 use quorate_proto::etcdserverpb::{ResponseHeader, alarm_request::AlarmAction};
 use quorate_state::{
@@ -32,7 +33,7 @@ use super::{
     apply::apply_progress::ApplyProgress,
     consensus::{
         node_handle::NodeHandle,
-        pending_requests::{Delivery, PendingRequests},
+        pending_requests::{Delivery, PendingRequests, ReplyMemory},
         shared_reads::{Confirmation, SharedReads},
     },
     corruption::compact_hashes::CompactHashes,
@@ -210,8 +211,7 @@ impl ServerHandle {
             self.check_size(&data)?;
             self.node.queue_proposal(id, data)
         };
-        let memory = writer.memory.unwrap_or(&self.memory);
-        let mut outcome = self.outcome_of(permit, memory, enqueue).await?;
+        let mut outcome = self.outcome_of(permit, writer, enqueue).await?;
         if let Ok(reply) = &mut outcome {
             timer.succeeded(clock::now());
             // The reply must have the shape of the request before it was adapted to etcd.
@@ -240,7 +240,7 @@ impl ServerHandle {
             self.check_size(&context)?;
             self.node.queue_change(id, change.step(), context)
         };
-        self.outcome_of(None, &self.memory, enqueue).await
+        self.outcome_of(None, Writer::default(), enqueue).await
     }
 
     /// Waits for the turn of a command. Commands with priority have no deposit, and need no permit.
@@ -270,11 +270,12 @@ impl ServerHandle {
     async fn outcome_of(
         &self,
         permit: Option<WritePermit>,
-        memory: &Arc<Account>,
+        writer: Writer<'_>,
         enqueue: impl FnOnce(u64) -> Result<(), Unavailable>,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         Stage::Replicate.begin();
-        let Some((id, delivery)) = self.pending_requests.add(self.clock.now(), permit, memory)
+        let memory = self.reply_memory(writer);
+        let Some((id, mut delivery)) = self.pending_requests.add(self.clock.now(), permit, memory)
         else {
             return Err(Unavailable::Stopped);
         };
@@ -283,15 +284,24 @@ impl ServerHandle {
                 .answer(std::iter::once((id, Err(refused))));
             return Err(refused);
         }
-        // The guard also counts a failure if the client disconnects and this future is dropped.
-        let count_failure = scopeguard::guard((), |()| self.metrics.proposals_failed.inc());
+        // The guard also runs if the client disconnects and this future is dropped.
+        let on_failure = scopeguard::guard((), |()| {
+            self.metrics.proposals_failed.inc();
+            self.node.abandon(id);
+        });
+        let delivered = match writer.unless_gone(&mut delivery).await {
+            Some(delivered) => delivered,
+            None => {
+                // The caller still needs the outcome, for example for the audit log.
+                self.node.abandon(id);
+                delivery.await
+            }
+        };
         let Delivery {
             outcome,
             charge: _charge,
             times,
-        } = delivery
-            .await
-            .unwrap_or_else(|_| Err(Unavailable::StoppedInProgress).into());
+        } = delivered.unwrap_or_else(|_| Err(Unavailable::StoppedInProgress).into());
         if let Some(times) = times {
             Stage::ApplyQueue.began_at(times.committed);
             Stage::Apply.began_at(times.began);
@@ -299,9 +309,16 @@ impl ServerHandle {
         }
         if outcome.is_ok() {
             // This disarms the guard.
-            ScopeGuard::into_inner(count_failure);
+            ScopeGuard::into_inner(on_failure);
         }
         outcome
+    }
+
+    pub(super) fn reply_memory(&self, writer: Writer<'_>) -> ReplyMemory {
+        ReplyMemory {
+            account: Arc::clone(writer.memory.unwrap_or(&self.memory)),
+            reserved_bytes: writer.reserved_bytes,
+        }
     }
 
     /// Checks the size of an encoded proposal.
@@ -344,19 +361,63 @@ impl ServerHandle {
     /// # Errors
     /// [`Unavailable`] when leadership cannot be confirmed within the request timeout.
     pub async fn linearizable(&self) -> Result<(), Unavailable> {
+        self.linearizable_or_refused(None).await
+    }
+
+    /// Like [`Self::linearizable`]. With `refuse_after`, it fails with [`Unavailable::NoLeader`] if
+    /// this member is cut off when that time has passed.
+    pub(crate) async fn linearizable_or_refused(
+        &self,
+        refuse_after: Option<Duration>,
+    ) -> Result<(), Unavailable> {
         if self.decides_alone() {
             return Ok(());
         }
         Stage::ReadIndex.begin();
-        let confirm = |is_closed| self.clone().confirm_reads(is_closed);
-        let (index_known, confirmed) = self.shared_reads.join(self.clock.now(), confirm).await;
-        if let Some(time) = index_known {
-            Stage::ApplyQueue.began_at(time);
+        let began = self.clock.now();
+        let mut confirmed = self.join_reads(began).await;
+        if confirmed == Err(Unavailable::NoLeader) {
+            // The future is boxed, so that it does not enlarge the future of every read.
+            confirmed = Box::pin(self.read_after_cut(began, refuse_after)).await;
         }
         if confirmed.is_ok() {
             Stage::Check.begin();
         } else {
             self.metrics.read_indexes_failed.inc();
+        }
+        confirmed
+    }
+
+    /// Waits until this member is no longer cut off, and then confirms a read that has `began`.
+    async fn read_after_cut(
+        &self,
+        began: Instant,
+        refuse_after: Option<Duration>,
+    ) -> Result<(), Unavailable> {
+        let (limit, error) = match refuse_after {
+            Some(limit) if limit < self.limits.request_timeout => (limit, Unavailable::NoLeader),
+            _ => (self.limits.request_timeout, Unavailable::Timeout),
+        };
+        let mut cut_off = self.node.cut_off();
+        loop {
+            let left = (began + limit).saturating_duration_since(self.clock.now());
+            let connected = cut_off.wait_for(|is_cut_off| !is_cut_off).map(drop);
+            if left.is_zero() || self.clock.timeout(left, connected).await.is_err() {
+                return Err(error);
+            }
+            match self.join_reads(self.clock.now()).await {
+                Err(Unavailable::NoLeader) => {}
+                confirmed => return confirmed,
+            }
+        }
+    }
+
+    /// Waits for the read index of this thread's group of reads, and until it is applied.
+    async fn join_reads(&self, now: Instant) -> Result<(), Unavailable> {
+        let confirm = |is_closed| self.clone().confirm_reads(is_closed);
+        let (index_known, confirmed) = self.shared_reads.join(now, confirm).await;
+        if let Some(time) = index_known {
+            Stage::ApplyQueue.began_at(time);
         }
         confirmed
     }
@@ -402,6 +463,24 @@ impl ServerHandle {
     /// Whether this member leads, as far as it knows.
     pub fn is_leader(&self) -> bool {
         self.node.status().leader == self.identity.member_id
+    }
+
+    /// Makes a call to the leader, if that is another member. Returns `None` if there is none, and
+    /// as soon as this member follows it no longer: a former leader may never answer.
+    pub(crate) async fn call_leader<F: Future>(
+        &self,
+        call: impl FnOnce(u64) -> F,
+    ) -> Option<F::Output> {
+        let mut leadership = self.node.leadership();
+        let called = *leadership.borrow_and_update();
+        if called.leader == 0 || called.is_self {
+            return None;
+        }
+        tokio::select! {
+            biased;
+            answer = call(called.leader) => Some(answer),
+            _ = leadership.wait_for(|now| *now != called) => None,
+        }
     }
 
     /// Returns the other members that may run etcd: in etcd mode, all that are not connected as

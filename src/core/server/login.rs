@@ -22,8 +22,6 @@ use crate::security::users::{
 /// Letters in a simple token. Source: etcd 3.7, `server/auth/simple_token.go`.
 const TOKEN_LETTERS: usize = 16;
 const LETTERS: &[u8; 52] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
-/// How long a request waits for the entry that issued its token.
-const TOKEN_WAIT: Duration = Duration::from_secs(1);
 /// How long a login waits for the threads that hash passwords. etcd has no limit.
 const HASH_TIMEOUT: Duration = Duration::from_secs(60);
 /// Largest number of attempts when users change during a login.
@@ -133,14 +131,8 @@ async fn author_of(server: &ServerHandle, token: &str) -> Result<Author, LoginEr
         index
     };
     if server.progress.index() < issued {
-        // Another member issued the token, and its entry is not applied here yet. An
-        // uncommitted token is not valid.
-        let reached = server.progress.reached(issued);
-        let waited = server
-            .clock
-            .timeout(TOKEN_WAIT.min(server.limits.request_timeout), reached)
-            .await;
-        waited.map_err(|_| LoginError::InvalidToken)?;
+        // Another member may have issued the token. Only an up-to-date member may call it invalid.
+        Box::pin(server.linearizable()).await?;
     }
     let key = token_digest(letters);
     let auth = &server.auth;
@@ -377,7 +369,10 @@ mod tests {
     };
     use quorate_storage::backend::Generation;
 
-    use super::{super::testing::isolated_server, *};
+    use super::{
+        super::{consensus::mailbox::Inbox, testing::isolated_server},
+        *,
+    };
 
     /// Regression: a member that was behind rejected the token, although authentication had been
     /// disabled meanwhile.
@@ -423,6 +418,9 @@ mod tests {
             "its entry is not here yet"
         );
         change(AuthCommand::Disable(AuthDisableRequest {}), "root");
+        let mut inbox = Inbox::default();
+        server.node.mailbox.take(&mut inbox);
+        inbox.reads.remove(0).reply.send(Ok(5)).unwrap();
         server.progress.advance(5, 1);
         assert_eq!(identified.await, Ok(Author::default()));
     }

@@ -59,6 +59,8 @@ pub(crate) struct ServingPorts {
     /// Stops the listeners for other members. They run longer than those for clients, whose
     /// requests need the other members.
     close_peers: CancellationToken,
+    /// Lets the stopping listeners for clients close the connections that are still open.
+    pub writes_ended: CancellationToken,
 }
 
 impl ServingPorts {
@@ -204,6 +206,7 @@ impl BoundPorts {
             clients: JoinSet::new(),
             peers: JoinSet::new(),
             close_peers: CancellationToken::new(),
+            writes_ended: CancellationToken::new(),
         };
         let grpc = grpc_router(config, member, jobs);
         let facts = Arc::new(ServerHealth::new(
@@ -211,9 +214,11 @@ impl BoundPorts {
             member.watch().clone(),
             ready.clone(),
         ));
-        let connections = ConnectionLimits::new(config, Arc::clone(&member.server().memory.budget))
-            .with_traces(config, monitoring.traces.clone())
-            .with_threads(&runtimes.clients);
+        let mut connections =
+            ConnectionLimits::new(config, Arc::clone(&member.server().memory.budget))
+                .with_traces(config, monitoring.traces.clone())
+                .with_threads(&runtimes.clients);
+        connections.writes_ended = Some(serving.writes_ended.clone());
         jobs.spawn(connections.enforce_limits().boxed());
         let mut http = HttpRouter {
             endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line),

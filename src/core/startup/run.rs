@@ -72,8 +72,11 @@ impl From<Hooks> for SharedHooks {
 
 /// Interval of the attempts to find the other members; see [`update_peers`].
 const PEERS_RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// How long active requests may take after the server is told to stop. The remaining ones get an
-/// error; the listeners allow a little more time for that.
+/// How long a stopping member waits for its writes in progress. It is etcd's default request timeout.
+const WRITES_GRACE: Duration = Duration::from_secs(7);
+const WRITES_CHECK_INTERVAL: Duration = Duration::from_millis(10);
+/// How long other requests may take after that. The remaining ones get an error; the listeners
+/// allow a little more time for that.
 const REQUESTS_GRACE: Duration = Duration::from_millis(400);
 /// How long writing the rest of the audit log may take at the end.
 const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
@@ -248,6 +251,11 @@ fn shut_down(
         member.server().transport.set_peers(Vec::new());
     }
     jobs.block_on(async {
+        tokio::select! {
+            () = serving.clients_ended() => {}
+            _ = timeout(WRITES_GRACE, writes_ended(member.server())) => {}
+        }
+        serving.writes_ended.cancel();
         if timeout(REQUESTS_GRACE, serving.clients_ended())
             .await
             .is_err()
@@ -268,6 +276,13 @@ fn shut_down(
     let ended = member.end(jobs);
     tracing::info!(took = ?began.elapsed(), "stopped");
     ended
+}
+
+/// Waits until no write is in progress, or this member is cut off and cannot finish them.
+async fn writes_ended(server: &ServerHandle) {
+    while !server.pending_requests.is_empty() && !server.node.status().is_cut_off {
+        tokio::time::sleep(WRITES_CHECK_INTERVAL).await;
+    }
 }
 
 /// Finds the URLs of the other members after a restart.

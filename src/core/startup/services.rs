@@ -40,7 +40,8 @@ pub(super) fn grpc_router(
     let bytes_max = server.limits.message_bytes_max();
     let reporter = HealthReporter::new();
     jobs.spawn(report_health(reporter.clone(), server.node.cut_off()));
-    let leader_loss = LeaderLoss(server.node.cut_off());
+    let (leader_loss, job) = LeaderLoss::new(server.node.cut_off(), server.limits.election_timeout);
+    jobs.spawn(job);
     let leases = LeaseService::new(server.clone(), Arc::clone(member.outbox()) as _);
     let coordinator = LocalClient::new(server.clone(), leases.clone(), member.watch().clone());
     GrpcRouter {

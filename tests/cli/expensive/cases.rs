@@ -461,7 +461,6 @@ async fn reads_of_all(client: &mut LoadClient) {
     );
     let refused = client.txn(request).await.unwrap_err();
     assert_eq!(refused.code(), Code::ResourceExhausted);
-    // The put is applied, although its read is refused.
     let written = client
         .clients
         .kv
@@ -469,10 +468,10 @@ async fn reads_of_all(client: &mut LoadClient) {
         .await
         .unwrap()
         .into_inner();
-    assert_eq!(written.count, 1);
+    assert_eq!(written.count, 0, "a refused transaction writes nothing");
 }
 
-/// Every member executes the reads, and repeats them after a restart.
+/// The response would exceed the size of a gRPC message.
 async fn reads_of_large(client: &mut LoadClient) {
     client.put_large().await;
     let reads = vec![Request::RequestRange(get(LARGE, "")); 6_000];
@@ -492,7 +491,7 @@ async fn reads_of_large(client: &mut LoadClient) {
         .await
         .unwrap()
         .into_inner();
-    assert_eq!(written.count, 1);
+    assert_eq!(written.count, 0, "a refused transaction writes nothing");
 }
 
 async fn reads_alone(client: &mut LoadClient) {

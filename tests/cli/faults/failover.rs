@@ -3,14 +3,9 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_proto::etcdserverpb::{PutRequest, RangeRequest};
-use tonic::Code;
-use tonic_health::{
-    ServingStatus,
-    pb::{HealthCheckRequest, health_client::HealthClient},
-};
+use quorate_proto::etcdserverpb::{MemberAddRequest, MemberPromoteRequest};
 
-use crate::common::{Clients, Cluster, http, put, put_all, range_all, wait_until};
+use crate::common::{Clients, Cluster, free_ports, put, put_all, range_all};
 
 const PUTS: usize = 20;
 const KILLED_DEADLINE: Duration = Duration::from_secs(15);
@@ -38,44 +33,24 @@ async fn requests_survive_a_frozen_leader_and_are_applied_once() {
     assert_applied_once(&cluster, leader).await;
 }
 
+/// Regression: the call waited for the frozen leader until the request timed out.
 #[tokio::test]
-async fn member_without_a_quorum_says_so_and_serves_serializable_reads() {
-    let mut cluster = Cluster::start(3, &[]).await;
-    let endpoint = cluster.members[0].endpoint();
-    let mut clients = Clients::to(&endpoint).await;
-    put(&mut clients, "key", "before").await;
-    cluster.members[1..]
-        .iter_mut()
-        .for_each(|member| member.pause());
-
-    let refused_read = range_all(&mut clients).await.unwrap_err();
-    let write = PutRequest {
-        key: "key".into(),
-        ..Default::default()
+async fn promotion_is_decided_by_the_new_leader() {
+    let mut cluster = Cluster::start(3, &["--strict-reconfig-check=false"]).await;
+    let leader = cluster.leader().await;
+    let [mut follower, _] = followers_of(&cluster, leader).await;
+    let request = MemberAddRequest {
+        peer_ur_ls: vec![format!("http://127.0.0.1:{}", free_ports(1)[0])],
+        is_learner: true,
     };
-    let refused_write = clients.kv.put(write).await.unwrap_err();
-    for status in [refused_read, refused_write] {
-        assert_eq!(status.code(), Code::Unavailable);
-        assert_eq!(status.message(), "etcdserver: no leader");
-    }
-    wait_for_health(&clients, ServingStatus::NotServing).await;
-    assert_eq!(http::get(&endpoint, "/health").await.0, 503);
-    let serializable = RangeRequest {
-        key: "key".into(),
-        serializable: true,
-        ..Default::default()
-    };
-    let read = clients.kv.range(serializable).await.unwrap();
-    assert_eq!(read.into_inner().count, 1);
+    let added = follower.cluster.member_add(request).await.unwrap();
+    let id = added.into_inner().member.unwrap().id;
 
-    cluster.members[1..]
-        .iter_mut()
-        .for_each(|member| member.resume());
-    wait_for_health(&clients, ServingStatus::Serving).await;
-    put(&mut clients, "later", "").await;
+    cluster.members[leader].pause();
+    let promoted = follower.cluster.member_promote(MemberPromoteRequest { id });
     assert_eq!(
-        range_all(&mut clients).await.unwrap().kvs[0].value,
-        "before"
+        promoted.await.unwrap_err().message(),
+        "etcdserver: can only promote a learner member which is in sync with leader"
     );
 }
 
@@ -107,13 +82,4 @@ async fn assert_applied_once(cluster: &Cluster, member: usize) {
     let stored = range_all(&mut clients).await.unwrap().kvs;
     let versions: Vec<i64> = stored.iter().map(|kv| kv.version).collect();
     assert_eq!(versions, [1; 2 * PUTS + 1]);
-}
-
-async fn wait_for_health(clients: &Clients, expected: ServingStatus) {
-    let mut health = HealthClient::new(clients.channel.clone());
-    wait_until("the health service follows", async || {
-        let response = health.check(HealthCheckRequest::default()).await.unwrap();
-        response.into_inner().status == expected as i32
-    })
-    .await;
 }

@@ -156,28 +156,21 @@ fn long_write() -> TxnRequest {
     }
 }
 
-/// The second election needs the member that was restarted after the first.
+/// Regression: a lease ended before a client had left its silent connection to the frozen leader.
 #[tokio::test]
-async fn new_leaders_continue_the_time_of_leases() {
-    const ABANDONED: i64 = 1;
-    const RENEWED: i64 = 2;
+async fn new_leader_gives_leases_their_full_time() {
     let mut cluster = Cluster::start(3, &[]).await;
-    let mut clients = cluster.clients().await;
-    grant(&mut clients, ABANDONED).await;
-    let granted = Instant::now();
-    grant(&mut clients, RENEWED).await;
+    grant(&mut cluster.clients().await, 1).await;
 
     for kills in [true, false] {
         let leader = cluster.leader().await;
         let mut clients = Clients::to(&cluster.members[(leader + 1) % 3].endpoint()).await;
-        let aged = seconds_left(&mut clients, ABANDONED).await - 6;
-        wait_until("the leases are older", async || {
-            seconds_left(&mut clients, ABANDONED).await <= aged
+        wait_until("the lease is older", async || {
+            seconds_left(&mut clients, 1).await <= TTL_SECS - 3
         })
         .await;
 
-        let renewed = Instant::now();
-        assert_eq!(renew(&mut clients, "", RENEWED).await.unwrap(), TTL_SECS);
+        let failed = Instant::now();
         if kills {
             cluster.members[leader].kill();
         } else {
@@ -186,11 +179,10 @@ async fn new_leaders_continue_the_time_of_leases() {
         // This call is forwarded to the failed leader first.
         assert_eq!(renew(&mut clients, "", 3).await.unwrap(), 0);
 
-        let expected = TTL_SECS - granted.elapsed().as_secs().cast_signed();
-        let left = seconds_left(&mut clients, ABANDONED).await;
-        assert!(left < expected + 5, "{left} s instead of {expected} s");
-        let left = seconds_left(&mut clients, RENEWED).await;
-        let promised = TTL_SECS - renewed.elapsed().as_secs().cast_signed() - 1;
+        // etcd needs an election timeout to replace the leader, and adds another one. The answer
+        // and the elapsed time are both rounded down.
+        let left = seconds_left(&mut clients, 1).await;
+        let promised = TTL_SECS + 2 - failed.elapsed().as_secs().cast_signed() - 1;
         assert!(left >= promised, "{left} s instead of {promised} s");
         if kills {
             cluster.members[leader].restart().await;

@@ -1,5 +1,7 @@
 //! Fault runs that need no other programs. `common/faults` explains them.
 
+mod abandoned;
+mod cut_off;
 mod failover;
 mod leases;
 mod old_leader;

@@ -6,7 +6,7 @@ use quorate_proto::etcdserverpb::{
 };
 use tonic::{Code, Status};
 
-use crate::common::{Cluster, header_revision, put, range_all};
+use crate::common::{Cluster, auth, header_revision, put, put_all, range_all};
 
 const TOO_LARGE: &str = "etcdserver: request is too large";
 /// Bytes that the transport accepts beyond the request limit.
@@ -122,4 +122,34 @@ async fn value_of_1_4_megabytes_is_stored() {
         code_and_message(refused),
         (Code::OutOfRange, "etcdserver: too large lease TTL".into())
     );
+}
+
+/// Regression: the put was applied, and the error became HTTP's status 429, which proxies repeat.
+#[tokio::test]
+async fn transaction_whose_ranges_are_too_large_writes_nothing() {
+    let cluster = Cluster::start(1, &["--max-unread-bytes=1048576"]).await;
+    let mut clients = cluster.clients().await;
+    put_all(
+        &clients,
+        (0..1000).map(|at| (format!("k{at}"), String::new())),
+    )
+    .await;
+    let operation = |request| RequestOp {
+        request: Some(request),
+    };
+    let list = operation(Op::RequestRange(auth::range("k", "l")));
+    for (lists, expected) in [(100, Err(Code::ResourceExhausted)), (10, Ok(()))] {
+        let mut success = vec![list.clone(); lists];
+        success.push(operation(Op::RequestPut(auth::put("done"))));
+        let answer = clients
+            .kv
+            .txn(TxnRequest {
+                success,
+                ..Default::default()
+            })
+            .await;
+        assert_eq!(answer.map(drop).map_err(|status| status.code()), expected);
+        let done = clients.kv.range(auth::range("done", "")).await.unwrap();
+        assert_eq!(done.into_inner().count == 1, expected.is_ok());
+    }
 }

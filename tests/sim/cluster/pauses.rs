@@ -87,7 +87,8 @@ impl Cluster {
         let is_at_victim = member == outage.victim;
         let millis_max = match outage.failure {
             Failure::Killed | Failure::Frozen if is_at_victim => return,
-            Failure::Isolated if is_at_victim => 2_500,
+            // The request timeout, and the interval at which it is checked.
+            Failure::Isolated if is_at_victim => 7_300,
             Failure::Killed => 200,
             Failure::SlowDisk | Failure::StalledDisk => 300,
             Failure::CutLink => 700,

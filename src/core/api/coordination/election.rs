@@ -10,12 +10,11 @@ use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
 use super::{
+    claim::Claim,
     error::CoordinationError,
-    local_client::{CallerClient, LocalClient},
+    local_client::LocalClient,
     observe,
-    queue::{self, Joined, LeaseOwner},
-    queue_entry::{Queue, QueueEntry, proclaim, resign},
-    waiting_call::{Responder, spawn_call},
+    queue_entry::{Queue, proclaim, resign},
 };
 
 /// Serves `v3electionpb.Election`.
@@ -37,9 +36,21 @@ impl election_server::Election for ElectionService {
         request: Request<CampaignRequest>,
     ) -> Result<Response<CampaignResponse>, Status> {
         let (client, request) = self.local.accept_request(request)?;
-        spawn_call(|responder| campaign(client, request, responder))
-            .await
-            .map(Response::new)
+        let claim = Claim {
+            name: request.name.clone(),
+            lease: request.lease,
+            value: Some(request.value),
+        };
+        let won = client.acquire(claim).await?;
+        Ok(Response::new(CampaignResponse {
+            header: Some(won.joined),
+            leader: Some(LeaderKey {
+                name: request.name,
+                key: won.key,
+                rev: won.revision,
+                lease: won.lease,
+            }),
+        }))
     }
 
     async fn proclaim(
@@ -96,79 +107,5 @@ impl election_server::Election for ElectionService {
         Ok(Response::new(ResignResponse {
             header: Some(answer.header),
         }))
-    }
-}
-
-/// Runs a campaign until the client is the leader.
-///
-/// The key remains only if the client learns that it leads, or was the leader before.
-async fn campaign(
-    client: CallerClient,
-    request: CampaignRequest,
-    mut responder: Responder<CampaignResponse>,
-) {
-    let CampaignRequest { name, lease, value } = request;
-    let (entry, joined) = match queue::join(&client, &name, lease, value.clone()).await {
-        Ok(joined) => joined,
-        Err(status) => {
-            responder.send(Err(status));
-            return;
-        }
-    };
-    let Joined {
-        header, revision, ..
-    } = joined;
-    let was_leader = joined.is_first && joined.found.is_some();
-    let outcome = responder
-        .unless_disconnected(wait_until_first(&client, &entry, &joined, value))
-        .await;
-    let leader = LeaderKey {
-        name,
-        key: entry.key.clone(),
-        rev: revision,
-        lease: entry.lease,
-    };
-    let answer = CampaignResponse {
-        header: Some(header),
-        leader: Some(leader),
-    };
-    let withdraw = async {
-        if !was_leader {
-            queue::leave(&client, &entry, revision, LeaseOwner::of_request(lease)).await;
-        }
-    };
-    responder
-        .finish(outcome.map(|won| won.map(|()| answer)), withdraw)
-        .await;
-}
-
-/// Waits until the key is the first in the queue. If the key existed before, updates its value
-/// first.
-async fn wait_until_first(
-    client: &CallerClient,
-    entry: &QueueEntry,
-    joined: &Joined,
-    value: bytes::Bytes,
-) -> Result<(), Status> {
-    if joined.found.as_ref().is_some_and(|kv| kv.value != value) {
-        let answer = client
-            .txn(proclaim(
-                entry.key.clone(),
-                joined.revision,
-                value,
-                entry.lease,
-            ))
-            .await?;
-        if !answer.succeeded {
-            return Err(CoordinationError::NotLeader.into());
-        }
-    }
-    if joined.is_first {
-        return Ok(());
-    }
-    queue::wait_for_predecessors(client, &entry.queue, joined.revision).await?;
-    match queue::still_queued(client, entry, joined.revision).await? {
-        Some(_) => Ok(()),
-        None => Err(CoordinationError::ElectionSessionExpired.into()),
     }
 }

@@ -11,9 +11,10 @@ use quorate_proto::{
     },
     mvccpb::{Event, KeyValue},
 };
+use quorate_state::auth::{Author, ROOT};
 use tonic::{Request, Status};
 
-use super::error::relayed;
+use super::{claim::SettledKeys, error::relayed, queue_entry::Queue};
 use crate::{
     api::{
         grpc::{
@@ -40,21 +41,36 @@ const LEASE_TTL_SECS: i64 = 60;
 
 /// A client of this member's own services. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct LocalClient(Arc<Parts>);
+pub struct LocalClient(Arc<Parts>);
 
 struct Parts {
     server: ServerHandle,
     leases: LeaseService,
     hub: WatchHandle,
+    settled: SettledKeys,
 }
 
 impl LocalClient {
-    pub(crate) fn new(server: ServerHandle, leases: LeaseService, hub: WatchHandle) -> Self {
+    pub fn new(server: ServerHandle, leases: LeaseService, hub: WatchHandle) -> Self {
         Self(Arc::new(Parts {
             server,
             leases,
             hub,
+            settled: SettledKeys::default(),
         }))
+    }
+
+    pub(super) fn settled(&self) -> &SettledKeys {
+        &self.0.settled
+    }
+
+    /// Returns a client that acts with these credentials.
+    pub(super) fn for_caller(&self, credentials: RequestCredentials) -> CallerClient {
+        CallerClient {
+            local: self.clone(),
+            credentials,
+            user: None,
+        }
     }
 
     /// Checks a request, and returns a client with its credentials.
@@ -72,13 +88,7 @@ impl LocalClient {
         let memory = credentials.memory(&self.0.server);
         let charge = memory.charge_request(request.get_ref().encoded_len())?;
         let credentials = credentials.with_message(Some(Arc::new(charge)));
-        Ok((
-            CallerClient {
-                local: self.clone(),
-                credentials,
-            },
-            request.into_inner(),
-        ))
+        Ok((self.for_caller(credentials), request.into_inner()))
     }
 }
 
@@ -86,8 +96,10 @@ impl LocalClient {
 /// each access. Errors are converted by [`relayed`].
 #[derive(Clone)]
 pub(crate) struct CallerClient {
-    local: LocalClient,
-    credentials: RequestCredentials,
+    pub(super) local: LocalClient,
+    pub(super) credentials: RequestCredentials,
+    /// If it is set, the client acts as this user, and no longer needs its token.
+    user: Option<String>,
 }
 
 /// The result of a transaction.
@@ -105,8 +117,53 @@ pub(crate) struct FirstKey {
 }
 
 impl CallerClient {
-    fn server(&self) -> &ServerHandle {
+    pub(super) fn server(&self) -> &ServerHandle {
         &self.local.0.server
+    }
+
+    /// Checks that the caller may read the queue `name`. Returns a client that remembers the user,
+    /// because a call may wait for longer than its token lives.
+    ///
+    /// # Errors
+    /// Those of [`RequestCredentials::authorize`].
+    pub(super) async fn identified(self, name: &[u8]) -> Result<Self, Status> {
+        let queue = Queue::new(name);
+        let caller = self.credentials.authorize(self.server(), |auth, author| {
+            auth.check_range(author, queue.prefix(), queue.end())
+        });
+        let user = caller.await.map_err(|status| relayed(&status))?.author.user;
+        Ok(Self {
+            user: Some(user).filter(|user| !user.is_empty()),
+            ..self
+        })
+    }
+
+    /// Returns a client whose writes continue although the caller has gone.
+    pub(super) fn for_clean_up(&self) -> Self {
+        Self {
+            credentials: self.credentials.clone().without_client(),
+            ..self.clone()
+        }
+    }
+
+    /// Returns a client with all permissions.
+    pub(super) fn into_root(self) -> Self {
+        Self {
+            user: Some(ROOT.into()),
+            ..self
+        }
+    }
+
+    /// Returns the credentials for the next access, with the user's present permissions.
+    fn current_credentials(&self) -> RequestCredentials {
+        let credentials = self.credentials.clone();
+        match &self.user {
+            Some(user) => credentials.verified_as(Author {
+                user: user.clone(),
+                revision: self.server().state.auth.revision(),
+            }),
+            None => credentials,
+        }
     }
 
     /// Returns the given lease, or grants a new one if it is 0.
@@ -122,7 +179,7 @@ impl CallerClient {
             .0
             .leases
             .grant(
-                &self.credentials,
+                &self.current_credentials(),
                 LeaseGrantRequest {
                     ttl: LEASE_TTL_SECS,
                     id: 0,
@@ -143,20 +200,9 @@ impl CallerClient {
             .local
             .0
             .leases
-            .revoke(&self.credentials, LeaseRevokeRequest { id })
+            .revoke(&self.current_credentials(), LeaseRevokeRequest { id })
             .await;
         revoked.map(|_| ()).map_err(|status| relayed(&status))
-    }
-
-    /// Checks that the caller may read a range.
-    ///
-    /// # Errors
-    /// Those of [`RequestCredentials::check_watch`].
-    pub(crate) async fn check_read(&self, key: &Bytes, range_end: &Bytes) -> Result<(), Status> {
-        self.credentials
-            .check_watch(self.server(), key, range_end)
-            .await
-            .map_err(|status| relayed(&status))
     }
 
     /// Runs a transaction.
@@ -164,7 +210,7 @@ impl CallerClient {
     /// # Errors
     /// Those of [`local_txn`].
     pub(crate) async fn txn(&self, request: TxnRequest) -> Result<TxnResult, Status> {
-        let answer = local_txn(self.server().clone(), self.credentials.clone(), request)
+        let answer = local_txn(self.server().clone(), self.current_credentials(), request)
             .await
             .map_err(|status| relayed(&status))?;
         let ranges = answer
@@ -187,7 +233,7 @@ impl CallerClient {
     /// Those of [`local_range`].
     pub(crate) async fn first_key(&self, request: RangeRequest) -> Result<FirstKey, Status> {
         let RangeResponse { header, kvs, .. } =
-            local_range(self.server().clone(), self.credentials.clone(), request)
+            local_range(self.server().clone(), self.current_credentials(), request)
                 .await
                 .map_err(|status| relayed(&status))?;
         Ok(FirstKey {
@@ -207,7 +253,7 @@ impl CallerClient {
         };
         let answer = audited(delete_range, Change::delete)(
             self.server().clone(),
-            self.credentials.clone(),
+            self.current_credentials(),
             request,
         )
         .await
@@ -226,7 +272,7 @@ impl CallerClient {
         start_revision: i64,
         filters: Filters,
     ) -> Result<KeyWatch, WatchEnd> {
-        self.credentials
+        self.current_credentials()
             .check_watch(self.server(), &key, &range_end)
             .await
             .map_err(|_| WatchEnd::Refused)?;

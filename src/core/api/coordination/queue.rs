@@ -10,96 +10,107 @@ use tonic::Status;
 use super::{
     error::CoordinationError,
     local_client::{CallerClient, TxnResult, WatchEnd},
-    queue_entry::{Queue, QueueEntry, get, resign},
+    queue_entry::{Queue, QueueEntry, get},
 };
 use crate::{api::grpc::error::ApiError, watch::Filters};
 
-/// The caller's key in a queue.
-pub(crate) struct Joined {
-    /// The header of the transaction that created or read the key.
+/// The position of a call's key in its queue.
+#[derive(Clone)]
+pub(crate) struct Place {
+    /// The header of the transaction that created or found the key.
     pub header: ResponseHeader,
     /// Revision at which the key was created. It determines the position in the queue.
     pub revision: i64,
     /// The key if it existed before.
     pub found: Option<KeyValue>,
-    /// No other key was created before this one.
-    pub is_first: bool,
 }
 
-/// Where the lease of a key in a queue comes from.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LeaseOwner {
-    Client,
-    /// The request named no lease, so the server granted one.
-    Server,
-}
-
-impl LeaseOwner {
-    pub(crate) fn of_request(lease: i64) -> Self {
-        if lease == 0 {
-            Self::Server
-        } else {
-            Self::Client
-        }
-    }
-}
-
-/// Creates the caller's key in the queue if it does not exist. Grants a lease if `lease` is 0.
-///
-/// Must run to its end even if the client disconnects. The key may have been created and must be
-/// deleted then.
+/// Creates the caller's key in the queue if it does not exist.
 ///
 /// # Errors
-/// Those of a transaction, such as "permission denied" and "lease not found". Then no key remains.
+/// Those of a transaction, such as "permission denied" and "lease not found".
 pub(crate) async fn join(
     client: &CallerClient,
-    name: &[u8],
-    lease: i64,
+    entry: &QueueEntry,
     value: Bytes,
-) -> Result<(QueueEntry, Joined), Status> {
-    let entry = QueueEntry::new(name, client.lease_or_new(lease).await?);
-    // Callers without read permission may not join the queue.
-    client
-        .check_read(entry.queue.prefix(), entry.queue.end())
-        .await?;
+) -> Result<Place, Status> {
     let TxnResult {
-        header,
-        succeeded,
-        mut found,
+        header, mut found, ..
     } = client.txn(entry.join(value)).await?;
     let found = found.pop().flatten();
-    let revision = match &found {
-        Some(existing) if !succeeded => existing.create_revision,
-        _ => header.revision,
-    };
-    // A local read is sufficient: this member has applied the entry, and so all entries before it.
-    let predecessor = RangeRequest {
-        serializable: true,
-        keys_only: true,
-        ..entry.queue.predecessor(revision)
-    };
-    match client.first_key(predecessor).await {
-        Ok(predecessor) => Ok((
-            entry,
-            Joined {
-                header,
-                revision,
-                found,
-                is_first: predecessor.kv.is_none(),
-            },
-        )),
-        Err(status) => {
-            leave(client, &entry, revision, LeaseOwner::of_request(lease)).await;
-            Err(status)
-        }
-    }
+    let revision = found
+        .as_ref()
+        .map_or(header.revision, |kv| kv.create_revision);
+    Ok(Place {
+        header,
+        revision,
+        found,
+    })
 }
 
-/// Waits until all keys created before `revision` are deleted. May be cancelled at any time.
+/// Waits until the key is the first in its queue. Returns a header of that moment and the version
+/// of the key, or `None` if the key was deleted. May be cancelled at any time.
 ///
 /// # Errors
 /// Those of a range, "lost watcher" if the caller may not watch, and [`ApiError::Stopped`].
-pub(crate) async fn wait_for_predecessors(
+pub(crate) async fn wait_until_first(
+    client: &CallerClient,
+    entry: &QueueEntry,
+    place: &Place,
+) -> Result<Option<(ResponseHeader, i64)>, Status> {
+    let is_own = |kv: &KeyValue| kv.key == entry.key && kv.create_revision == place.revision;
+    if let Some(own) = local_holder(client, &entry.queue).await?.filter(is_own) {
+        return Ok(Some((place.header, own.version)));
+    }
+    wait_for_predecessors(client, &entry.queue, place.revision).await?;
+    let own = client.first_key(get(entry.key.clone())).await?;
+    Ok(own.kv.filter(is_own).map(|kv| (own.header, kv.version)))
+}
+
+/// Deletes the key, unless another call may have won with it: see [`claim`](super::claim).
+///
+/// # Errors
+/// Those of a range and of a transaction.
+pub(crate) async fn withdraw(
+    client: &CallerClient,
+    entry: &QueueEntry,
+    place: &Place,
+) -> Result<(), Status> {
+    // A call at a member of etcd wins without writing the key.
+    if place.found.is_none() && !client.server().state.is_etcd_mode() {
+        let unshared = entry.delete_if_unchanged(place.revision);
+        if client.txn(unshared).await?.succeeded {
+            return Ok(());
+        }
+    }
+    // Each further pass follows the deletion of one of the older keys.
+    while let Some(holder) = local_holder(client, &entry.queue).await?
+        && holder.create_revision < place.revision
+    {
+        let result = client
+            .txn(entry.delete_behind(&holder, place.revision))
+            .await?;
+        let own = result.found.into_iter().flatten().next();
+        if own.is_none_or(|own| own.create_revision != place.revision) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Reads the first key of a queue without a quorum. That is enough after a call has joined: this
+/// member has applied that entry, and so the creation of all older keys.
+async fn local_holder(client: &CallerClient, queue: &Queue) -> Result<Option<KeyValue>, Status> {
+    let holder = RangeRequest {
+        serializable: true,
+        keys_only: true,
+        ..queue.holder()
+    };
+    Ok(client.first_key(holder).await?.kv)
+}
+
+/// Waits until all keys created before `revision` are deleted.
+async fn wait_for_predecessors(
     client: &CallerClient,
     queue: &Queue,
     revision: i64,
@@ -138,42 +149,5 @@ async fn wait_for_deletion(client: &CallerClient, key: Bytes, revision: i64) -> 
         Ok(()) | Err(WatchEnd::Compacted) => Ok(()),
         Err(WatchEnd::Refused) => Err(CoordinationError::LostWatcher.into()),
         Err(WatchEnd::Stopped) => Err(ApiError::Stopped.into()),
-    }
-}
-
-/// Checks that the key created at `revision` still exists. Returns the response header, or `None`
-/// if it was deleted.
-///
-/// # Errors
-/// Those of a range, such as "permission denied".
-pub(crate) async fn still_queued(
-    client: &CallerClient,
-    entry: &QueueEntry,
-    revision: i64,
-) -> Result<Option<ResponseHeader>, Status> {
-    let own = client.first_key(get(entry.key.clone())).await?;
-    let is_same_key = own.kv.is_some_and(|kv| kv.create_revision == revision);
-    Ok(is_same_key.then_some(own.header))
-}
-
-/// Deletes the key created at `revision`. If the server granted the lease, revokes
-/// the lease instead: the client does not know its id.
-pub(crate) async fn leave(
-    client: &CallerClient,
-    entry: &QueueEntry,
-    revision: i64,
-    lease_owner: LeaseOwner,
-) {
-    let done = if lease_owner == LeaseOwner::Server {
-        client.revoke(entry.lease).await
-    } else {
-        client
-            .txn(resign(entry.key.clone(), revision))
-            .await
-            .map(|_| ())
-    };
-    if let Err(status) = done {
-        // The key is deleted when its lease expires.
-        tracing::debug!(%status, "failed to delete the key of a lock or election waiter");
     }
 }

@@ -4,11 +4,14 @@
 //! one key in a queue: a second call with the same lease uses the same key.
 
 use bytes::Bytes;
-use quorate_proto::etcdserverpb::{
-    Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
-    compare::{CompareResult, CompareTarget, TargetUnion},
-    range_request::{SortOrder, SortTarget},
-    request_op::Request,
+use quorate_proto::{
+    etcdserverpb::{
+        Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
+        compare::{CompareResult, CompareTarget, TargetUnion},
+        range_request::{SortOrder, SortTarget},
+        request_op::Request,
+    },
+    mvccpb::KeyValue,
 };
 
 /// The range of keys in a queue.
@@ -90,6 +93,28 @@ impl QueueEntry {
             failure: vec![op(Request::RequestRange(get(self.key.clone())))],
         }
     }
+
+    /// Deletes the key that was created at `revision`, if it was never written again.
+    pub(crate) fn delete_if_unchanged(&self, revision: i64) -> TxnRequest {
+        let mut request = resign(self.key.clone(), revision);
+        request.compare.push(Compare {
+            target: CompareTarget::Version.into(),
+            key: self.key.clone(),
+            target_union: Some(TargetUnion::Version(1)),
+            ..Compare::default()
+        });
+        request
+    }
+
+    /// Deletes the key that was created at `revision`, if `older` still exists. Otherwise reads it.
+    pub(crate) fn delete_behind(&self, older: &KeyValue, revision: i64) -> TxnRequest {
+        let mut request = resign(self.key.clone(), revision);
+        request
+            .compare
+            .push(created_at(older.key.clone(), older.create_revision));
+        request.failure = vec![op(Request::RequestRange(get(self.key.clone())))];
+        request
+    }
 }
 
 /// Reads one key.
@@ -103,6 +128,17 @@ pub(crate) fn get(key: Bytes) -> RangeRequest {
 /// Changes the value of the key that was created at `revision`.
 pub(crate) fn proclaim(key: Bytes, revision: i64, value: Bytes, lease: i64) -> TxnRequest {
     guarded(key.clone(), revision, put(key, value, lease))
+}
+
+/// Raises the version of the key that was created at `revision`, and changes nothing else.
+pub(crate) fn rewrite(key: Bytes, revision: i64) -> TxnRequest {
+    let unchanged = Request::RequestPut(PutRequest {
+        key: key.clone(),
+        ignore_value: true,
+        ignore_lease: true,
+        ..PutRequest::default()
+    });
+    guarded(key, revision, unchanged)
 }
 
 /// Deletes the key that was created at `revision`.

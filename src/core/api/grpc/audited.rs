@@ -119,7 +119,8 @@ pub(crate) async fn propose_for_verdict(
     }
     // This fails outside of `audited`, where no handler needs to know it.
     let _ = HAS_PROPOSED.try_with(|has_proposed| has_proposed.set(true));
-    let proposing = propose_and_record(server.clone(), credentials.clone(), caller, command);
+    let (credentials, _client_waits) = credentials.detach();
+    let proposing = propose_and_record(server.clone(), credentials, caller, command);
     Box::pin(Stages::spawn(proposing))
         .await
         .unwrap_or(Err(Unavailable::StoppedInProgress))

@@ -16,6 +16,7 @@ use quorate_state::{
     auth::{AuthStore, Author},
     refusal::AuthRefusal,
 };
+use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Status};
 
 use super::error::ApiError;
@@ -36,6 +37,13 @@ use crate::{
 /// user's. Source: etcd 3.7, `server/auth/store.go`.
 const GATEWAY_METADATA: &str = "grpcgateway-accept";
 
+/// Metadata that etcd's Go client and ours send with each call. Source: etcd 3.7,
+/// `client/v3/ctx.go`.
+const VERSION_METADATA: &str = "client-api-version";
+/// A member that is cut off refuses a read after this fraction of the time that its client has
+/// left. Go's client makes 100 attempts, which then last until its deadline.
+const REFUSAL_DIVISOR: u32 = 20;
+
 /// The credentials of a call, and the connection that it came over.
 #[derive(Clone, Debug, Default)]
 pub struct RequestCredentials {
@@ -45,6 +53,12 @@ pub struct RequestCredentials {
     certificate_name: Option<Arc<str>>,
     from_gateway: bool,
     timeout: Option<Duration>,
+    /// Whether the client repeats reads and renewals at another member after `Unavailable`.
+    moves_on: bool,
+    /// See [`Writer::client_gone`].
+    client_gone: Option<CancellationToken>,
+    /// See [`Writer::reserved_bytes`].
+    reserved_bytes: usize,
     /// The charge for a large message. An audited write keeps it after its client has disconnected.
     message: Option<Arc<Charge>>,
     /// The user, if the HTTP keys API has identified it.
@@ -72,6 +86,8 @@ impl RequestCredentials {
             Self::default()
         };
         Self {
+            moves_on: header(headers, VERSION_METADATA).is_some(),
+            client_gone: connection.as_ref().and_then(|it| it.input_ended.clone()),
             connection,
             ..credentials
         }
@@ -90,6 +106,7 @@ impl RequestCredentials {
     pub(crate) fn of_stream_body(headers: &HeaderMap, body: &RequestBody) -> Self {
         Self {
             connection: Some(Arc::clone(&body.connection)),
+            moves_on: header(headers, VERSION_METADATA).is_some(),
             ..Self::read(headers, body.certificate())
         }
     }
@@ -116,6 +133,40 @@ impl RequestCredentials {
             verified: Some(Arc::new(author)),
             ..self
         }
+    }
+
+    /// Returns credentials for work on another task, and a guard for the call to hold. Dropping the
+    /// guard reports to that work's writes that the client has gone.
+    pub(crate) fn detach(&self) -> (Self, DropGuard) {
+        let parent = self.client_gone.as_ref();
+        let token = parent.map_or_else(CancellationToken::new, CancellationToken::child_token);
+        let detached = Self {
+            client_gone: Some(token.clone()),
+            ..self.clone()
+        };
+        (detached, token.drop_guard())
+    }
+
+    /// Returns credentials whose writes continue although the client has gone.
+    pub(crate) fn without_client(self) -> Self {
+        Self {
+            client_gone: None,
+            ..self
+        }
+    }
+
+    /// Whether the client repeats a read or a renewal at another member after `Unavailable`.
+    ///
+    /// Only such a client gains from an early error. Others pass it on to their program, or move
+    /// only after a timeout, as Patroni does.
+    pub(crate) fn moves_on(&self) -> bool {
+        self.moves_on
+    }
+
+    /// Returns the time after which a member that is cut off refuses a `Range`, if it does.
+    pub(crate) fn refuse_read_after(&self) -> Option<Duration> {
+        let timeout = self.timeout.filter(|_| self.moves_on)?;
+        Some(timeout / REFUSAL_DIVISOR)
     }
 
     /// Identifies the user. The caller has no name if there are no credentials.
@@ -200,6 +251,14 @@ impl RequestCredentials {
         Self { message, ..self }
     }
 
+    /// Adds the bytes that are charged in advance for the reply to a write.
+    pub(crate) fn with_reserved(self, reserved_bytes: usize) -> Self {
+        Self {
+            reserved_bytes,
+            ..self
+        }
+    }
+
     /// Returns the bytes that are charged for the message of the call.
     pub(crate) fn message_bytes(&self) -> usize {
         self.message.as_deref().map_or(0, Charge::bytes)
@@ -212,6 +271,8 @@ impl RequestCredentials {
             memory: self.usage().map(|usage| &usage.memory),
             is_charged: self.message.is_some(),
             timeout: self.timeout,
+            client_gone: self.client_gone.as_ref(),
+            reserved_bytes: self.reserved_bytes,
         }
     }
 
@@ -297,15 +358,24 @@ pub(crate) fn accept_request<Q>(
 /// # Errors
 /// [`ApiError::NoLeader`], [`ApiError::InvalidClientApiVersion`].
 pub(crate) fn check_metadata(server: &ServerHandle, headers: &HeaderMap) -> Result<(), ApiError> {
-    if let Some(version) = header(headers, "client-api-version")
-        && std::str::from_utf8(version.as_bytes()).is_err()
-    {
-        return Err(ApiError::InvalidClientApiVersion);
-    }
+    check_version(headers)?;
     if requires_leader(headers) && server.node.status().is_cut_off {
         return Err(ApiError::NoLeader);
     }
     Ok(())
+}
+
+/// Checks that the client's version is text.
+///
+/// # Errors
+/// [`ApiError::InvalidClientApiVersion`].
+pub(crate) fn check_version(headers: &HeaderMap) -> Result<(), ApiError> {
+    match header(headers, VERSION_METADATA) {
+        Some(version) if std::str::from_utf8(version.as_bytes()).is_err() => {
+            Err(ApiError::InvalidClientApiVersion)
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Whether the client requires the member to have a leader.

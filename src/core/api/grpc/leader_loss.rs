@@ -1,27 +1,56 @@
-//! Ends streams when this member is cut off from its leader.
+//! Ends streams when this member has been cut off from its leader for long.
 //!
-//! This applies to streams with the metadata `hasleader: true`. Their clients, for example those
-//! that renew leases, can then continue at another member. This holds for all kinds of streams.
+//! This applies to all kinds of streams with the metadata `hasleader: true`. Their clients can then
+//! continue at another member. That costs them more than a repeated request does: Kubernetes lists
+//! all objects again. So the streams end no earlier than in etcd.
 
 use std::{
     future::Future,
     pin::Pin,
     task::{Context, Poll},
+    time::Duration,
 };
 
 use bytes::Bytes;
 use http::Response;
 use http_body::{Body as HttpBody, Frame};
-use tokio::sync::watch;
+use tokio::{sync::watch, time::timeout};
 use tonic::{Status, body::Body};
 
 use super::{error::ApiError, framing::trailers, response_body::GrpcBody};
 
-/// Notifies streams of the loss of the leader. The value is whether this member is cut off.
+/// A member has lost its leader when it has been cut off for this many election timeouts. That is
+/// five after the fault. etcd 3.7 needs three to five (`server/etcdserver/api/v3rpc/interceptor.go`).
+const LOST_AFTER_ELECTIONS: u32 = 3;
+
+/// Notifies streams of the loss of the leader. The value is whether it is lost.
 #[derive(Clone)]
-pub(crate) struct LeaderLoss(pub watch::Receiver<bool>);
+pub(crate) struct LeaderLoss(watch::Receiver<bool>);
 
 impl LeaderLoss {
+    /// Returns the notifier, and the job that follows `cut_off` for it until the member has stopped.
+    pub(crate) fn new(
+        mut cut_off: watch::Receiver<bool>,
+        election_timeout: Duration,
+    ) -> (Self, impl Future<Output = ()>) {
+        let (is_lost, receiver) = watch::channel(false);
+        let limit = election_timeout * LOST_AFTER_ELECTIONS;
+        let job = async move {
+            while becomes(&mut cut_off, true).await {
+                match timeout(limit, becomes(&mut cut_off, false)).await {
+                    Ok(true) => continue,
+                    Ok(false) => return,
+                    Err(_elapsed) => is_lost.send_replace(true),
+                };
+                if !becomes(&mut cut_off, false).await {
+                    return;
+                }
+                is_lost.send_replace(false);
+            }
+        };
+        (Self(receiver), job)
+    }
+
     /// Returns the response. If it is a stream, it will end with an error when the leader is lost.
     pub(crate) fn end_on_loss(&self, response: Response<GrpcBody>) -> Response<GrpcBody> {
         response.map(|body| match body {
@@ -31,10 +60,10 @@ impl LeaderLoss {
     }
 
     fn end_body_on_loss(&self, inner: Body) -> Body {
-        let mut cut_off = self.0.clone();
+        let mut is_lost = self.0.clone();
         let lost = Box::pin(async move {
             // The sender is dropped when the server stops. That ends the stream automatically.
-            if cut_off.wait_for(|is_cut_off| *is_cut_off).await.is_err() {
+            if !becomes(&mut is_lost, true).await {
                 std::future::pending::<()>().await;
             }
         });
@@ -43,6 +72,11 @@ impl LeaderLoss {
             lost,
         })
     }
+}
+
+/// Waits until `flag` has this value. Returns `false` if its sender is dropped first.
+async fn becomes(flag: &mut watch::Receiver<bool>, value: bool) -> bool {
+    flag.wait_for(|now| *now == value).await.is_ok()
 }
 
 /// The body of a stream that ends when the leader is lost.
@@ -97,17 +131,38 @@ mod tests {
         )))
     }
 
+    /// Regression: after two seconds without a quorum, Kubernetes listed all objects again.
+    #[tokio::test]
+    async fn leader_is_lost_only_some_time_after_the_cut() {
+        let cut_off = watch::Sender::new(true);
+        let (loss, job) = LeaderLoss::new(cut_off.subscribe(), Duration::from_secs(3600));
+        assert!(job.now_or_never().is_none());
+        assert!(!*loss.0.borrow());
+
+        let (mut loss, job) = LeaderLoss::new(cut_off.subscribe(), Duration::from_millis(1));
+        let job = tokio::spawn(job);
+        for is_cut_off in [true, false, true] {
+            cut_off.send_replace(is_cut_off);
+            loss.0
+                .wait_for(|is_lost| *is_lost == is_cut_off)
+                .await
+                .unwrap();
+        }
+        drop(cut_off);
+        job.await.unwrap();
+    }
+
     /// Regression: clients lost their leases because their member had no leader and they were not
     /// notified.
     #[tokio::test]
-    async fn stream_ends_when_the_member_is_cut_off() {
-        let cut_off = watch::Sender::new(false);
-        let loss = LeaderLoss(cut_off.subscribe());
+    async fn stream_ends_when_the_leader_is_lost() {
+        let is_lost = watch::Sender::new(false);
+        let loss = LeaderLoss(is_lost.subscribe());
         for _ in 0..2 {
             let mut body = loss.end_body_on_loss(stream());
             assert!(body.frame().await.unwrap().unwrap().is_data());
             assert!(body.frame().now_or_never().is_none(), "there is a leader");
-            cut_off.send_replace(true);
+            is_lost.send_replace(true);
             let trailers = body
                 .frame()
                 .await
@@ -121,7 +176,7 @@ mod tests {
                 (tonic::Code::Unavailable, "etcdserver: no leader")
             );
             assert!(body.frame().await.is_none());
-            cut_off.send_replace(false);
+            is_lost.send_replace(false);
         }
     }
 }

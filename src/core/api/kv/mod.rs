@@ -5,7 +5,7 @@
 //! | [`range`] | `Range` |
 //! | [`range_stream`] | `RangeStream` |
 //! | [`writes`] | `Put`, `DeleteRange` and `Compact` |
-//! | [`txn`] | `Txn` |
+//! | [`txn`], [`trial`] | `Txn`, and the check that its ranges can be answered |
 //! | [`tree`] | the calls of the service `Storage` for directories and TTLs of the v2 API |
 //! | [`validate`], [`duplicate_keys`] | the checks that need only the request |
 //! | [`encoding`], [`answer`] | the responses, and how large ones are sent in parts |
@@ -32,6 +32,7 @@ pub(crate) mod local;
 pub(crate) mod range;
 pub(crate) mod range_stream;
 pub(crate) mod tree;
+mod trial;
 pub(crate) mod txn;
 mod validate;
 pub(crate) mod writes;

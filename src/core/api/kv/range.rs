@@ -45,7 +45,9 @@ pub(crate) async fn range(
         if server.is_learner() {
             return Err(older_versions::not_for_learner(&server));
         }
-        server.linearizable().await?;
+        server
+            .linearizable_or_refused(credentials.refuse_read_after())
+            .await?;
     }
     admit_short_read(&server, &credentials).await?;
     let caller = credentials

@@ -24,13 +24,13 @@ use quorate_state::{
 };
 use tonic::Status;
 
-use super::{validate, writes::missing_reply};
+use super::validate;
 use crate::{
     api::grpc::{
         audited::{audited, propose},
         blocking::run_blocking,
         credentials::RequestCredentials,
-        error::ApiError,
+        error::{ApiError, unexpected_reply},
         reads::admit_short_read,
         space_quota::{PUT_COST_BYTES, check_space, txn_cost},
     },
@@ -194,7 +194,7 @@ async fn propose_write(
             header: server.header_at(reply.revision),
             ..response_of(&reply)
         }),
-        reply => Err(missing_reply(&reply)),
+        reply => Err(unexpected_reply(&reply)),
     }
 }
 

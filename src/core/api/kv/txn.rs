@@ -9,26 +9,21 @@ use bytes::Bytes;
 use futures_util::future::Either;
 use quorate_proto::etcdserverpb::{RequestOp, TxnRequest, request_op::Request as OpRequest};
 use quorate_state::{
-    apply::{Command, OpReply, Reads, Reply, TxnReply, run_read_txn},
+    apply::{Command, OpReply, Reads, TxnReply, run_read_txn},
     key_range::KeyRange,
     lease::Lessor,
     mvcc::{RangeBudget, fits_in_budget},
 };
 use tonic::Status;
 
-use super::{
-    answer::answer,
-    range::scan_work,
-    validate,
-    writes::{TOO_MANY_KEYS, missing_reply},
-};
+use super::{answer::answer, range::scan_work, trial, validate, writes::answer_write};
 use crate::{
     api::grpc::{
         audited::{audited, propose},
         blocking::run_blocking,
         credentials::{RequestCredentials, check_auth_unchanged},
         error::{ApiError, read_result},
-        reads::{admit, admit_short_read, read_at, run_in_turn, short_read_budget},
+        reads::{admit_short_read, read_at, run_in_turn, short_read_budget},
         response_body::UnaryBody,
         space_quota::{check_space, txn_cost},
         unary::UNCHARGED_BYTES_MAX,
@@ -45,7 +40,7 @@ const INLINE_OPS_MAX: usize = 128;
 ///
 /// # Errors
 /// Those of [`validate::txn`], those of its operations, and `ResourceExhausted` if its ranges have
-/// too many keys.
+/// too many keys. Nothing is written then.
 pub(crate) fn txn(
     server: ServerHandle,
     credentials: RequestCredentials,
@@ -73,19 +68,18 @@ async fn write_txn(
     let _charge = charge_decoded(&server, &credentials, &request)?;
     let _space = check_space(&server, txn_cost(&request)).await?;
     check_kept_values(&server, &request).await?;
-    let _slot = if returns_list(&request) {
-        let slot = credentials.memory(&server).listing_write_slot();
-        Some(Box::pin(admit(&server, slot)).await?)
+    admit_short_read(&server, &credentials).await?;
+    let reserved = if trial::is_needed(&request) {
+        // The future is boxed, so that it does not enlarge the future of every transaction.
+        Box::pin(trial::try_ranges(&server, &credentials, &request)).await?
     } else {
         None
     };
-    admit_short_read(&server, &credentials).await?;
+    let credentials = credentials.with_reserved(reserved.as_ref().map_or(0, Charge::bytes));
     let pinned = pin_records(&server, &request);
     let caller = credentials.caller(&server).await?;
-    match propose(&server, &credentials, caller, Command::Txn(request)).await? {
-        Reply::Op(reply) => answer(&server, &credentials, reply, pinned),
-        reply => Err(missing_reply(&reply)),
-    }
+    let reply = propose(&server, &credentials, caller, Command::Txn(request)).await?;
+    answer_write(&server, &credentials, reply, pinned)
 }
 
 /// Serves a transaction that contains only ranges.
@@ -158,11 +152,7 @@ async fn run_within_limits(
     let reads = Reads::within(budget).until(Arc::clone(&is_cancelled));
     let _cancel_on_drop = scopeguard::guard(is_cancelled, |flag| flag.store(true, Relaxed));
     let found = Box::pin(run_in_turn(server, memory, work, move || run(reads))).await?;
-    found.ok_or_else(|| {
-        Status::resource_exhausted(format!(
-            "quorate: the transaction is refused: {TOO_MANY_KEYS}"
-        ))
-    })
+    found.ok_or_else(trial::too_many_keys)
 }
 
 /// Charges the lists of a transaction, which take many times their encoded size.
@@ -264,17 +254,6 @@ fn collect_kept_keys(request: &TxnRequest, keys: &mut Vec<Bytes>) {
 /// Returns the operations of both branches, without those inside nested transactions.
 fn operations(request: &TxnRequest) -> impl Iterator<Item = &RequestOp> {
     request.success.iter().chain(&request.failure)
-}
-
-/// Whether a range of the transaction may return more than one key.
-fn returns_list(request: &TxnRequest) -> bool {
-    operations(request).any(|op| match &op.request {
-        Some(OpRequest::RequestRange(range)) => {
-            !range.range_end.is_empty() && !range.count_only && range.limit != 1
-        }
-        Some(OpRequest::RequestTxn(nested)) => returns_list(nested),
-        _ => false,
-    })
 }
 
 fn is_serializable_range(op: &RequestOp) -> bool {

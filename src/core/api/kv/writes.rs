@@ -25,9 +25,6 @@ use crate::{
     server::{PinnedRecords, ServerHandle},
 };
 
-/// Error text for a transaction whose ranges exceed their steps or their memory.
-pub(super) const TOO_MANY_KEYS: &str = "its ranges have too many keys; request fewer at a time";
-
 impl PlainResponse for CompactionResponse {}
 
 /// Serves `Put`.
@@ -55,10 +52,8 @@ pub(crate) async fn put(
         ));
     }
     let caller = credentials.caller(&server).await?;
-    match propose(&server, &credentials, caller, Command::Put(request)).await? {
-        Reply::Op(reply) => answer(&server, &credentials, reply, pinned),
-        reply => Err(missing_reply(&reply)),
-    }
+    let reply = propose(&server, &credentials, caller, Command::Put(request)).await?;
+    answer_write(&server, &credentials, reply, pinned)
 }
 
 /// Serves `DeleteRange`.
@@ -84,10 +79,8 @@ pub(crate) async fn delete_range(
         ));
     }
     let caller = credentials.caller(&server).await?;
-    match propose(&server, &credentials, caller, Command::DeleteRange(request)).await? {
-        Reply::Op(reply) => answer(&server, &credentials, reply, pinned),
-        reply => Err(missing_reply(&reply)),
-    }
+    let reply = propose(&server, &credentials, caller, Command::DeleteRange(request)).await?;
+    answer_write(&server, &credentials, reply, pinned)
 }
 
 /// Serves `Compact`.
@@ -117,13 +110,29 @@ pub async fn compact(
     }
 }
 
-/// The error for a write without the expected reply. If the reply was too large, the write has been
-/// applied.
-pub(super) fn missing_reply(reply: &Reply) -> Status {
+/// Builds the response to a write that was applied.
+///
+/// # Errors
+/// `Unknown` if the response is too large, because the data has grown since the request was
+/// checked. Clients and proxies would take `ResourceExhausted` for a refusal, and repeat the write.
+pub(super) fn answer_write(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    reply: Reply,
+    pinned: Option<PinnedRecords>,
+) -> Result<UnaryBody, Status> {
+    let too_large = |revision| {
+        Status::unknown(format!(
+            "quorate: the request was carried out at revision {revision}, but its response is too \
+             large; do not repeat it"
+        ))
+    };
     match reply {
-        Reply::OpTooLarge(_) => Status::resource_exhausted(format!(
-            "quorate: the request was carried out, but {TOO_MANY_KEYS}"
-        )),
-        reply => unexpected_reply(reply),
+        Reply::Op(reply) => {
+            let revision = reply.revision();
+            answer(server, credentials, reply, pinned).map_err(|_| too_large(revision))
+        }
+        Reply::OpTooLarge(reply) => Err(too_large(reply.revision())),
+        reply => Err(unexpected_reply(&reply)),
     }
 }

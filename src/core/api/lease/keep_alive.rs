@@ -18,7 +18,7 @@ use tonic::Status;
 use super::service::LeaseService;
 use crate::{
     api::grpc::{
-        credentials::{RequestCredentials, check_metadata},
+        credentials::{RequestCredentials, check_version},
         streaming::{Requests, StreamMessage},
     },
     listener::grpc::request_body::RequestBody,
@@ -42,7 +42,9 @@ impl LeaseService {
         let (head, body) = request.into_parts();
         let credentials = RequestCredentials::of_stream_body(&head.headers, &body);
         let requests = Requests::new(&head.headers, body, self.server.limits.message_bytes_max())?;
-        check_metadata(&self.server, &head.headers)?;
+        // "No leader" ends the renewals of some programs for good, so a new stream gets it no
+        // earlier than an old one (`leader_loss`).
+        check_version(&head.headers)?;
 
         let renewals = Box::new(Renewals {
             service: self,

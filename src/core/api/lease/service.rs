@@ -156,7 +156,7 @@ impl LeaseService {
         let ids = &ids[..permitted];
         // As in etcd, the header shows the revision before the renewal.
         let header = self.server.header_at(0);
-        let ttls = self.renew(ids).await?;
+        let ttls = self.renew(ids, credentials.moves_on()).await?;
         Ok(ids
             .iter()
             .zip(ttls)
@@ -198,11 +198,8 @@ impl LeaseService {
             None
         };
         let here = || lease_time_left_here(&self.server, id, keys);
-        let reply = self
-            .ask_leader(here, |leader| {
-                self.link.lease_time_to_live(leader, id, keys)
-            })
-            .await?;
+        let there = |leader| self.link.lease_time_to_live(leader, id, keys);
+        let reply = self.ask_leader(here, there, false).await?;
         if keys && self.server.state.auth.is_enabled() {
             // The leader may return keys that were attached after the first check, or are not yet
             // applied here.
@@ -240,13 +237,13 @@ impl LeaseService {
 
     /// Renews leases at the leader. Returns the TTL of each in seconds, or 0 if there is no such
     /// lease.
-    async fn renew(&self, ids: &[i64]) -> Result<Vec<i64>, Status> {
+    async fn renew(&self, ids: &[i64], fails_early: bool) -> Result<Vec<i64>, Status> {
         let mut ttls = Vec::with_capacity(ids.len());
         while ttls.len() < ids.len() {
             let left = &ids[ttls.len()..];
             let here = || renew_leases_here(&self.server, left);
             let there = |leader| Box::pin(self.forward_renewal(leader, left));
-            ttls.extend(self.ask_leader(here, there).await?);
+            ttls.extend(self.ask_leader(here, there, fails_early).await?);
         }
         Ok(ttls)
     }
@@ -270,11 +267,13 @@ impl LeaseService {
     /// Asks the leader until it responds or the request times out: with `here` if it is this
     /// member, else with `there`.
     ///
-    /// If the leader loses its leadership or its connection, the next leader is asked.
+    /// If the leader loses its leadership or its connection, the next leader is asked. With
+    /// `fails_early`, a member that cannot reach any leader fails without waiting for the timeout.
     async fn ask_leader<T, H, F>(
         &self,
         here: impl Fn() -> H,
         there: impl Fn(u64) -> F,
+        fails_early: bool,
     ) -> Result<T, Status>
     where
         H: Future<Output = Result<Option<T>, Unavailable>>,
@@ -282,36 +281,32 @@ impl LeaseService {
     {
         let deadline = self.server.clock.now() + self.server.limits.request_timeout;
         loop {
-            if let Some(answer) = here().await? {
-                return Ok(answer);
+            match here().await {
+                Ok(Some(answer)) => return Ok(answer),
+                Ok(None) | Err(Unavailable::NoLeader) => {}
+                Err(error) => return Err(error.into()),
             }
-            let leader = self.server.node.status().leader;
-            if leader != 0 && leader != self.server.identity.member_id {
-                let mut leadership = self.server.node.leadership();
-                tokio::select! {
-                    biased;
-                    answer = there(leader) => match answer {
-                        Err(status) if status.code() == tonic::Code::Unavailable => {}
-                        answer => return answer,
-                    },
-                    _ = leadership.wait_for(|now| now.leader != leader) => {}
-                }
+            match self.server.call_leader(&there).await {
+                Some(Err(status)) if status.code() == tonic::Code::Unavailable => {}
+                Some(answer) => return answer,
+                None => {}
             }
-            // A member that is cut off fails early, so that its client can renew at another one.
-            let is_cut_off = leader == 0 && self.server.node.status().is_cut_off;
-            if is_cut_off || self.connects_to_no_voter() {
-                return Err(ApiError::NoLeader.into());
+            self.server.clock.sleep(LEADER_POLL).await;
+
+            let status = self.server.node.status();
+            let is_cut_off = status.leader == 0 && status.is_cut_off;
+            if fails_early && (is_cut_off || self.connects_to_no_voter()) {
+                // After "no leader", Go's client would end the renewals that require a leader.
+                return Err(ApiError::TimeoutConnectionLost.into());
             }
             if self.server.clock.now() >= deadline {
-                let leader = self.server.node.status().leader;
-                let error = if leader == 0 {
+                let error = if status.leader == 0 {
                     ApiError::NoLeader
                 } else {
                     ApiError::Timeout
                 };
                 return Err(error.into());
             }
-            self.server.clock.sleep(LEADER_POLL).await;
         }
     }
 

@@ -5,6 +5,7 @@ use std::{fmt, future::Future, pin::Pin, sync::Arc};
 use http::Extensions;
 use parking_lot::Mutex;
 use quorate_net::tls::PeerCertificate;
+use tokio_util::sync::CancellationToken;
 
 use super::calls::CallQueue;
 use crate::{
@@ -27,6 +28,9 @@ pub(crate) struct ConnectionInfo {
     pub after_upgrade: AfterUpgrade,
     /// Runs work in the task of the connection. `None` in HTTP/1.
     pub calls: Option<CallQueue>,
+    /// Cancelled when a client of HTTP/1 closes its sending side during a call. The call continues,
+    /// but the client has usually given up. `None` in HTTP/2.
+    pub input_ended: Option<CancellationToken>,
     /// The client's verified certificate, if its name may identify a user.
     pub certificate: Option<PeerCertificate>,
     pub metrics: Arc<Metrics>,

@@ -109,12 +109,21 @@ where
     H: HttpHandler,
 {
     let info = Arc::clone(&handler.connection);
-    let short_calls = io.allow_half_close();
+    let short_calls = io.allow_half_close(info.input_ended.clone().unwrap_or_default());
+    let stopping = stop.clone();
     let service = service_fn(move |request: Request<hyper::body::Incoming>| {
         let short_call = (!H::may_wait(request.uri())).then(|| short_calls.add());
+        let stopping = stopping.clone();
         handler
             .handle(request.map(Incoming::Http1), short_call)
-            .map(Ok::<_, Infallible>)
+            .map(move |response| {
+                // The error closes the connection, as when etcd stops. Some clients try the next
+                // member only then, and take an error response for the verdict of the cluster.
+                if response.status().is_server_error() && stopping.is_cancelled() {
+                    return Err("the member stops");
+                }
+                Ok(response)
+            })
     });
     let connection = http1_server()
         .serve_connection(TokioIo::new(io), service)

@@ -19,6 +19,7 @@ use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf},
     time::{Sleep, sleep},
 };
+use tokio_util::sync::CancellationToken;
 
 use super::authority::{AnyAuthority, PREFACE};
 use crate::{listener::counter::Counter, runtime::clock};
@@ -63,6 +64,8 @@ struct HalfClose {
     /// The calls whose responses the client still waits for.
     calls: Counter,
     has_unflushed: bool,
+    /// Cancelled when the end is first hidden.
+    input_ended: CancellationToken,
     /// Set when the end is first hidden.
     deadline: Option<Pin<Box<Sleep>>>,
 }
@@ -73,6 +76,7 @@ impl HalfClose {
         if self.calls.get() == 0 && !self.has_unflushed {
             return Poll::Ready(());
         }
+        self.input_ended.cancel();
         self.deadline
             .get_or_insert_with(|| Box::pin(sleep(HALF_CLOSED_MAX)))
             .as_mut()
@@ -130,8 +134,13 @@ impl<IO> ClientStream<IO> {
     }
 
     /// Returns a count for the calls that are answered even if the client stops sending.
-    pub(crate) fn allow_half_close(&mut self) -> Counter {
-        self.half_close.insert(HalfClose::default()).calls.clone()
+    /// `input_ended` is cancelled when it does.
+    pub(crate) fn allow_half_close(&mut self, input_ended: CancellationToken) -> Counter {
+        let half_close = HalfClose {
+            input_ended,
+            ..HalfClose::default()
+        };
+        self.half_close.insert(half_close).calls.clone()
     }
 
     /// Returns `Ready` if the connection may read.

@@ -269,6 +269,7 @@ mod tests {
             usage: limits.connections.add().0,
             after_upgrade: Default::default(),
             calls: None,
+            input_ended: None,
             certificate: None,
             metrics: Arc::new(Metrics::new(&methods(), false)),
             limits,

@@ -8,6 +8,7 @@ use quorate_net::{
     tls::accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
 };
 use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
 
 use super::{connections::Connections, unfinished_requests::UnfinishedRequests};
 use crate::{
@@ -64,6 +65,8 @@ pub(crate) struct ConnectionLimits {
     pub reports: Arc<CallReports>,
     /// Whether requests carry the client's certificate.
     pub pass_certificate: bool,
+    /// If it is set, a stopping listener closes no connection before this is cancelled.
+    pub writes_ended: Option<CancellationToken>,
 }
 
 /// A thread that serves connections.
@@ -99,6 +102,7 @@ impl ConnectionLimits {
         Self {
             slots: Arc::new(Slots::new(slots).closing_idle(SLOT_INTERVAL, close_idlest)),
             threads: Arc::default(),
+            writes_ended: None,
             streams_max: config.max_concurrent_streams.min(STREAMS_MAX),
             ping_interval: config.grpc_keepalive_interval,
             ping_timeout: config.grpc_keepalive_timeout,

@@ -42,9 +42,6 @@ const LARGE_MESSAGES_SHARE: usize = 4;
 const PART_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// A part takes what is left of its connection's share, divided by this.
 const PARTS_PER_SHARE: usize = 16;
-/// A write that returns lists begins while its connection holds less than its share for results,
-/// divided by this.
-const LISTING_SHARE_DIVISOR: usize = 8;
 
 /// What a call uses memory for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -143,6 +140,16 @@ impl MemoryBudget {
     pub(crate) fn scan_bytes(&self) -> usize {
         self.unread_max / super::turns::SCANS_MAX
     }
+
+    /// Limits the ranges of a write when they are tried, before it is proposed. The keys to visit
+    /// grow with `stored_keys`, so that a range over all of them is served.
+    pub(crate) fn range_budget_for_trial(&self, stored_keys: usize) -> RangeBudget {
+        RangeBudget {
+            keys_max: 2 * stored_keys + limits::WRITE_TXN_EXTRA_KEYS,
+            bytes_max: 0,
+            memory_max: (self.bytes_max(Phase::Result) / 2).max(SHARE_BYTES_MIN),
+        }
+    }
 }
 
 /// The memory that one connection holds.
@@ -212,24 +219,20 @@ impl Account {
             .saturating_sub(self.held(Phase::Unread))
     }
 
-    /// Whether a write that returns lists may begin. Most of the share for results must be left,
-    /// because the write loses its response if that does not fit.
-    pub(super) fn may_begin_listing_write(&self) -> bool {
-        let held_max = self.budget.free(Phase::Result) / LISTING_SHARE_DIVISOR;
-        self.held(Phase::Result) < held_max.max(SHARE_BYTES_MIN)
-    }
-
-    /// Limits what one write may read for its response. Writes are applied in order and cannot
-    /// wait, so they get what is left of the connection's share, and always a minimum.
-    ///
-    /// The keys to visit grow with `stored_keys`, so that a range over all of them is served.
-    pub(crate) fn range_budget_for_write(&self, stored_keys: usize) -> RangeBudget {
+    /// Limits what one write may read for its response when it is applied. Writes are applied in
+    /// order and cannot wait. So a write gets twice what its trial was allowed to visit and has
+    /// reserved, and what is left of the connection's share.
+    pub(crate) fn range_budget_for_write(
+        &self,
+        stored_keys: usize,
+        reserved_bytes: usize,
+    ) -> RangeBudget {
         let free = self.budget.free(Phase::Result);
         let left = free.saturating_sub(self.held(Phase::Result)) / 2;
         RangeBudget {
-            keys_max: 2 * stored_keys + limits::WRITE_TXN_EXTRA_KEYS,
+            keys_max: 2 * self.budget.range_budget_for_trial(stored_keys).keys_max,
             bytes_max: SMALL_BYTES,
-            memory_max: left.max(SHARE_BYTES_MIN),
+            memory_max: 2 * reserved_bytes + left.max(SHARE_BYTES_MIN),
         }
     }
 
@@ -356,18 +359,23 @@ mod tests {
 
     #[test]
     fn write_may_visit_all_keys_but_not_many_times() {
-        let account = MemoryBudget::new(MIB, MIB).account();
+        let budget = MemoryBudget::new(MIB, MIB);
         let keys = 5_000_000;
-        assert!((keys..3 * keys).contains(&account.range_budget_for_write(keys).keys_max));
+        assert!((keys..3 * keys).contains(&budget.range_budget_for_trial(keys).keys_max));
     }
 
     #[test]
     fn writes_of_one_connection_leave_results_for_others() {
         let budget = MemoryBudget::new(MIB, 512 * MIB);
         let (greedy, other) = (budget.account(), budget.account());
-        let take = |()| greedy.charge(Phase::Result, greedy.range_budget_for_write(0).memory_max);
+        let take = |()| {
+            greedy.charge(
+                Phase::Result,
+                greedy.range_budget_for_write(0, 0).memory_max,
+            )
+        };
         let _results = [(); 32].map(take);
         assert!(!greedy.may_read());
-        assert!(other.range_budget_for_write(0).memory_max > 60 * MIB);
+        assert!(other.range_budget_for_write(0, 0).memory_max > 60 * MIB);
     }
 }

@@ -7,15 +7,12 @@
 use std::{pin::pin, sync::Arc};
 
 use futures_util::future::select;
-use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
 use super::memory::{Account, Phase, SMALL_BYTES};
 
 /// Scans at a time. Each has a thread, which competes with raft and apply for the processor.
 pub(super) const SCANS_MAX: usize = 8;
-/// Writes of one connection in progress that return lists of keys. Further ones wait, because the
-/// size of a list is known only when its write is applied.
-const LISTING_WRITES_MAX: usize = 32;
 
 /// Work on a blocking thread. Each kind has its own turns, so short work never waits for long work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +66,6 @@ pub(super) struct ConnectionTurns {
     running: Turns,
     /// Held by the one part that may exceed the share for parts.
     spare_part: Arc<Semaphore>,
-    listing_writes: Semaphore,
     /// Held by the first waiting work of each kind, and by the first waiting short read.
     first: [Mutex<()>; KINDS],
     first_short_read: Mutex<()>,
@@ -82,7 +78,6 @@ impl Default for ConnectionTurns {
         Self {
             running: Turns::new([1, 2, 1, 4, 1]),
             spare_part: Arc::new(Semaphore::new(1)),
-            listing_writes: Semaphore::new(LISTING_WRITES_MAX),
             first: Default::default(),
             first_short_read: Mutex::default(),
             first_small_part: Mutex::default(),
@@ -106,14 +101,6 @@ impl Account {
     pub(crate) async fn wait_to_read(&self) {
         let _first = self.turns.first_short_read.lock().await;
         self.wait_until(|| self.may_read()).await;
-    }
-
-    /// Waits for one of [`LISTING_WRITES_MAX`] slots, and for memory for the result. The caller
-    /// holds the slot until its result is charged.
-    pub(crate) async fn listing_write_slot(&self) -> SemaphorePermit<'_> {
-        let slot = self.turns.listing_writes.acquire().await;
-        self.wait_until(|| self.may_begin_listing_write()).await;
-        slot.expect("the semaphore is never closed")
     }
 
     /// Waits until `work` may run. The caller limits the time.
@@ -239,17 +226,6 @@ mod tests {
         );
         drop(unread);
         assert!(part.now_or_never().is_some());
-    }
-
-    #[test]
-    fn listing_write_waits_while_its_share_is_nearly_full() {
-        let account = MemoryBudget::new(MIB, 512 * MIB).account();
-        let results = account.charge(Phase::Result, 127 * MIB);
-        assert!(account.may_read());
-        let mut slot = account.listing_write_slot().boxed();
-        assert!((&mut slot).now_or_never().is_none());
-        drop(results);
-        assert!(slot.now_or_never().is_some());
     }
 
     #[test]

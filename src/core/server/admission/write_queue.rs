@@ -32,6 +32,7 @@ use std::{
 
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
 
 use super::{
     memory::{Account, Charge},
@@ -60,6 +61,28 @@ pub(crate) struct Writer<'a> {
     pub is_charged: bool,
     /// How long the client waits for the response, if it has announced that.
     pub timeout: Option<Duration>,
+    /// Cancelled when the client has gone, if the write's future is not dropped then.
+    pub client_gone: Option<&'a CancellationToken>,
+    /// The bytes that are charged in advance for the lists in the reply.
+    pub reserved_bytes: usize,
+}
+
+impl Writer<'_> {
+    /// Runs `work`. Returns `None` if it still waits when the client has gone.
+    pub(crate) async fn unless_gone<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let Some(client_gone) = self.client_gone else {
+            return Some(work.await);
+        };
+        // The future is boxed, so that it does not enlarge the future of every write.
+        Box::pin(async {
+            tokio::select! {
+                biased;
+                done = work => Some(done),
+                () = client_gone.cancelled() => None,
+            }
+        })
+        .await
+    }
 }
 
 /// A write in progress. Dropping it charges its connection, and lets the next writes begin.
@@ -107,9 +130,11 @@ impl WriteQueue {
             self.state.lock().give_up(account.id(), ticket);
         });
         // The timer is boxed, so that it does not enlarge the future of every write.
-        match Box::pin(clock.timeout(limit, &mut *turn)).await {
-            Ok(permit) => Ok(permit.expect("the queue keeps the sender until it sends a permit")),
-            Err(_elapsed) => Err(Unavailable::TooManyRequests),
+        match Box::pin(writer.unless_gone(clock.timeout(limit, &mut *turn))).await {
+            Some(Ok(permit)) => {
+                Ok(permit.expect("the queue keeps the sender until it sends a permit"))
+            }
+            Some(Err(_)) | None => Err(Unavailable::TooManyRequests),
         }
     }
 

@@ -193,12 +193,8 @@ impl ApplyLoop {
         if leader == self.known_leader {
             return;
         }
-        let had_leader = self.known_leader != 0;
         self.known_leader = leader;
         self.pending_requests.leader_changed();
-        if had_leader && self.members.read().is_etcd_mode() {
-            self.pending_requests.expire_early(self.clock.now());
-        }
     }
 
     /// Applies all entries, in as many batches as needed. `committed` is when they were queued.
@@ -230,9 +226,12 @@ impl ApplyLoop {
             let mut memory = None;
             let applied = applier.apply(entry, |id| {
                 memory = self.pending_requests.memory_of(id);
-                let budget = memory
-                    .as_deref()
-                    .map(|account| account.range_budget_for_write(self.flush.stored_keys()));
+                let budget = memory.as_ref().map(|memory| {
+                    let stored_keys = self.flush.stored_keys();
+                    memory
+                        .account
+                        .range_budget_for_write(stored_keys, memory.reserved_bytes)
+                });
                 budget.map_or(Reads::NONE, Reads::within)
             })?;
             let finished = self.clock.now();
@@ -244,7 +243,7 @@ impl ApplyLoop {
                 began,
                 finished,
             };
-            batch.add(applied, times, memory.as_ref());
+            batch.add(applied, times, memory.as_ref().map(|it| &it.account));
             if finished - started >= BATCH_TIME_MAX {
                 break;
             }
@@ -414,7 +413,6 @@ impl ApplyLoop {
         self.progress.advance(applied.index, applied.term);
         (self.on_members_changed)();
         self.watch.reset();
-        self.pending_requests.expire_early(self.clock.now());
         self.node.progress(Progress::SnapshotInstalled(applied));
         self.metrics.snapshot_apply_in_progress.set(0);
         Ok(())

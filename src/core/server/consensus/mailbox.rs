@@ -6,6 +6,7 @@
 //!   them.
 
 use std::{
+    collections::BTreeSet,
     sync::{Arc, atomic::AtomicBool},
     task::{Context, Poll, Waker},
 };
@@ -55,6 +56,8 @@ pub(crate) struct Inbox {
     pub proposals: Vec<Bytes>,
     proposal_bytes: usize,
     pub changes: Vec<ProposedChange>,
+    /// The ids of proposals whose clients have gone. Each request adds at most one.
+    pub abandoned: BTreeSet<u64>,
     pub messages: Vec<wire::Message>,
     appends: Load,
     /// Messages with proposals that followers have forwarded.
@@ -129,6 +132,7 @@ impl Inbox {
         self.proposal_ids.clear();
         self.proposals.clear();
         self.changes.clear();
+        self.abandoned.clear();
         self.messages.clear();
         self.reads.clear();
         self.controls.clear();
@@ -143,7 +147,8 @@ impl Inbox {
 
     /// Whether an item waits for which the loop must make a turn.
     fn wants_attention(&self, wake_on: WakeOn) -> bool {
-        let has_proposals = !self.proposals.is_empty() || !self.changes.is_empty();
+        let has_proposals =
+            !self.proposals.is_empty() || !self.changes.is_empty() || !self.abandoned.is_empty();
         let has_controls =
             !self.controls.is_empty() || !self.stopped.is_empty() || self.stop.is_some();
         let has_reads = wake_on.reads && !self.reads.is_empty();
@@ -223,6 +228,14 @@ impl Mailbox {
             inbox.changes.push(change);
             Ok(())
         })
+    }
+
+    pub(crate) fn abandon(&self, id: u64) {
+        // A loop that has stopped proposes nothing.
+        let _ = self.put(|inbox| {
+            inbox.abandoned.insert(id);
+            Ok(())
+        });
     }
 
     pub(crate) fn read(&self, waiter: ReadWaiter) -> Result<(), MailboxError> {

@@ -89,7 +89,7 @@ impl PublishedStatus {
                 tracing::warn!(
                     has_leader = status.leader != 0,
                     slow_disk = status.slow_disk,
-                    "this member is cut off, and refuses writes and linearizable reads"
+                    "this member is cut off, and cannot serve writes and linearizable reads"
                 );
             } else {
                 tracing::info!("this member is no longer cut off");
@@ -149,6 +149,12 @@ impl NodeHandle {
             .map_err(Unavailable::from)
     }
 
+    /// Reports that no client waits for this proposal or change any more. It is dropped if it still
+    /// waits for a leader, and it is never sent again. A copy that a leader has may still commit.
+    pub(crate) fn abandon(&self, id: u64) {
+        self.mailbox.abandon(id);
+    }
+
     /// Returns how much of the log each member has. `None` if this member does not lead or is
     /// stopping.
     pub(crate) async fn followers(&self) -> Option<Followers> {
@@ -161,7 +167,7 @@ impl NodeHandle {
     /// happens during this call. A member that has applied it may answer the read.
     ///
     /// Waits for a leader and retries every half second. The caller gives up by dropping the
-    /// future.
+    /// future. Fails with [`Unavailable::NoLeader`] while this member is cut off.
     pub async fn read_index(&self, is_closed: Arc<AtomicBool>) -> Result<u64, Unavailable> {
         let lone_read_index = || self.published.lone_read_index.load(Ordering::SeqCst);
         if lone_read_index() != 0 {

@@ -210,8 +210,7 @@ impl NodeLoop {
     pub async fn run(mut self, handle: NodeHandle, fault: impl FnOnce(String)) {
         scopeguard::defer! { handle.published.has_ended.store(true, Ordering::Release); }
         let ended = AssertUnwindSafe(self.run_turns()).catch_unwind().await;
-        let writer = self.writer.take();
-        self.end();
+        // The member begins to stop first, so that its listeners know why the requests end.
         match ended {
             Ok(Ok(())) => {}
             Ok(Err(log_fault)) => fault(log_fault.to_string()),
@@ -221,6 +220,8 @@ impl NodeLoop {
                 handle.status()
             )),
         }
+        let writer = self.writer.take();
+        self.end();
         // This waits for the disk, which must not block the links. The writer reports its own
         // panics.
         let _ = spawn_blocking(|| drop(writer)).await;
@@ -305,6 +306,9 @@ impl NodeLoop {
         self.campaign_early();
         self.resend_if_due(now);
         self.take_proposals(&mut inbox, now);
+        if !inbox.abandoned.is_empty() {
+            self.drop_abandoned(&inbox.abandoned);
+        }
         self.reads.take(&mut inbox.reads);
         let stop = inbox.stop;
         inbox.clear();
@@ -328,7 +332,8 @@ impl NodeLoop {
             self.handle_effects()?;
         }
         if self.node.status().is_cut_off {
-            self.refuse_requests();
+            // Each caller decides how long its client should wait here.
+            self.reads.fail(Unavailable::NoLeader);
         }
         if let Some(until) = self.transfer_deadline
             && (now >= until || self.node.status().role != Role::Leader)

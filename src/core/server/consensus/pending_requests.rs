@@ -56,8 +56,16 @@ struct PendingRequest {
     deadline: Instant,
     /// Kept here, because the proposal continues even if its client disconnects.
     permit: Option<WritePermit>,
+    memory: ReplyMemory,
+}
+
+/// The memory for the reply to a write.
+#[derive(Clone)]
+pub struct ReplyMemory {
     /// The account that is charged for the reply.
-    memory: Arc<Account>,
+    pub(crate) account: Arc<Account>,
+    /// The bytes that the request has charged in advance.
+    pub(crate) reserved_bytes: usize,
 }
 
 /// Requests that wait for their proposal to be applied here. Admission limits their number.
@@ -96,7 +104,7 @@ impl PendingRequests {
         &self,
         now: Instant,
         permit: Option<WritePermit>,
-        memory: &Arc<Account>,
+        memory: ReplyMemory,
     ) -> Option<(u64, oneshot::Receiver<Delivery>)> {
         let (reply, receiver) = oneshot::channel();
         let mut queue = self.queue.lock();
@@ -108,20 +116,20 @@ impl PendingRequests {
             reply,
             deadline: now + self.timeout,
             permit,
-            memory: Arc::clone(memory),
+            memory,
         }));
         queue.waiting += 1;
         Some((id, receiver))
     }
 
-    /// Returns the account of the request that waits for this proposal, if its client is still
+    /// Returns the memory of the request that waits for this proposal, if its client is still
     /// connected.
-    pub(crate) fn memory_of(&self, id: u64) -> Option<Arc<Account>> {
+    pub(crate) fn memory_of(&self, id: u64) -> Option<ReplyMemory> {
         let queue = self.queue.lock();
         queue
             .get(id)
             .filter(|request| !request.reply.is_closed())
-            .map(|request| Arc::clone(&request.memory))
+            .map(|request| request.memory.clone())
     }
 
     /// Delivers outcomes. Ids without a waiting request are ignored.
@@ -153,16 +161,6 @@ impl PendingRequests {
     pub(crate) fn leader_changed(&self) {
         for request in self.queue.lock().slots.iter_mut().flatten() {
             request.permit = None;
-        }
-    }
-
-    /// Leaves the waiting requests a quarter of the timeout. It is called when their proposals
-    /// may be lost but cannot be proposed again: after a snapshot, which may contain them, and
-    /// after a change of leader beside etcd, where they may still be on their way.
-    pub(crate) fn expire_early(&self, now: Instant) {
-        let deadline = now + self.timeout / 4;
-        for request in self.queue.lock().slots.iter_mut().flatten() {
-            request.deadline = request.deadline.min(deadline);
         }
     }
 
@@ -241,16 +239,19 @@ mod tests {
     use super::*;
     use crate::server::MemoryBudget;
 
-    fn memory() -> Arc<Account> {
-        MemoryBudget::new(1, 1).account()
+    fn memory() -> ReplyMemory {
+        ReplyMemory {
+            account: MemoryBudget::new(1, 1).account(),
+            reserved_bytes: 0,
+        }
     }
 
     #[test]
     fn each_request_gets_its_own_outcome_once() {
         let pending_requests = PendingRequests::new(100, Duration::from_secs(7));
         let now = Instant::now();
-        let (a, mut got_a) = pending_requests.add(now, None, &memory()).unwrap();
-        let (b, mut got_b) = pending_requests.add(now, None, &memory()).unwrap();
+        let (a, mut got_a) = pending_requests.add(now, None, memory()).unwrap();
+        let (b, mut got_b) = pending_requests.add(now, None, memory()).unwrap();
         assert_eq!((a, b), (101, 102));
         let has = |id| pending_requests.memory_of(id).is_some();
         pending_requests.answer(
@@ -267,7 +268,7 @@ mod tests {
         pending_requests.expire(now + Duration::from_secs(8), || Unavailable::Timeout);
         assert_eq!(got_a.try_recv().unwrap().outcome, Err(Unavailable::Timeout));
         assert!(pending_requests.is_empty());
-        let (c, got_c) = pending_requests.add(now, None, &memory()).unwrap();
+        let (c, got_c) = pending_requests.add(now, None, memory()).unwrap();
         assert_eq!(c, 103);
         assert!(has(c) && !has(c + 1) && !has(7));
         drop(got_c);
@@ -275,31 +276,16 @@ mod tests {
     }
 
     #[test]
-    fn only_requests_of_the_old_leader_expire_early() {
-        let pending_requests = PendingRequests::new(0, Duration::from_secs(8));
-        let now = Instant::now();
-        let _old = pending_requests.add(now, None, &memory());
-        pending_requests.expire_early(now);
-        let _new = pending_requests.add(now, None, &memory());
-        for (secs, waiting) in [(1, 2), (2, 1), (8, 0)] {
-            pending_requests.expire(now + Duration::from_secs(secs), || {
-                Unavailable::StoppedInProgress
-            });
-            assert_eq!(pending_requests.len(), waiting);
-        }
-    }
-
-    #[test]
     fn closing_ends_all_requests_and_refuses_new_ones() {
         let pending_requests = PendingRequests::new(0, Duration::from_secs(7));
         let now = Instant::now();
-        let (_, mut got) = pending_requests.add(now, None, &memory()).unwrap();
+        let (_, mut got) = pending_requests.add(now, None, memory()).unwrap();
         pending_requests.close();
         assert_eq!(
             got.try_recv().unwrap().outcome,
             Err(Unavailable::StoppedInProgress)
         );
         assert!(pending_requests.is_empty());
-        assert!(pending_requests.add(now, None, &memory()).is_none());
+        assert!(pending_requests.add(now, None, memory()).is_none());
     }
 }

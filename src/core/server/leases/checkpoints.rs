@@ -157,6 +157,6 @@ mod tests {
             .map(|checkpoint| checkpoint.id)
             .collect();
         assert_eq!(ids, [-5, 2]);
-        assert!((899..=901).contains(&written.checkpoints[1].remaining_ttl));
+        assert!((900..=902).contains(&written.checkpoints[1].remaining_ttl));
     }
 }

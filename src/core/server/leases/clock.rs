@@ -189,9 +189,7 @@ impl LeaseClock {
             if deadline <= at {
                 return Renewal::Expired;
             }
-            let lease = known
-                .get(*id)
-                .expect("a lease with a deadline is known");
+            let lease = known.get(*id).expect("a lease with a deadline is known");
             let renewed = at + seconds(lease.granted_secs);
             inner.deadlines.set(*id, renewed.max(deadline));
             Renewal::Renewed {

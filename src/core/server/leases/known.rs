@@ -30,7 +30,11 @@ impl KnownLeases {
     /// Copies the leases after a start or a snapshot.
     pub(super) fn load(lessor: &Lessor) -> Self {
         let leases = lessor.iter();
-        Self(leases.map(|(id, lease)| (id, KnownLease::new(lease))).collect())
+        Self(
+            leases
+                .map(|(id, lease)| (id, KnownLease::new(lease)))
+                .collect(),
+        )
     }
 
     /// Copies one lease after an entry has changed it. `None` removes it.

@@ -26,12 +26,6 @@ pub async fn publish(server: &ServerHandle, name: String, client_urls: Vec<Strin
     });
     while let Err(error) = try_to_publish(server, &command).await {
         tracing::warn!(%error, "failed to publish this member; trying again");
-        // A member that is cut off would fail again at once. Its node holds the sender.
-        let _ = server
-            .node
-            .cut_off()
-            .wait_for(|is_cut_off| !is_cut_off)
-            .await;
         server.clock.sleep(RETRY_PAUSE).await;
     }
     // A new cluster has its format before it serves its first client, if all members run.

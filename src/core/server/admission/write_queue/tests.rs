@@ -51,7 +51,7 @@ impl Fixture {
             account: Some(&self.accounts[account]),
             timeout,
             memory: Some(&self.memory[account]),
-            is_charged: false,
+            ..Writer::default()
         };
         self.queue
             .admit(deposit, writer, &self.clock, TIMEOUT)
@@ -268,14 +268,22 @@ fn capacity_is_kept_until_the_outcome_although_the_client_disconnects() {
     let server = isolated_server();
     let pending = &server.pending_requests;
     let (id, client) = pending
-        .add(now(), Some(fixture.block()), &server.memory)
+        .add(
+            now(),
+            Some(fixture.block()),
+            server.reply_memory(Writer::default()),
+        )
         .unwrap();
     drop(client);
     assert_eq!(fixture.queue.state.lock().in_progress, CAPACITY);
     pending.answer([(id, Err(Unavailable::Timeout))].into_iter());
     assert_eq!(fixture.queue.state.lock().in_progress, 0);
 
-    let _lost = pending.add(now(), Some(fixture.block()), &server.memory);
+    let _lost = pending.add(
+        now(),
+        Some(fixture.block()),
+        server.reply_memory(Writer::default()),
+    );
     pending.leader_changed();
     assert_eq!(fixture.queue.state.lock().in_progress, 0);
 }

@@ -24,7 +24,8 @@ pub(super) struct Sent {
     pub data: Bytes,
     pub deadline: Instant,
     pub term: u64,
-    /// Its number, if it is bound to `term`. Beside etcd it is not, and is never sent again.
+    /// Its number, if it is bound to `term` and may be sent again. It has none beside etcd, and
+    /// after its client has gone.
     pub number: Option<u64>,
 }
 
@@ -110,9 +111,11 @@ impl InFlight {
         });
     }
 
-    /// Forgets all proposals, and returns their ids. They may or may not be committed.
-    pub(super) fn clear(&mut self) -> BTreeSet<u64> {
-        std::mem::take(self).ids
+    /// Ensures that these proposals are never sent again. They still count until they are decided.
+    pub(super) fn abandon(&mut self, ids: &BTreeSet<u64>) {
+        for sent in self.sent.iter_mut().filter(|sent| ids.contains(&sent.id)) {
+            sent.number = None;
+        }
     }
 }
 
@@ -180,6 +183,14 @@ mod tests {
         assert_eq!(in_flight.bound_to(5).count(), 0);
         assert!(lost_by(&mut in_flight, 5, put(3, "ours")).is_empty());
         assert!(lost_by(&mut in_flight, 6, Bytes::new()).is_empty());
+    }
+
+    #[test]
+    fn abandoned_proposal_is_never_sent_again() {
+        let mut in_flight = in_flight(true);
+        in_flight.abandon(&BTreeSet::from([2, 4]));
+        assert!(in_flight.bound_to(5).map(|(number, _)| number).eq([1, 3]));
+        assert_eq!(lost_by(&mut in_flight, 6, Bytes::new()), [1, 3]);
     }
 
     #[test]

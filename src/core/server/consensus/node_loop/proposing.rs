@@ -1,7 +1,7 @@
-//! Gives queued proposals to the leader, sends them again if they may be lost, and ends them when
-//! this member cannot serve.
+//! Gives queued proposals to the leader, sends them again if they may be lost, and drops those whose
+//! clients have gone.
 
-use std::time::Instant;
+use std::{collections::BTreeSet, time::Instant};
 
 use quorate_raft::{Committed, Role};
 
@@ -138,15 +138,13 @@ impl NodeLoop {
         }
     }
 
-    /// Ends all waiting requests with errors after which clients try another member.
-    pub(super) fn refuse_requests(&mut self) {
-        self.reads.fail(Unavailable::NoLeader);
-        for id in self.in_flight.clear() {
-            (self.wiring.dropped)(id, Unavailable::TimeoutLeaderFail);
-        }
-        let queued = self.queued_proposals.drain();
-        for id in queued.chain(self.queued_changes.drain()) {
-            (self.wiring.dropped)(id, Unavailable::NoLeader);
+    /// Stops proposing for clients that have gone. Such a client may have sent its next write
+    /// elsewhere, and a late copy of this one would overwrite that.
+    pub(super) fn drop_abandoned(&mut self, ids: &BTreeSet<u64>) {
+        self.in_flight.abandon(ids);
+        let proposals = self.queued_proposals.remove(ids);
+        for id in proposals.into_iter().chain(self.queued_changes.remove(ids)) {
+            (self.wiring.dropped)(id, Unavailable::Timeout);
         }
     }
 }

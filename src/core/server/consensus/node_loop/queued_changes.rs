@@ -1,6 +1,9 @@
 //! Queue of membership changes. One is in progress at a time; the others wait here.
 
-use std::{collections::VecDeque, time::Instant};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    time::Instant,
+};
 
 use bytes::Bytes;
 use quorate_raft::{MembershipChange, ProposeError};
@@ -51,6 +54,14 @@ impl QueuedChanges {
             .drain(..expired)
             .map(|(_, change)| change.id)
             .collect()
+    }
+
+    /// Removes the changes with these ids, and returns the ids that were queued.
+    pub(crate) fn remove(&mut self, ids: &BTreeSet<u64>) -> Vec<u64> {
+        let queued = self.0.iter().map(|(_, change)| change.id);
+        let removed = queued.filter(|id| ids.contains(id)).collect();
+        self.0.retain(|(_, change)| !ids.contains(&change.id));
+        removed
     }
 
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = u64> {

@@ -1,6 +1,9 @@
 //! Queue of proposals that wait for a leader to accept them.
 
-use std::{collections::VecDeque, time::Instant};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    time::Instant,
+};
 
 use bytes::Bytes;
 
@@ -79,13 +82,28 @@ impl QueuedProposals {
         if self.leading_term == term {
             return;
         }
-        let before = std::mem::take(self);
         self.leading_term = term;
-        for (owner, data) in before.owners.into_iter().zip(before.data).rev() {
-            if !owner.is_bound {
+        self.remove_if(|owner| owner.is_bound);
+    }
+
+    /// Removes the proposals with these ids, and returns the ids that were queued.
+    pub(crate) fn remove(&mut self, ids: &BTreeSet<u64>) -> Vec<u64> {
+        self.remove_if(|owner| ids.contains(&owner.id))
+    }
+
+    fn remove_if(&mut self, is_removed: impl Fn(&Owner) -> bool) -> Vec<u64> {
+        let owners = std::mem::take(&mut self.owners);
+        let data = std::mem::take(&mut self.data);
+        self.bytes = 0;
+        let mut removed = Vec::new();
+        for (owner, data) in owners.into_iter().zip(data).rev() {
+            if is_removed(&owner) {
+                removed.push(owner.id);
+            } else {
                 self.push_front(owner, data);
             }
         }
+        removed
     }
 
     /// Offers batches to `accept` until it returns `false`. Returns whether any was accepted.

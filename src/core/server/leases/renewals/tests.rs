@@ -35,7 +35,7 @@ fn leader_with_leases() -> (ServerHandle, impl Fn(u64)) {
     }
     lead(&server);
     let pass = move |secs| clock.set(clock.now() + Duration::from_secs(secs), 0);
-    pass(100);
+    pass(160);
     (server, pass)
 }
 

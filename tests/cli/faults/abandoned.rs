@@ -1,0 +1,87 @@
+//! Writes whose clients have given up.
+
+use quorate_proto::{
+    etcdserverpb::{LeaseGrantRequest, RangeRequest},
+    v3lockpb::{LockRequest, lock_client::LockClient},
+};
+use tokio::{io::AsyncWriteExt, net::TcpStream};
+
+use crate::common::{Clients, Cluster, Member, auth, http, put, range_all, wait_until};
+
+/// Regression: such a write was proposed to the next leader, and overwrote its client's later one.
+#[tokio::test]
+async fn lost_write_is_proposed_again_only_if_its_client_waits() {
+    lose_writes(Cluster::stable(3, &[]).await).await;
+}
+
+/// With an audit log, each write runs on a separate task.
+#[tokio::test]
+async fn lost_audited_write_is_proposed_again_only_if_its_client_waits() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let flag = format!("--audit-log={}", cluster.dir().join("audit").display());
+    cluster.members[0].kill();
+    cluster.members[0].add_flags(&[&flag]);
+    cluster.members[0].restart().await;
+    lose_writes(cluster).await;
+}
+
+async fn lose_writes(mut cluster: Cluster) {
+    let mut clients = Clients::to(&cluster.members[0].endpoint()).await;
+    let grant = LeaseGrantRequest { id: 1, ttl: 600 };
+    clients.lease.lease_grant(grant).await.unwrap();
+    cluster.members[1].pause();
+
+    let [mut waits, mut leaves] = [clients.clone(), clients.clone()];
+    let awaited = tokio::spawn(async move { put(&mut waits, "awaited", "").await });
+    let mut locks = LockClient::new(clients.channel.clone());
+    let lock = LockRequest {
+        name: "lock".into(),
+        lease: 1,
+    };
+    let abandoned =
+        tokio::spawn(
+            async move { tokio::join!(put(&mut leaves, "abandoned", ""), locks.lock(lock)) },
+        );
+    let connection = put_over_http(&cluster.members[0]).await;
+    wait_for_proposals(&cluster.members[0], 4).await;
+    drop(connection);
+    abandoned.abort();
+    assert!(abandoned.await.is_err());
+    // This read follows the cancellations on their connection.
+    let serializable = RangeRequest {
+        serializable: true,
+        ..auth::range("key", "")
+    };
+    clients.kv.range(serializable).await.unwrap();
+
+    cluster.members[1].kill();
+    awaited.await.unwrap();
+    let revision = put(&mut clients, "last", "").await;
+    let stored = range_all(&mut clients).await.unwrap().kvs;
+    let keys: Vec<_> = stored.iter().map(|kv| &kv.key).collect();
+    assert_eq!(keys, ["awaited", "last"]);
+    assert_eq!(revision, 3);
+}
+
+/// Sends a put over HTTP/1, and returns its connection.
+pub(super) async fn put_over_http(member: &Member) -> TcpStream {
+    let body = r#"{"key": "aHR0cA=="}"#;
+    let request = format!(
+        "POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    let mut connection = TcpStream::connect(member.endpoint()).await.unwrap();
+    connection.write_all(request.as_bytes()).await.unwrap();
+    connection
+}
+
+/// Waits until at least `count` writes wait for their outcome at a member.
+pub(super) async fn wait_for_proposals(member: &Member, count: u64) {
+    wait_until("the writes are proposed", async || {
+        let (_, page) = http::get(&member.endpoint(), "/metrics").await;
+        let mut lines = page.as_str().unwrap().lines();
+        let pending = lines.find_map(|line| line.strip_prefix("etcd_server_proposals_pending "));
+        pending.unwrap().parse::<u64>().unwrap() >= count
+    })
+    .await;
+}

@@ -1,0 +1,169 @@
+//! What the clients of a member see while it cannot serve them. Real programs are tuned to etcd's
+//! waiting, so only clients that repeat a request at another member get an early error.
+
+use std::time::Duration;
+
+use quorate_client::{Client, Options};
+use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, RangeRequest};
+use rustix::process::Signal;
+use serde_json::json;
+use tokio::{io::AsyncReadExt, time::timeout};
+use tonic::{Code, Request, Status};
+use tonic_health::{
+    ServingStatus,
+    pb::{HealthCheckRequest, health_client::HealthClient},
+};
+
+use super::abandoned::{put_over_http, wait_for_proposals};
+use crate::common::{Clients, Cluster, DEADLINE, auth, http, put, range_all, wait_until};
+
+const LEASE: i64 = 7;
+const TTL_SECS: i64 = 600;
+
+/// Regression: Patroni demoted its database after an early error, and CoreDNS failed queries.
+#[tokio::test]
+async fn requests_wait_for_the_quorum_unless_their_client_moves_on() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    let endpoint = cluster.members[0].endpoint();
+    let mut clients = Clients::to(&endpoint).await;
+    let grant = LeaseGrantRequest {
+        id: LEASE,
+        ttl: TTL_SECS,
+    };
+    clients.lease.lease_grant(grant).await.unwrap();
+    put(&mut clients, "key", "before").await;
+    cut_off_first(&mut cluster).await;
+
+    assert_eq!(http::get(&endpoint, "/health").await.0, 503);
+    let serializable = RangeRequest {
+        serializable: true,
+        ..auth::range("key", "")
+    };
+    let read = clients.kv.range(serializable).await.unwrap();
+    assert_eq!(read.into_inner().count, 1);
+
+    let [mut writer, mut reader, renewer] = [(); 3].map(|()| clients.clone());
+    let over_http = async |path, body| http::call(&endpoint, path, &[], &body).await.0;
+    let waiting = async {
+        tokio::join!(
+            put(&mut writer, "key", "during"),
+            range_all(&mut reader),
+            renew(renewer, Request::new(())),
+            over_http("/v3/lease/keepalive", json!({"ID": LEASE})),
+            over_http("/v3/kv/range", json!({"key": "aw=="})),
+            over_http("/v3/kv/put", json!({"key": "aw=="})),
+        )
+    };
+    let moving_on = async {
+        let read = clients.kv.range(like_go(auth::range("key", ""))).await;
+        assert_eq!(read.unwrap_err().message(), "etcdserver: no leader");
+        // "No leader" would end the renewals of a program that requires a leader.
+        let mut request = like_go(());
+        let metadata = request.metadata_mut();
+        metadata.insert("hasleader", "true".parse().unwrap());
+        assert_eq!(
+            renew(clients.clone(), request).await.unwrap_err().message(),
+            "etcdserver: request timed out, possibly due to connection lost"
+        );
+        cluster.members[1..].iter_mut().for_each(|it| it.resume());
+    };
+    let ((_, read, ttl, http_renewal, http_read, http_put), ()) = tokio::join!(waiting, moving_on);
+    read.unwrap();
+    assert_eq!(ttl.unwrap(), TTL_SECS);
+    assert_eq!([http_renewal, http_read, http_put], [200; 3]);
+    wait_for_health(&clients, ServingStatus::Serving).await;
+}
+
+/// Regression: after a second, a token that this member could not know yet was called invalid.
+#[tokio::test]
+async fn token_of_another_member_is_not_called_invalid() {
+    let mut cluster = auth::cluster(3, &[], &[]).await;
+    cut_off_first(&mut cluster).await;
+    let mut clients = Clients::to(&cluster.members[0].endpoint()).await;
+    let request = auth::with_token("abcdefghijklmnop.1000", auth::put("key"));
+    let failed = clients.kv.put(request).await.unwrap_err();
+    assert_eq!(failed.code(), Code::Unavailable, "{failed}");
+}
+
+/// Regression: the write failed 400 ms after the signal, while etcd waits for it.
+#[tokio::test]
+async fn stopping_member_lets_a_slow_write_finish() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let mut clients = Clients::to(&cluster.members[0].endpoint()).await;
+    cluster.members[1].pause();
+    let mut write = tokio::spawn(async move { put(&mut clients, "key", "").await });
+    wait_for_proposals(&cluster.members[0], 1).await;
+    cluster.members[0].signal(Signal::TERM);
+    assert!(timeout(Duration::from_secs(1), &mut write).await.is_err());
+    cluster.members[1].resume();
+    write.await.unwrap();
+}
+
+/// Patroni tries the next member after a broken connection, but not after an error response.
+#[tokio::test]
+async fn stopping_member_closes_an_http_connection_without_an_error() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    cut_off_first(&mut cluster).await;
+    let mut connection = put_over_http(&cluster.members[0]).await;
+    wait_for_proposals(&cluster.members[0], 1).await;
+    cluster.members[0].terminate().await;
+    let mut response = String::new();
+    connection.read_to_string(&mut response).await.unwrap();
+    assert_eq!(response, "");
+}
+
+/// Regression: the key became the holder unnoticed, and its lease was renewed at another member.
+#[tokio::test]
+async fn our_client_waits_for_a_lock_elsewhere_if_its_member_freezes() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let [first, second] = [0, 1].map(|at| cluster.members[at].endpoint());
+    let client = |endpoints: &[&String]| Client::new(Options::new(endpoints.to_vec())).unwrap();
+    let held = client(&[&second]).lock("job", TTL_SECS).await.unwrap();
+    let waiter = client(&[&first, &second]);
+    // A slow first endpoint would be passed over.
+    cluster.members[1].pause();
+    waiter.connection_without_deadline().await;
+    cluster.members[1].resume();
+    let waiting = tokio::spawn(async move { waiter.lock("job", TTL_SECS).await });
+    let mut clients = Clients::to(&second).await;
+    wait_until("the second client waits", async || {
+        range_all(&mut clients).await.unwrap().count == 2
+    })
+    .await;
+
+    cluster.members[0].pause();
+    held.release().await.unwrap();
+    let won = timeout(DEADLINE, waiting).await.expect("it gets the lock");
+    won.unwrap().unwrap();
+}
+
+/// Freezes the other members, and waits until the first has noticed that it is cut off.
+async fn cut_off_first(cluster: &mut Cluster) {
+    cluster.members[1..].iter_mut().for_each(|it| it.pause());
+    let clients = Clients::to(&cluster.members[0].endpoint()).await;
+    wait_for_health(&clients, ServingStatus::NotServing).await;
+}
+
+async fn wait_for_health(clients: &Clients, expected: ServingStatus) {
+    let mut health = HealthClient::new(clients.channel.clone());
+    wait_until("the health service follows", async || {
+        let response = health.check(HealthCheckRequest::default()).await.unwrap();
+        response.into_inner().status == expected as i32
+    })
+    .await;
+}
+
+/// Adds the metadata of etcd's Go client, with a deadline.
+fn like_go<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.set_timeout(Duration::from_secs(5));
+    let metadata = request.metadata_mut();
+    metadata.insert("client-api-version", "3.7".parse().unwrap());
+    request
+}
+
+async fn renew(mut clients: Clients, request: Request<()>) -> Result<i64, Status> {
+    let request = request.map(|()| tokio_stream::once(LeaseKeepAliveRequest { id: LEASE }));
+    let mut responses = clients.lease.lease_keep_alive(request).await?.into_inner();
+    Ok(responses.message().await?.expect("a response").ttl)
+}
