@@ -5,7 +5,7 @@
 //!    removes the client's entry from the queue when the call ends.
 //! 3. When the connection is lost, the server may remove the entry at any later moment. So the old
 //!    entry is not used again: its lease is revoked, and a new lease gets a new entry at the end of
-//!    the queue.
+//!    the queue. The same happens if the member is frozen or cut off, and would never answer.
 
 use std::future::pending;
 
@@ -19,7 +19,7 @@ use quorate_proto::{
     v3electionpb::CampaignRequest,
     v3lockpb::LockRequest,
 };
-use tonic::Code;
+use tonic::{Code, Status};
 
 use crate::{call, client::Client, error::Error, lease::Lease, rpc_error};
 
@@ -148,8 +148,21 @@ async fn acquire(
     }
 }
 
-/// Waits until the server grants the lock or the leadership. The request has no deadline.
+/// Waits until the server grants the claim. Fails with `Unavailable` if the cluster continues without
+/// that member: the entry would become the first unnoticed, and block all others.
 async fn wait_in_queue(client: &Client, claim: Claim, lease: i64) -> Result<Granted, Error> {
+    let connection = client.connection(client.deadline()).await?;
+    tokio::select! {
+        answer = request(client, claim, lease) => answer,
+        () = Box::pin(client.until_left_behind(&connection)) => {
+            let status = Status::unavailable("the member has lost its cluster");
+            Err(Error::Status(Box::new(status)))
+        }
+    }
+}
+
+/// Sends the claim. The request has no deadline.
+async fn request(client: &Client, claim: Claim, lease: i64) -> Result<Granted, Error> {
     match claim {
         Claim::Lock { name } => {
             let request = LockRequest { name, lease };

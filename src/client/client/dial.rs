@@ -10,7 +10,7 @@
 //! | does not answer | the next one is tried too, after [`NEXT_ENDPOINT_AFTER`] |
 //! | has no leader | it is used only if no other one has a leader |
 
-use std::time::Duration;
+use std::{future::pending, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_net::{
@@ -95,6 +95,20 @@ impl Client {
     pub(super) async fn replace_if_unusable(&self, connection: &Connection) -> Connection {
         self.fail_over(connection.until_unusable().await.message());
         self.connection_without_deadline().await
+    }
+
+    /// Waits until the member of a connection is unusable while another member has a leader.
+    pub(crate) async fn until_left_behind(&self, connection: &Connection) {
+        if !self.has_other_endpoints() {
+            return pending().await;
+        }
+        loop {
+            let other = self.replace_if_unusable(connection).await;
+            // An election, or a lost quorum, affects all members.
+            if other.check_voter().await.is_ok() && connection.check_voter().await.is_err() {
+                return;
+            }
+        }
     }
 
     /// Returns a connector to an endpoint, with this client's TLS settings.

@@ -8,6 +8,8 @@
 //! - After that, idempotent requests are repeated ([`Retry::Idempotent`]).
 //! - Other requests are repeated only if the server certainly did not process them. A write whose
 //!   response was lost may have taken effect, so the failure is reported.
+//! - With several endpoints, the first attempt of such a request requires a leader. A member that is
+//!   cut off then refuses it unprocessed, and it goes to another one.
 //!
 //! These are the rules of etcd 3.7's `client/v3/retry.go` and `retry_interceptor.go`, with the
 //! exceptions in `docs/differences-from-etcd.md`.
@@ -17,21 +19,21 @@
 mod diagnosis;
 mod dial;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
 
 use backon::{ExponentialBuilder, Retryable};
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, select};
 use parking_lot::Mutex;
 use quorate_net::tls::{ClientTls, connect::root_cause};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Code, Request, Response, Status};
 
 use crate::{
-    connection::{Connection, announce_version},
+    connection::{Connection, announce_version, require_leader},
     error::Error,
     login::Login,
     options::Options,
-    rpc_error,
+    rpc_error::{self, NO_LEADER},
 };
 
 /// Limit of attempts for an idempotent request. Source: etcd 3.7, `client/v3/options.go`.
@@ -216,14 +218,22 @@ impl Client {
                 return Err(Error::Login(Box::new(status)));
             }
 
-            let may_duplicate =
-                retry == Retry::Idempotent && attempt == 1 && self.has_other_endpoints();
+            let may_move = attempt == 1 && self.has_other_endpoints();
+            let requires_leader = may_move && retry == Retry::AtMostOnce;
+            let mut request = request_until(deadline);
+            if requires_leader {
+                require_leader(&mut request);
+            }
+            let sent = rpc(connection.clone(), request);
             let answer = match deadline {
-                Some(deadline) if may_duplicate => {
-                    timeout_at(deadline, self.send_with_fallback(rpc, connection, deadline)).await
+                Some(deadline) if may_move => {
+                    let elsewhere = self.move_if_unusable(retry, rpc, &connection, deadline);
+                    timeout_at(deadline, select(sent, Box::pin(elsewhere)))
+                        .await
+                        .map(|first| first.factor_first().0)
                 }
-                Some(deadline) => timeout_at(deadline, send(rpc, connection, Some(deadline))).await,
-                None => Ok(send(rpc, connection, None).await),
+                Some(deadline) => timeout_at(deadline, sent).await,
+                None => Ok(sent.await),
             };
             let Err(status) = answer.map_err(|_| self.deadline_error())? else {
                 self.state.lock().has_response = true;
@@ -238,12 +248,13 @@ impl Client {
                 return Err(Error::Status(Box::new(status)));
             }
 
+            let lacked_leader = requires_leader && status.message() == NO_LEADER;
             if self.login.was_overtaken(&status) {
                 self.log_in_again(&status);
             } else if logins < LOGINS_MAX && self.login.can_refresh_token(&status) {
                 logins += 1;
                 self.log_in_again(&status);
-            } else if self.may_send_again(retry, &status) {
+            } else if lacked_leader || self.may_send_again(retry, &status) {
                 self.debug(|| format!("sending again after: {}", rpc_error::text(&status)));
                 self.fail_over(&failure_text(&status));
                 sleep(RETRY_PAUSE).await;
@@ -253,21 +264,20 @@ impl Client {
         }
     }
 
-    /// Sends a request, and also sends it to another member if the first one becomes unusable. The
-    /// first request continues, because its member may only be slow.
-    async fn send_with_fallback(
+    /// Moves to another member if that of a slow request becomes unusable, so that later requests
+    /// succeed. An idempotent request is sent there too. The first attempt continues, because its
+    /// member may only be slow.
+    async fn move_if_unusable(
         &self,
+        retry: Retry,
         rpc: Rpc<'_, '_>,
-        connection: Connection,
+        connection: &Connection,
         deadline: Instant,
     ) -> Result<(), Status> {
-        let elsewhere = Box::pin(async {
-            let other = Box::pin(self.replace_if_unusable(&connection)).await;
-            send(rpc, other, Some(deadline)).await
-        });
-        tokio::select! {
-            answer = send(rpc, connection.clone(), Some(deadline)) => answer,
-            answer = elsewhere => answer,
+        let other = Box::pin(self.replace_if_unusable(connection)).await;
+        match retry {
+            Retry::Idempotent => rpc(other, request_until(Some(deadline))).await,
+            Retry::AtMostOnce => pending().await,
         }
     }
 
@@ -361,18 +371,14 @@ impl Client {
     }
 }
 
-/// Sends a request once, and tells the server its deadline.
-fn send<'f>(
-    rpc: Rpc<'_, 'f>,
-    connection: Connection,
-    deadline: Option<Instant>,
-) -> BoxFuture<'f, Result<(), Status>> {
+/// Returns a request without a message, which announces its deadline to the server.
+fn request_until(deadline: Option<Instant>) -> Request<()> {
     let mut request = Request::new(());
     announce_version(&mut request);
     if let Some(deadline) = deadline {
         request.set_timeout(deadline.saturating_duration_since(Instant::now()));
     }
-    rpc(connection, request)
+    request
 }
 
 /// The text of a failed call. tonic's own text is vague, so the root cause is added.

@@ -108,7 +108,7 @@ impl FakeKv {
             state.silent
         };
         if silent {
-            std::future::pending::<()>().await;
+            pending::<()>().await;
         }
         self.0
             .lock()
