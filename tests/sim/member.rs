@@ -12,12 +12,13 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures_util::future::{AbortHandle, abortable};
 use parking_lot::Mutex;
 use quorate_core::{
     parts::{
         Assembly, AuthService, Authenticator, ClusterService, Flushing, Identity, LeaseService,
-        LoopOptions, Metrics, OnDisk, Parts, RequestLimits, ServerHandle, Transport, Turn, Wake,
-        first_proposal_id, peers_of, publish, run_background_jobs,
+        LocalClient, LoopOptions, Metrics, OnDisk, Parts, RequestLimits, ServerHandle, Transport,
+        Turn, Wake, first_proposal_id, peers_of, publish, run_background_jobs,
     },
     runtime::clock::Clock,
 };
@@ -90,6 +91,8 @@ pub(crate) struct Process {
     pub transport: Arc<SimulatedTransport>,
     pub pool: Pool,
     pub lease: LeaseService,
+    /// Serves the calls of the Lock and Election services.
+    pub local: LocalClient,
     pub done: Done,
     pub cluster: ClusterService,
     pub auth: AuthService,
@@ -344,10 +347,16 @@ impl Member {
         .map_err(|error| text(&error))?;
         let serves_clients = Rc::new(Cell::new(options.bug == Some(Bug::ServedTooEarly)));
         let pool = self.spawn_jobs(&assembly.server, &serves_clients);
+        let lease = LeaseService::new(assembly.server.clone(), Arc::clone(&transport) as _);
         let mut process = Process {
             writes,
             pool,
-            lease: LeaseService::new(assembly.server.clone(), Arc::clone(&transport) as _),
+            local: LocalClient::new(
+                assembly.server.clone(),
+                lease.clone(),
+                assembly.watch.clone(),
+            ),
+            lease,
             done: Done::default(),
             cluster: ClusterService::new(assembly.server.clone(), Arc::clone(&transport) as _),
             auth: AuthService::new(assembly.server.clone()),
@@ -655,8 +664,14 @@ impl Process {
         });
     }
 
-    /// Serves a client's request with this token. Its outcome is added to `done` under `number`.
-    pub(crate) fn serve(&mut self, number: usize, token: Option<String>, call: Call) {
+    /// Serves a client's request with this token. Its outcome is added to `done` under `number`,
+    /// unless the returned handle cancels it.
+    pub(crate) fn serve(
+        &mut self,
+        number: usize,
+        token: Option<String>,
+        call: Call,
+    ) -> AbortHandle {
         let done = Rc::clone(&self.done);
         let server = self.assembly.server.clone();
         let lease = self.lease.clone();
@@ -668,9 +683,12 @@ impl Process {
             bug: self.bug,
             request_bugs: Rc::clone(&self.request_bugs),
         };
+        let (answer, handle) = abortable(services.answer(token, call));
         self.pool.spawn(async move {
-            let outcome = services.answer(token, call).await;
-            done.borrow_mut().push((number, outcome));
+            if let Ok(outcome) = answer.await {
+                done.borrow_mut().push((number, outcome));
+            }
         });
+        handle
     }
 }

@@ -1,6 +1,6 @@
 //! A lease that a client renews once, late in its life, and then observes until it ends.
 //!
-//! A new leader that does not know of the renewal ends it too early. The other leases of the
+//! A new leader that shortens leases ends it too early. The other leases of the
 //! workload are too young to show that.
 
 use quorate_proto::etcdserverpb::{

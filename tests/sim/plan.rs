@@ -68,6 +68,10 @@ impl Options {
 pub(crate) struct Plan {
     pub members: usize,
     pub clients: usize,
+    /// Whether clients give up many requests early.
+    pub gives_up: bool,
+    /// Number of clients of the Lock and Election services. A run has either these or `clients`.
+    pub lockers: usize,
     pub watchers: usize,
     pub keys: usize,
     /// Pause of a client between requests.
@@ -171,6 +175,8 @@ impl Plan {
         let mut plan = Self {
             members,
             clients,
+            gives_up: false,
+            lockers: 0,
             watchers: random.within(2..6) as usize,
             keys: random.within(3..16) as usize,
             think_time: MILLIS..random.pick(&[60, 200, 600]) * MILLIS,
@@ -227,6 +233,7 @@ impl Plan {
         };
         plan.draw_operators(random);
         plan.draw_users(random);
+        plan.gives_up = random.percent(30);
         plan.apply_options(options);
         plan
     }

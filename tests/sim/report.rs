@@ -195,7 +195,7 @@ fn report(options: &Options, record: RunRecord, judged: &check::Report) -> Repor
         simulated_nanos: now,
         members: plan.members,
         events: trace.events(),
-        operations: history.operations.len(),
+        operations: history.operations.len() + history.tenures.as_ref().map_or(0, Vec::len),
         revisions: history.ledger.revisions.len(),
         watch_events: history
             .streams

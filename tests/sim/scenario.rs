@@ -76,10 +76,13 @@ pub enum Scenario {
     Failover,
     /// Not an etcd bug: one member fails in a healthy cluster, and clients may pause only briefly.
     Pauses,
+    /// Clients give up calls of `Lock` and `Campaign`, and repeat them with the same lease. In etcd,
+    /// the clean-up of the first call can delete the key with which the second has won.
+    Locks,
 }
 
 impl Scenario {
-    pub(crate) const ALL: [Self; 27] = [
+    pub(crate) const ALL: [Self; 28] = [
         Self::Issue13766,
         Self::Issue14370,
         Self::Issue14685,
@@ -107,6 +110,7 @@ impl Scenario {
         Self::EtcdMode,
         Self::Failover,
         Self::Pauses,
+        Self::Locks,
     ];
 
     /// Returns the name on the command line.
@@ -139,6 +143,7 @@ impl Scenario {
             Self::EtcdMode => "etcd-mode",
             Self::Failover => "failover",
             Self::Pauses => "pauses",
+            Self::Locks => "locks",
         }
     }
 
@@ -169,6 +174,7 @@ impl Scenario {
             Self::EtcdMode => &["etcd mode ended"],
             Self::Failover => &["power lost with unsynced entries applied"],
             Self::Pauses => &["pause checked"],
+            Self::Locks => &["won after giving up"],
         }
     }
 
@@ -231,6 +237,7 @@ impl Scenario {
             Self::Pauses => {
                 plan.members = plan.members.max(3);
                 plan.checks_pauses = true;
+                plan.gives_up = false;
                 plan.routes_around_cuts = true;
                 plan.fault_time = 10 * SECONDS;
                 plan.think_time = 10 * MILLIS..200 * MILLIS;
@@ -244,6 +251,22 @@ impl Scenario {
                 plan.apply = 5_000..MILLIS;
                 plan.catch_up_entries = 5_000;
                 plan.append_bytes_max = 1 << 20;
+            }
+            Self::Locks => {
+                plan.lockers = plan.clients.max(4);
+                plan.clients = 0;
+                plan.watchers = 0;
+                plan.fault_pause = 200 * MILLIS..3 * SECONDS;
+                plan.restart = MILLIS..SECONDS;
+                plan.pause = 20 * MILLIS..2 * SECONDS;
+                plan.weights = vec![
+                    (3, Kind::Pause),
+                    (3, Kind::Partition),
+                    (2, Kind::Crash),
+                    (2, Kind::Delay),
+                    (1, Kind::SlowDisk),
+                    (1, Kind::Transfer),
+                ];
             }
             Self::Repairs => {
                 plan.members = plan.members.max(3);

@@ -33,6 +33,8 @@ pub(crate) struct Client {
     pub member: usize,
     /// Number of the request in progress.
     pub waits_for: Option<usize>,
+    /// A request that it has given up, and sends again next.
+    pub repeats: Option<Call>,
     /// Last seen revision of each key, or 0 for a missing key.
     seen: BTreeMap<Bytes, i64>,
     revision: i64,
@@ -67,6 +69,7 @@ impl Client {
             id,
             member: random.below(plan.members),
             waits_for: None,
+            repeats: None,
             seen: BTreeMap::new(),
             revision: 1,
             deletions: Vec::new(),
@@ -87,6 +90,9 @@ impl Client {
 
     /// Returns the client's next request.
     pub(crate) fn next(&mut self) -> Call {
+        if let Some(call) = self.repeats.take() {
+            return call;
+        }
         if let Some(call) = self.session.as_mut().and_then(Session::next) {
             return call;
         }

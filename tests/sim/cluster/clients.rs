@@ -1,5 +1,9 @@
 //! Requests of clients: sending, arrival at a member, response, timeout.
+//!
+//! In some runs, clients give up many requests early. That cancels the request at its member. The
+//! client then repeats a read or a renewal. It does not repeat a write, whose value is unique.
 
+use futures_util::future::AbortHandle;
 use quorate_verify::history::{Call, Operation, Outcome};
 
 use super::{
@@ -15,6 +19,8 @@ use super::{
 
 /// How long a client waits for a response.
 const CALL_TIMEOUT: Nanos = 12 * SECONDS;
+/// How long a client waits if it gives up early.
+const PATIENCE: std::ops::Range<Nanos> = MILLIS..2 * SECONDS;
 /// Delay of a request or a response.
 const NETWORK_DELAY: std::ops::Range<Nanos> = 20_000..3 * MILLIS;
 
@@ -37,6 +43,8 @@ pub(super) struct Calls {
     routes: Vec<CallRoute>,
     /// Token of each request.
     tokens: Vec<Option<String>>,
+    /// Cancels each request that has arrived.
+    handles: Vec<Option<AbortHandle>>,
 }
 
 #[derive(Clone, Copy)]
@@ -84,9 +92,24 @@ impl Cluster {
             ClientEvent::Act(client) => self.act(client),
             ClientEvent::Arrive(number) => self.arrive(number),
             ClientEvent::Answered(number, outcome) => self.known(number, outcome),
-            ClientEvent::Deadline(number) => {
-                self.known(number, Outcome::Unknown("the client timed out".into()));
-            }
+            ClientEvent::Deadline(number) => self.give_up(number),
+        }
+    }
+
+    fn give_up(&mut self, number: usize) {
+        let CallRoute { client, member, .. } = self.calls.routes[number];
+        if self.clients[client].waits_for != Some(number) {
+            return;
+        }
+        self.trace.record(self.now, "gave up", &[number as u64]);
+        let call = &self.calls.operations[number].call;
+        if matches!(call, Call::Range(_) | Call::LeaseKeepAlive(_)) {
+            self.clients[client].repeats = Some(call.clone());
+        }
+        self.known(number, Outcome::Unknown("the client timed out".into()));
+        if let Some(handle) = self.calls.handles[number].take() {
+            handle.abort();
+            self.settle(member);
         }
     }
 
@@ -148,9 +171,16 @@ impl Cluster {
             incarnation: None,
         });
         self.calls.tokens.push(token);
+        self.calls.handles.push(None);
         let delay = self.random.skewed(NETWORK_DELAY);
         self.schedule_after(delay, Event::Client(ClientEvent::Arrive(number)));
-        self.schedule_after(CALL_TIMEOUT, Event::Client(ClientEvent::Deadline(number)));
+        let may_give_up = self.plan.gives_up && self.phase == Phase::Faults;
+        let timeout = if may_give_up && self.random.percent(30) {
+            self.random.skewed(PATIENCE)
+        } else {
+            CALL_TIMEOUT
+        };
+        self.schedule_after(timeout, Event::Client(ClientEvent::Deadline(number)));
     }
 
     fn arrive(&mut self, number: usize) {
@@ -181,7 +211,8 @@ impl Cluster {
             self.trace
                 .record(self.now, "request soon after a pause", &[number as u64]);
         }
-        process.serve(number, self.calls.token(number), call.clone());
+        let handle = process.serve(number, self.calls.token(number), call.clone());
+        self.calls.handles[number] = Some(handle);
         self.record_token_use(number, member);
         self.settle(member);
     }

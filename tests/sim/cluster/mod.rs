@@ -10,6 +10,7 @@
 //! | `links` | messages, snapshots and leader requests between members |
 //! | `machines` | which machine runs which member, and removed members |
 //! | `clients`, `watchers`, `users` | requests and watches of clients |
+//! | `lockers` | clients of the Lock and Election services |
 //! | `operator` | membership changes |
 //! | `nemesis`, `leader_isolation`, `lost_quorum`, `pauses` | faults |
 //! | `ending` | repair of all faults, and the final checks |
@@ -20,6 +21,7 @@ mod ending;
 mod etcd_mode;
 mod leader_isolation;
 mod links;
+mod lockers;
 mod lost_quorum;
 mod machines;
 mod nemesis;
@@ -97,6 +99,7 @@ enum Event {
     },
     Link(links::LinkEvent),
     Client(clients::ClientEvent),
+    Locker(lockers::LockerEvent),
     Watcher {
         watcher: usize,
         event: watchers::WatcherEvent,
@@ -135,6 +138,8 @@ pub(crate) struct Cluster {
     replies: links::Replies,
     clients: Vec<Client>,
     calls: Calls,
+    lockers: Vec<lockers::Locker>,
+    locker_replies: lockers::LockerReplies,
     watchers: Vec<Watcher>,
     /// Position of the member that issued each token.
     token_issuers: BTreeMap<String, usize>,
@@ -235,6 +240,8 @@ impl Cluster {
             replies: links::Replies::default(),
             clients,
             calls: Calls::default(),
+            lockers: (0..plan.lockers).map(|_| Default::default()).collect(),
+            locker_replies: Default::default(),
             watchers,
             token_issuers: BTreeMap::new(),
             token_tracking: std::iter::repeat_with(users::TokenTracking::default)
@@ -255,6 +262,7 @@ impl Cluster {
             recorder: Recorder::new((plan.users > 0).then(AppliedLog::default)),
             history: History {
                 users: (plan.users > 0).then(UsersHistory::default),
+                tenures: (plan.lockers > 0).then(Vec::new),
                 ..History::default()
             },
             trace: Trace::new(options.trace),
@@ -274,6 +282,9 @@ impl Cluster {
         }
         for client in 0..self.clients.len() {
             self.schedule_client(client);
+        }
+        for locker in 0..self.lockers.len() {
+            self.schedule_locker(locker, MILLIS);
         }
         for watcher in 0..self.watchers.len() {
             self.schedule_after(
@@ -354,6 +365,7 @@ impl Cluster {
             } => self.run_step(member, incarnation, step),
             Event::Link(event) => self.link_event(event),
             Event::Client(event) => self.client_event(event),
+            Event::Locker(event) => self.locker_event(event),
             Event::Watcher { watcher, event } => self.watcher_event(watcher, event),
             Event::Fault(event) => self.fault_event(event),
             Event::Operator(event) => self.operator_event(event),

@@ -214,6 +214,7 @@ impl Cluster {
             self.leave(at);
         }
         self.send_replies();
+        self.send_locker_replies();
         self.schedule(at);
     }
 

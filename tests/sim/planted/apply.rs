@@ -3,6 +3,7 @@
 use std::{mem, sync::Arc, time::Instant};
 
 use quorate_core::parts::{ApplyTask, Assembly, Progress, StoreHistory, WatchHandle};
+use quorate_proto::etcdserverpb::request_op::Request;
 use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
     apply::{Command, Effect, Fault, Proposal},
@@ -59,6 +60,18 @@ impl ApplyBugs {
                         user: ROOT.into(),
                         revision: u64::MAX,
                     };
+                }
+            }),
+            Some(Bug::CleanUpWithoutCondition) => change_proposals(assembly, |proposal| {
+                if let Command::Txn(txn) = &mut proposal.command {
+                    txn.compare.truncate(1);
+                }
+            }),
+            Some(Bug::WonWithoutRewrite) => change_proposals(assembly, |proposal| {
+                if let Command::Txn(txn) = &mut proposal.command {
+                    txn.success.retain(|op| {
+                        !matches!(&op.request, Some(Request::RequestPut(put)) if put.ignore_value)
+                    });
                 }
             }),
             _ => assembly.apply.step(),

@@ -104,6 +104,10 @@ pub enum Bug {
     LeaseKeepsKey,
     /// A new leader gives leases only its grace period.
     LeaseTimeLost,
+    /// The clean-up of a call of `Lock` deletes its key whatever other calls have done with it.
+    CleanUpWithoutCondition,
+    /// A repeated call of `Lock` wins without writing the key again.
+    WonWithoutRewrite,
     /// The keys of a revoked lease are deleted in separate revisions.
     RevokeInParts,
     /// Permission to read is checked before the wait for acknowledged entries.

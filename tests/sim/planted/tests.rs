@@ -45,6 +45,8 @@ const PLANTED: &[(Bug, Option<Scenario>, u64)] = &[
     (Bug::RenewedWithoutLeader, None, 1),
     (Bug::LeaseKeepsKey, None, 1),
     (Bug::LeaseTimeLost, None, 1),
+    (Bug::CleanUpWithoutCondition, Some(Scenario::Locks), 3),
+    (Bug::WonWithoutRewrite, Some(Scenario::Locks), 2),
     (Bug::RevokeInParts, Some(Scenario::SleepingLeaders), 5),
     (Bug::PermissionCheckedEarly, Some(Scenario::Users), 11),
     (Bug::PutNotChecked, Some(Scenario::Users), 1),

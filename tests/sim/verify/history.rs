@@ -21,6 +21,22 @@ pub struct History {
     pub hashes: Vec<ObservedHash>,
     /// Present if the run had users.
     pub users: Option<UsersHistory>,
+    /// Present if the run had clients of the Lock and Election services, instead of `operations`.
+    pub tenures: Option<Vec<Tenure>>,
+}
+
+/// A time in which a client has held a lock or led an election. Its lease lived all the time.
+#[derive(Clone, Debug)]
+pub struct Tenure {
+    pub client: u32,
+    /// The name of the lock or the election.
+    pub name: &'static str,
+    /// When the client received the success of its call.
+    pub won: Moment,
+    /// When the client began to release it.
+    pub released: Moment,
+    /// Whether the first request to release it found that the key was gone.
+    pub had_lost_key: bool,
 }
 
 /// The start of a member's process.

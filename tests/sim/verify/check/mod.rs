@@ -9,6 +9,7 @@
 //! | [`starts`] | a restarted member does not return older state than was seen before |
 //! | [`watch`] | watchers receive every event once and in order |
 //! | [`lease`] | leases do not end early, do not come back, and expire |
+//! | [`locks`] | a lock or an election has one holder, which keeps its key |
 //! | [`hashes`] | members have equal hashes |
 //! | [`users`] | permissions, tokens and logins are enforced |
 //!
@@ -21,6 +22,7 @@ pub(crate) mod hashes;
 mod known;
 pub mod lease;
 pub(crate) mod ledger;
+pub(crate) mod locks;
 mod options;
 pub(crate) mod order;
 mod pairing;
@@ -96,6 +98,15 @@ pub fn check_all(history: &History, options: &Options) -> Report {
     let known = ObservedRevisions::of(history);
     let past = Past::of(&history.ledger);
     let mut findings = ledger::check(&history.ledger);
+    if let Some(tenures) = &history.tenures {
+        // The services write on their own, so no operation of a client explains a revision.
+        findings.extend(hashes::check(history, &past));
+        findings.extend(locks::check(tenures));
+        return Report {
+            findings,
+            ..Report::default()
+        };
+    }
     let (effects, effect_findings) = effects::check(history, &known);
     findings.extend(effect_findings);
     findings.extend(order::check(history, &known, options.external_compaction));
