@@ -28,7 +28,7 @@ const (
 type apiserver struct{ client http.Client }
 
 // startApiserver returns when a kube-apiserver that uses these members is ready.
-func (c *cluster) startApiserver(members []int) (target, error) {
+func (c *cluster) startApiserver(members []int) (*apiserver, error) {
 	if err := c.shell("openssl genrsa -out key 2048; echo token,admin,1,system:masters >tokens"); err != nil {
 		return nil, err
 	}
@@ -62,20 +62,27 @@ func (a *apiserver) get(ctx context.Context, key string) error {
 }
 
 func (a *apiserver) call(ctx context.Context, method, resource, body string) error {
-	request, err := http.NewRequestWithContext(ctx, method, apiserverURL+resource, strings.NewReader(body))
+	_, err := a.fetch(ctx, method, resource, body)
+	return err
+}
+
+// fetch returns the body of the response.
+func (a *apiserver) fetch(ctx context.Context, method, resource, body string) ([]byte, error) {
+	address := apiserverURL + resource
+	request, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(body))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	request.Header.Set("Authorization", "Bearer token")
 	request.Header.Set("Content-Type", "application/json")
 	response, err := a.client.Do(request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer response.Body.Close()
 	answer, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode >= http.StatusMultipleChoices {
-		return fmt.Errorf("%s: %s", response.Status, answer)
+		return nil, fmt.Errorf("%s: %s", response.Status, answer)
 	}
-	return err
+	return answer, err
 }

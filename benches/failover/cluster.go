@@ -39,6 +39,8 @@ type cluster struct {
 	job
 	dir       string
 	processes []*os.Process
+	// lines has the command line of each member.
+	lines [][]string
 	// clients has a client for each single member.
 	clients []*etcd.Client
 }
@@ -115,14 +117,22 @@ func (c *cluster) startMember(i int, peers string, listenPort int, disk disk) er
 		"--advertise-client-urls="+url(clientPort+i),
 		"--listen-peer-urls="+url(listenPort+i),
 		"--initial-advertise-peer-urls="+url(peerPort+i))
-	logFile, err := os.Create(fmt.Sprintf("%s-m%d.log", c.Logs, i))
+	c.lines = append(c.lines, line)
+	c.processes = append(c.processes, nil)
+	return c.launch(i, os.O_TRUNC)
+}
+
+// launch starts the process of a member. The mode of its log is os.O_TRUNC or os.O_APPEND.
+func (c *cluster) launch(i, logMode int) error {
+	logPath := fmt.Sprintf("%s-m%d.log", c.Logs, i)
+	logFile, err := os.OpenFile(logPath, os.O_WRONLY|os.O_CREATE|logMode, 0o666)
 	if err != nil {
 		return err
 	}
-	command := exec.Command(line[0], line[1:]...)
+	command := exec.Command(c.lines[i][0], c.lines[i][1:]...)
 	command.Stderr = logFile
 	err = command.Start()
-	c.processes = append(c.processes, command.Process)
+	c.processes[i] = command.Process
 	return errors.Join(err, logFile.Close())
 }
 

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -29,6 +30,8 @@ type job struct {
 	Logs string
 	// Apiserver is the path of a kube-apiserver that receives the load. It may be empty.
 	Apiserver string
+	// Lab is set if the job is a pass of the laboratory.
+	Lab *labPass `json:",omitempty"`
 }
 
 // An outcome is a job with its measurements.
@@ -45,6 +48,8 @@ func main() {
 	run := runAll
 	if os.Getenv(jobVariable) != "" {
 		run = runInside
+	} else if len(os.Args) > 1 && os.Args[1] == "lab" {
+		run = runLab
 	}
 	if err := run(); err != nil {
 		log.Fatal(err)
@@ -76,7 +81,7 @@ func runAll() error {
 				}
 				if selection.MatchString(row) {
 					logs := fmt.Sprintf("%s/logs/%s-%s-%d", *out, row, server, run+1)
-					jobs = append(jobs, job{server, program, row, *elections, logs, *apiserver})
+					jobs = append(jobs, job{server, program, row, *elections, logs, *apiserver, nil})
 				}
 			}
 		}
@@ -108,7 +113,7 @@ func runJobs(jobs []job, parallel int) []outcome {
 		slots <- struct{}{}
 		running.Go(func() {
 			outcomes[i].job = job
-			if err := runIsolated(&outcomes[i]); err != nil {
+			if err := runIsolated(context.Background(), &outcomes[i]); err != nil {
 				outcomes[i].Error = err.Error()
 			}
 			log.Printf("%d/%d %s %s", i+1, len(jobs), tableRow(outcomes[i:i+1]), outcomes[i].Error)
@@ -120,7 +125,8 @@ func runJobs(jobs []job, parallel int) []outcome {
 }
 
 // runIsolated runs a job with its own network, mounts and processes, which all end with it.
-func runIsolated(result *outcome) error {
+// If the context ends, the job gets SIGTERM.
+func runIsolated(ctx context.Context, result *outcome) error {
 	encoded, err := json.Marshal(result.job)
 	if err != nil {
 		return err
@@ -129,7 +135,8 @@ func runIsolated(result *outcome) error {
 	if err != nil {
 		return err
 	}
-	child := exec.Command("/proc/self/exe", dir)
+	child := exec.CommandContext(ctx, "/proc/self/exe", dir)
+	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
 	child.Env = append(os.Environ(), jobVariable+"="+string(encoded))
 	child.Stderr = os.Stderr
 	child.SysProcAttr = &syscall.SysProcAttr{
@@ -151,9 +158,12 @@ func runInside() (err error) {
 		return err
 	}
 	cluster := &cluster{job: result.job, dir: os.Args[1]}
-	if result.Elections > 0 {
+	switch {
+	case result.Lab != nil:
+		err = runPass(cluster)
+	case result.Elections > 0:
 		result.Stability, err = countElections(cluster)
-	} else {
+	default:
 		result.Fault, err = measureFault(cluster, rowNamed(result.Row))
 	}
 	if err != nil {
