@@ -103,7 +103,8 @@ pub fn run(
         config.force_new_cluster && notes::damage(&config.data_dir)?.is_none();
     let hooks = SharedHooks::from(hooks);
     let mut unusable = None;
-    // Only a member with `--join` starts again. It sets data aside each time, which has a limit.
+    // Only a member with `--join` starts again. It sets data aside, which has a limit, or it has
+    // served clients since its last start.
     loop {
         let mut threads = RuntimeThreads::default();
         let runtimes = threads.start_all().map_err(ServeError::Runtime)?;
@@ -121,6 +122,7 @@ pub fn run(
         match restart {
             Restart::AsNewcomer(reason) => unusable = Some(reason),
             Restart::Recovered => recovery::begin(&config)?,
+            Restart::Displaced => {}
         }
     }
 }

@@ -3,3 +3,4 @@
 mod bad_input;
 mod events;
 mod group;
+mod two_clusters;

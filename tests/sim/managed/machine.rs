@@ -227,7 +227,11 @@ impl Machine {
                 while !matches!(manager.next_round().await, Some(Diagnosis::Outdated(_))) {}
                 results.is_outdated.set(true);
             };
-            futures_util::future::join(opening, managing).await;
+            let searching = async {
+                manager.wait_until_displaced().await;
+                panic!("a member gives way, although there is only one cluster");
+            };
+            futures_util::future::join3(opening, managing, searching).await;
         });
     }
 }

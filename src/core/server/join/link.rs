@@ -6,7 +6,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::{
+    StreamExt,
+    future::{BoxFuture, join_all},
+    stream::FuturesUnordered,
+};
 
 use super::rules::survey::{Survey, TIMED_OUT};
 use crate::{
@@ -56,11 +60,7 @@ impl Participant {
     /// Asks `urls`, and the members that `own` knows. Then it asks the further members that their
     /// reports name.
     pub(super) async fn survey(&self, own: Report, urls: Vec<String>) -> Survey {
-        let applies = own.newcomer().is_some_and(|own| own.applies_to.is_some());
-        let query = Query {
-            from: own.id,
-            applicant_url: applies.then(|| self.peer_urls[0].clone()),
-        };
+        let query = self.query(&own);
         let mut survey = Survey::new(own);
         let mut urls = BTreeSet::from_iter(urls);
         for _ in 0..2 {
@@ -71,6 +71,31 @@ impl Participant {
             survey.answers.extend(urls.iter().cloned().zip(answers));
         }
         survey
+    }
+
+    /// Returns whether a member of another cluster than that of `own` answers at one of `urls`.
+    pub(super) async fn finds_other_cluster(&self, own: &Report, urls: &[String]) -> bool {
+        let query = self.query(own);
+        let cluster_of = |report: &Report| report.member().map(|it| it.cluster_id);
+        let mut answers: FuturesUnordered<_> =
+            urls.iter().map(|url| self.ask(url, &query)).collect();
+        while let Some(answer) = answers.next().await {
+            let cluster = answer.as_ref().ok().and_then(cluster_of);
+            if cluster.is_some() && cluster != cluster_of(own) {
+                return true;
+            }
+        }
+        false
+    }
+
+    fn query(&self, own: &Report) -> Query {
+        let url = &self.peer_urls[0];
+        let applies = own.newcomer().is_some_and(|own| own.applies_to.is_some());
+        Query {
+            from: own.id,
+            applicant_url: applies.then(|| url.clone()),
+            member: own.member().map(|own| (own.cluster_id, url.clone())),
+        }
     }
 
     async fn ask(&self, url: &str, query: &Query) -> Result<Report, String> {

@@ -17,6 +17,7 @@ use super::{
     rules::{
         leaderless::{Diagnosis, diagnose},
         leading::{Change, Leader},
+        rivals::{Rival, find_rival},
         stopping::{StopEffect, effect_of_stop},
         survey::{Survey, overlap},
     },
@@ -40,6 +41,8 @@ const PATIENCE_ELECTIONS: u32 = 5;
 const SLOW_VOTER_ELECTIONS: u32 = 30;
 /// Newcomers that the leader considers in one round. Further ones are ignored, and ask again.
 const APPLICANTS_MAX: usize = 16;
+/// Callers from other clusters that are called back in one round. Further ones call again.
+const STRANGERS_MAX: usize = 16;
 
 /// Manages the membership on one member.
 pub struct Manager {
@@ -61,6 +64,13 @@ struct State {
     silent_since: BTreeMap<u64, Instant>,
     /// Since when this member has had no leader.
     leaderless_since: Option<Instant>,
+    /// Whether this member has been allowed to serve clients.
+    is_established: bool,
+    /// The URLs of members of other clusters that have called.
+    strangers: BTreeSet<String>,
+    has_searched_for_rivals: bool,
+    /// The result of the last search.
+    rival: Option<Rival>,
 }
 
 impl Manager {
@@ -73,12 +83,20 @@ impl Manager {
         }
     }
 
-    /// Answers a query, and notes a caller that wants to be added.
+    /// Answers a query, and notes a caller that wants to be added or is in another cluster.
     pub fn answer(&self, query: &Query) -> Report {
         if self.server.is_leader() {
             let applicants = &mut self.state.lock().applicants;
             if applicants.len() < APPLICANTS_MAX {
                 applicants.extend(query.applicant_url.clone());
+            }
+        }
+        if let Some((cluster_id, url)) = &query.member
+            && *cluster_id != self.server.identity.cluster_id
+        {
+            let strangers = &mut self.state.lock().strangers;
+            if strangers.len() < STRANGERS_MAX {
+                strangers.insert(url.clone());
             }
         }
         self.report_for(query.from)
@@ -87,15 +105,44 @@ impl Manager {
     /// Waits until this member, which has caught up, may serve clients.
     ///
     /// It must vote. A cluster that has never served must also have a voter for each listed URL.
-    /// Otherwise its first writes would be on the founder's disk alone.
+    /// Otherwise its first writes would be on the founder's disk alone. And no other cluster behind
+    /// its list may have precedence.
     pub async fn wait_until_established(&self) {
         self.state.lock().has_caught_up = true;
         let mut repetition = Repetition::default();
-        while let Some(reason) = self.reason_not_to_serve() {
+        let caught_up_at = self.server.clock.now();
+        while let Some(reason) = self.reason_not_to_serve(caught_up_at) {
             if repetition.is_due(&reason, self.server.clock.now()) {
                 tracing::info!(reason, "this member does not serve clients yet");
             }
             self.server.clock.sleep(SURVEY_PAUSE / 5).await;
+        }
+        self.state.lock().is_established = true;
+    }
+
+    /// Searches for other clusters behind the list, and logs them. Returns when this member serves
+    /// clients, but must give way.
+    pub async fn wait_until_displaced(&self) {
+        let mut repetition = Repetition::default();
+        loop {
+            let rival = self.search_for_rival().await;
+            let must_give_way = rival.as_ref().is_some_and(|it| it.precedence.is_some());
+            if let Some(text) = rival.as_ref().map(explain_rival)
+                && repetition.is_due(&text, self.server.clock.now())
+            {
+                tracing::error!("{text}");
+            }
+            let is_established = {
+                let mut state = self.state.lock();
+                state.has_searched_for_rivals = true;
+                state.rival = rival;
+                state.is_established
+            };
+            // Without a leader it is not ready anyway, and may be about to join the other cluster.
+            if must_give_way && is_established && self.leader() != 0 {
+                return;
+            }
+            self.server.clock.sleep(SURVEY_PAUSE).await;
         }
     }
 
@@ -169,7 +216,45 @@ impl Manager {
         }
     }
 
-    fn reason_not_to_serve(&self) -> Option<String> {
+    /// Asks only the URLs at which another cluster can be: those without a link, and callers.
+    async fn search_for_rival(&self) -> Option<Rival> {
+        let own = self.report_for(self.server.identity.member_id);
+        let members = self.server.members();
+        let is_linked = |url: &String| {
+            let mut at_url = members.iter().filter(|it| it.peer_urls.contains(url));
+            at_url.any(|member| self.is_connected(member.id))
+        };
+        let mut urls = own.listed.clone();
+        urls.retain(|url| !is_linked(url) && !own.peer_urls.contains(url));
+        urls.extend(std::mem::take(&mut self.state.lock().strangers));
+
+        let earlier = self.state.lock().rival.clone();
+        if let Some(rival) = &earlier {
+            urls.extend(rival.urls.iter().cloned());
+        } else if !self.participant.finds_other_cluster(&own, &urls).await {
+            return None;
+        }
+        urls.extend(own.listed);
+        find_rival(&self.survey(urls).await, earlier)
+    }
+
+    fn reason_not_to_serve(&self, caught_up_at: Instant) -> Option<String> {
+        {
+            let state = self.state.lock();
+            if state
+                .rival
+                .as_ref()
+                .is_some_and(|it| it.precedence.is_some())
+            {
+                return Some("another cluster is behind its list".into());
+            }
+            // The members of another cluster get this time to give way.
+            let waits_until = caught_up_at + self.participant.election_timeout;
+            let may_have_rival = state.rival.is_some() || !state.has_searched_for_rivals;
+            if may_have_rival && self.server.clock.now() < waits_until {
+                return Some("it checks that no other cluster serves behind its list".into());
+            }
+        }
         if self.server.is_learner() {
             return Some("it waits for its promotion".into());
         }
@@ -303,4 +388,24 @@ impl Manager {
         let standing = Standing::Member(report);
         self.participant.report(server.identity.member_id, standing)
     }
+}
+
+fn explain_rival(rival: &Rival) -> String {
+    let found = format!(
+        "two clusters are behind one list: {} belongs to cluster {:x}",
+        rival.urls.join(","),
+        rival.cluster_id
+    );
+    let effect = match rival.precedence {
+        Some(reason) => format!(
+            "This member serves no clients, because {reason}. If that cluster is gone for good, \
+             restart this member"
+        ),
+        None => "This member continues to serve, and the other cluster has to give way".to_owned(),
+    };
+    format!(
+        "{found}. {effect}. Both keep their data, and each may have writes that the other lacks. \
+         Correct the list; or choose the cluster to give up, stop its members, move their data \
+         directories away, and start them again"
+    )
 }

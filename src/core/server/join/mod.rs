@@ -12,7 +12,7 @@
 //! | [`rules`] | all decisions; pure |
 //! | [`link`] | how reports are collected; the simulator replaces the network there |
 //! | [`newcomer`] | the loop of a process without usable data |
-//! | [`manager`] | the loops of a member: as the leader, without a leader, and before a stop |
+//! | [`manager`] | the loops of a member: as the leader, without a leader, beside another cluster, and before a stop |
 //!
 //! `startup/managed` connects them to ports and files. `docs/internals/membership.md` explains why
 //! the rules are safe.

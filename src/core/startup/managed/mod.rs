@@ -6,7 +6,7 @@
 //!  no data ──► newcomer ── founds, or is added ──► member ◄── data
 //!                 ▲                                 │  ▲
 //!                 └── damaged, removed, outdated ───┤  │
-//!                                                   └──┘ `quorate recover in-place`
+//!                                                   └──┘ recovered, or displaced
 //! ```
 //!
 //! Old data stays in place until a cluster with a quorum has added the newcomer.

@@ -24,6 +24,9 @@ pub(crate) enum Restart {
     AsNewcomer(String),
     /// An operator has requested a recovery.
     Recovered,
+    /// Another cluster has precedence. The restart ends the connections of all clients, and the
+    /// next member waits before it accepts new ones.
+    Displaced,
 }
 
 impl Restart {
@@ -79,6 +82,7 @@ impl Managed {
     ) -> Option<Restart> {
         tokio::select! {
             restart = self.manage(&config.data_dir) => Some(restart),
+            () = self.manager.wait_until_displaced() => Some(Restart::Displaced),
             () = self.stopped(stop) => None,
         }
     }
@@ -119,8 +123,9 @@ impl Managed {
                      directories away and start with --initial-restore",
                 ),
                 Some(Diagnosis::OtherCluster(urls)) => format!(
-                    "this member has no leader, and another cluster answers at {}; correct the \
-                     list, or move {} away to join that cluster",
+                    "this member has no leader, and another cluster answers at {}; start the \
+                     other members of this cluster, or correct the list. To give up this member's \
+                     data and join that cluster, move {} away",
                     urls.join(","),
                     root.display()
                 ),

@@ -5,11 +5,13 @@
 //! | [`entering`] | a newcomer | to found a cluster, to apply to one, or to wait |
 //! | [`leading`] | the leader | which member to add, promote or remove |
 //! | [`leaderless`] | a member without a leader | whether it is outdated, or the quorum is lost |
+//! | [`rivals`] | a member that meets another cluster | which of the two serves clients |
 //! | [`stopping`] | a member that was told to stop | whether the others can do without it |
 
 pub(crate) mod entering;
 pub(crate) mod leaderless;
 pub(crate) mod leading;
+pub(crate) mod rivals;
 pub(crate) mod stopping;
 pub(crate) mod survey;
 #[cfg(test)]

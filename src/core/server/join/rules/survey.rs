@@ -37,8 +37,17 @@ impl Survey {
 
     /// Returns the reports of the members of the own cluster.
     pub(crate) fn peers(&self) -> impl Iterator<Item = (&Report, &MemberReport)> {
-        self.members()
-            .filter(|(_, member)| member.cluster_id == self.cluster().cluster_id)
+        self.members_of(self.cluster().cluster_id)
+    }
+
+    /// Returns the reports of the members of a cluster.
+    pub(crate) fn members_of(&self, id: u64) -> impl Iterator<Item = (&Report, &MemberReport)> {
+        self.members().filter(move |(_, it)| it.cluster_id == id)
+    }
+
+    /// Returns the report from a URL, if there is one.
+    pub(crate) fn report_at(&self, url: &str) -> Option<&Report> {
+        self.answers.get(url)?.as_ref().ok()
     }
 
     /// Returns the report of a member of the own cluster, if it has answered.

@@ -8,6 +8,7 @@ use super::{
     entering::{Decision, Entry, decide},
     leaderless::{Diagnosis, RECOVERY_BUMP, diagnose},
     leading::{Change, Leader},
+    rivals::find_rival,
     stopping::{StopEffect, effect_of_stop},
     survey::{Survey, TIMED_OUT},
 };
@@ -246,4 +247,97 @@ fn recovery_without_a_damaged_member_needs_consent() {
         silent: vec!["m3 (it runs, but has damaged or old data)".into()],
     };
     assert_eq!(diagnose(&survey(&reports)), Some(expected));
+}
+
+/// The reports of a cluster of `hosts`, of which those in `running` answer. All list `1..=listed`.
+fn cluster(hosts: &[u64], running: &[u64], revision: i64, listed: u64) -> Vec<Report> {
+    let cluster_id = hosts.iter().fold(0, |id, host| id * 10 + host);
+    let known = |host: &u64| KnownMember {
+        id: cluster_id * 10 + host,
+        peer_urls: vec![url(*host)],
+        ..KnownMember::default()
+    };
+    let report = |host: &u64| Report {
+        id: known(host).id,
+        listed: (1..=listed).map(url).collect(),
+        ..member(*host, |it| {
+            it.cluster_id = cluster_id;
+            it.leader = 0;
+            it.revision = revision;
+            it.members = hosts.iter().map(known).collect();
+        })
+    };
+    running.iter().map(report).collect()
+}
+
+/// Returns the hosts that need not give way.
+fn serving(clusters: &[Vec<Report>]) -> Vec<u64> {
+    let mut reports = clusters.concat();
+    let mut hosts = Vec::new();
+    for _ in 0..reports.len() {
+        let rival = find_rival(&survey(&reports), None);
+        if rival.is_none_or(|it| it.precedence.is_none()) {
+            hosts.push(reports[0].id % 10);
+        }
+        reports.rotate_left(1);
+    }
+    hosts
+}
+
+#[test]
+fn cluster_with_more_listed_members_serves() {
+    let old = cluster(&[1, 2, 3], &[2, 3], 5, 3);
+    assert_eq!(serving(&[old, cluster(&[1], &[1], 900, 3)]), [2, 3]);
+    let restarting = cluster(&[1, 2, 3], &[1, 2], 5, 5);
+    let smaller = cluster(&[4, 5], &[4, 5], 5, 5);
+    assert_eq!(serving(&[restarting, smaller]), [1, 2]);
+}
+
+#[test]
+fn empty_cluster_gives_way_to_any_data() {
+    let empty = cluster(&[1, 2], &[1, 2], 1, 3);
+    assert_eq!(serving(&[empty, cluster(&[1, 2, 3], &[3], 5, 3)]), [3]);
+}
+
+#[test]
+fn remains_of_a_larger_cluster_do_not_stop_one_with_a_quorum() {
+    let remains = cluster(&[1, 2, 3, 4, 5], &[2, 3], 900, 5);
+    assert_eq!(serving(&[cluster(&[1], &[1], 5, 5), remains]), [1]);
+}
+
+#[test]
+fn neither_of_two_equal_clusters_serves() {
+    let halves = [[1, 2, 3], [4, 5, 6]].map(|hosts| cluster(&hosts, &hosts, 5, 6));
+    assert!(serving(&halves).is_empty());
+}
+
+#[test]
+fn list_of_another_cluster_counts_unless_the_two_are_equal() {
+    let alone = cluster(&[1], &[1], 5, 1);
+    let larger = cluster(&[1, 2, 3], &[2, 3], 5, 3);
+    assert_eq!(serving(&[alone.clone(), larger]), [2, 3]);
+    assert_eq!(serving(&[alone, cluster(&[2], &[2], 5, 2)]), [1]);
+}
+
+#[test]
+fn member_gives_way_until_the_other_cluster_is_wiped_or_unlisted() {
+    let own = cluster(&[1], &[1], 5, 3);
+    let both = [own.clone(), cluster(&[1, 2, 3], &[2, 3], 5, 3)].concat();
+    let earlier = find_rival(&survey(&both), None);
+    let later = |reports: &[Report]| find_rival(&survey(reports), earlier.clone());
+    assert!(earlier.is_some());
+    assert_eq!(later(&both[..2]), earlier);
+    assert_eq!(later(&own), earlier);
+    assert_eq!(later(&[own[0].clone(), newcomer(2), newcomer(3)]), None);
+    assert_eq!(later(&cluster(&[1], &[1], 5, 1)), None);
+}
+
+#[test]
+fn cluster_that_regains_its_quorum_does_not_wait_for_a_stopped_rival() {
+    let stray = cluster(&[1], &[1], 5, 3);
+    let both = [cluster(&[1, 2, 3], &[2], 5, 3), stray].concat();
+    let earlier = find_rival(&survey(&both), None);
+    assert!(earlier.as_ref().is_some_and(|it| it.precedence.is_some()));
+    let healed = cluster(&[1, 2, 3], &[2, 3], 5, 3);
+    assert_eq!(find_rival(&survey(&healed), earlier), None);
 }

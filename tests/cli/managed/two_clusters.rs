@@ -1,0 +1,103 @@
+//! Members of two clusters behind one list. Only one of the clusters may serve clients.
+
+use super::group::Group;
+use crate::common::command::{etcdctl, output, put_with_retries, stdout};
+
+const GIVES_WAY: &str = "another cluster is behind its list";
+
+/// Lets the first of three members lose its data, found a cluster alone, and write a key there.
+/// The other two are stopped.
+async fn with_second_cluster() -> Group {
+    let mut group = Group::running(3, 3, &[]).await;
+    (1..3).for_each(|at| group.at(at).kill());
+    group.wipe(0);
+    group.list(1);
+    group.at(0).restart().await;
+    put_with_retries(&[group.at(0).endpoint()], "new", "1").await;
+    group
+}
+
+async fn assert_gives_way(group: &mut Group, at: usize) {
+    group.logs(at, GIVES_WAY).await;
+    let put = ["put", "lost", "1", "--command-timeout=500ms"];
+    let done = output(&mut etcdctl(&[group.at(at).endpoint()], &put)).await;
+    assert!(!done.status.success());
+}
+
+#[tokio::test]
+async fn wiped_member_that_founded_a_cluster_gives_way_and_keeps_its_data() {
+    let mut group = with_second_cluster().await;
+    group.list(3);
+    group.start(1..3);
+    assert_gives_way(&mut group, 0).await;
+    group.logs(0, "has more of the listed members").await;
+    group.logs(1, "This member continues to serve").await;
+    group.write(1).await;
+
+    // Without `--join`, its data can be read.
+    group.at(0).kill();
+    let flags = group.at(0).flags().to_vec();
+    group
+        .at(0)
+        .add_flags(&["--join-file=", "--join-secret-file="]);
+    group.at(0).restart().await;
+    let keys = ["get", "", "--prefix", "--keys-only"];
+    let keys = stdout(&mut etcdctl(&[group.at(0).endpoint()], &keys)).await;
+    assert_eq!(keys.trim(), "new");
+
+    group.wipe(0);
+    let flags: Vec<_> = flags.iter().map(String::as_str).collect();
+    group.at(0).add_flags(&flags);
+    group.start(0..1);
+    group.check(3).await;
+}
+
+#[tokio::test]
+async fn member_that_lists_only_itself_gives_way_to_its_callers() {
+    let mut group = with_second_cluster().await;
+    (1..3).for_each(|at| group.join(at, 0..3));
+    group.start(1..3);
+    assert_gives_way(&mut group, 0).await;
+    group.write(1).await;
+}
+
+#[tokio::test]
+async fn equal_clusters_wait_until_the_list_is_corrected() {
+    let mut group = Group::running(2, 1, &[]).await;
+    let own_url = group.at(1).peer_url();
+    let other_list = group.file("other-list", &own_url);
+    let flag = format!("--join-file={}", other_list.display());
+    group.at(1).add_flags(&[&flag]);
+    group.at(1).restart().await;
+    put_with_retries(&[group.at(1).endpoint()], "other", "1").await;
+
+    let both = std::fs::read_to_string(group.list(2)).unwrap();
+    group.file("other-list", &both);
+    for at in 0..2 {
+        assert_gives_way(&mut group, at).await;
+    }
+    group.list(1);
+    group.file("other-list", &own_url);
+    group.check(1).await;
+    put_with_retries(&[group.at(1).endpoint()], "other", "2").await;
+}
+
+#[tokio::test]
+async fn cluster_with_another_secret_stops_no_member() {
+    let mut group = Group::running(3, 1, &[]).await;
+    let secret = group.file("other", "the secret of another cluster");
+    let flag = format!("--join-secret-file={}", secret.display());
+    for at in 1..3 {
+        group.join(at, 1..3);
+        group.at(at).add_flags(&[&flag]);
+    }
+    group.start(1..3);
+    put_with_retries(&[group.at(1).endpoint()], "other", "1").await;
+
+    group.list(3);
+    group
+        .logs(1, "refused a caller that has another secret")
+        .await;
+    group.check(1).await;
+    assert!(!group.at(0).log_text().contains("two clusters"));
+}
