@@ -22,6 +22,8 @@ use tokio::{sync::watch, time::timeout};
 const FIRST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout of a repeated lookup. After it, the last known addresses are used.
 const REFRESH_TIMEOUT: Duration = Duration::from_millis(250);
+/// A name server that needs longer counts as failing in [`check`].
+const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Hosts in the cache. When it is full, an arbitrary idle host is evicted.
 const HOSTS_MAX: usize = 1024;
 
@@ -48,13 +50,41 @@ pub async fn look_up(host: &str) -> io::Result<Addresses> {
     if let Ok(address) = host.parse::<IpAddr>() {
         return Ok([address].into());
     }
-    let (known, mut running) = begin(host, resolve)?;
+    let (known, running) = begin(host, resolve)?;
     let limit = if known.is_some() {
         REFRESH_TIMEOUT
     } else {
         FIRST_TIMEOUT
     };
-    let found = match timeout(limit, running.wait_for(Option::is_some)).await {
+    let found = result_within(limit, host, running).await;
+    match (found, known) {
+        (Err(error), Some(known)) => {
+            tracing::debug!(host, %error, "using the last known addresses of a host");
+            Ok(known)
+        }
+        (found, _) => found,
+    }
+}
+
+/// Checks that a host can be looked up now. Addresses in the cache do not count, because the host
+/// may have moved.
+///
+/// # Errors
+/// The resolver's error, or `TimedOut` if it is slow.
+pub async fn check(host: &str) -> io::Result<()> {
+    if host.parse::<IpAddr>().is_ok() {
+        return Ok(());
+    }
+    let (_, running) = begin(host, resolve)?;
+    result_within(CHECK_TIMEOUT, host, running).await.map(drop)
+}
+
+async fn result_within(
+    limit: Duration,
+    host: &str,
+    mut running: watch::Receiver<Outcome>,
+) -> io::Result<Addresses> {
+    match timeout(limit, running.wait_for(Option::is_some)).await {
         Ok(Ok(outcome)) => outcome
             .clone()
             .expect("waited for")
@@ -64,13 +94,6 @@ pub async fn look_up(host: &str) -> io::Result<Addresses> {
             io::ErrorKind::TimedOut,
             format!("no answer from DNS for {host} yet"),
         )),
-    };
-    match (found, known) {
-        (Err(error), Some(known)) => {
-            tracing::debug!(host, %error, "using the last known addresses of a host");
-            Ok(known)
-        }
-        (found, _) => found,
     }
 }
 
@@ -179,6 +202,7 @@ pub mod tests {
             addresses,
             "while there is no answer"
         );
+        assert!(check(host).await.is_err());
         answer.send(Err(io::Error::other("refused"))).unwrap();
         third.wait_for(Option::is_some).await.unwrap();
         assert_eq!(

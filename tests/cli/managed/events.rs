@@ -163,6 +163,28 @@ async fn silent_member_needs_consent_and_later_joins_the_recovered_cluster() {
 }
 
 #[tokio::test]
+async fn failed_lookup_is_no_reason_to_advise_a_recovery() {
+    let mut group = Group::running(2, 2, &[]).await;
+    (0..2).for_each(|at| group.at(at).kill());
+    let list = format!("{} http://lost.invalid:1", group.at(1).peer_url());
+    group.file("list", &list);
+    group.start(1..2);
+    let log = wait_for("the diagnosis", async || {
+        let log = group.at(1).log_of_this_run();
+        (log.contains("name server") || log.contains("no quorum:")).then_some(log)
+    })
+    .await;
+    assert!(!log.contains("--without-silent"), "{log}");
+    assert!(
+        log.contains("cannot look up http://lost.invalid:1"),
+        "{log}"
+    );
+
+    // The name may have been deleted with its machine.
+    recover(&mut group, 1, &["--without-silent"]).await.unwrap();
+}
+
+#[tokio::test]
 async fn new_cluster_begins_with_the_backup_or_not_at_all() {
     let mut group = Group::running(3, 1, &[]).await;
     let backup = Backup::local();

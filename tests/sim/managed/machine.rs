@@ -53,6 +53,10 @@ impl JoinLink for Link {
             .push((position_of(url).unwrap(), query.clone(), reply));
         Box::pin(async { answer.await.map_err(|_| "silent".into()) })
     }
+
+    fn lookup_error<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Option<String>> {
+        Box::pin(async { None })
+    }
 }
 
 enum Role {

@@ -144,6 +144,17 @@ impl Connector {
         Ok(())
     }
 
+    /// Checks that the host can be looked up now, without the cache.
+    ///
+    /// # Errors
+    /// If the host has no address, or the resolver is slow.
+    pub async fn check_host(&self) -> io::Result<()> {
+        match &self.target {
+            Target::Tcp(uri) => host_names::check(host_of(uri)).await,
+            Target::Unix(_) => Ok(()),
+        }
+    }
+
     /// Connects and completes the TLS handshake.
     ///
     /// # Errors
@@ -185,13 +196,12 @@ impl Connector {
 const TIMEOUTS_MAX: usize = 3;
 
 async fn addresses_of(uri: &Uri) -> io::Result<host_names::Addresses> {
-    host_names::look_up(
-        uri.host()
-            .unwrap_or_default()
-            .trim_start_matches('[')
-            .trim_end_matches(']'),
-    )
-    .await
+    host_names::look_up(host_of(uri)).await
+}
+
+fn host_of(uri: &Uri) -> &str {
+    let host = uri.host().unwrap_or_default();
+    host.trim_start_matches('[').trim_end_matches(']')
 }
 
 /// A resolver that returns addresses which were looked up before.

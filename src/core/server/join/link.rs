@@ -12,7 +12,7 @@ use futures_util::{
     stream::FuturesUnordered,
 };
 
-use super::rules::survey::{Survey, TIMED_OUT};
+use super::rules::survey::{Survey, TIMED_OUT, UNRESOLVED};
 use crate::{
     peer::join::{Query, Report, Standing},
     runtime::clock::Clock,
@@ -31,6 +31,8 @@ pub trait JoinLink: Send + Sync {
     fn listed(&self) -> Vec<String>;
     /// Asks the process at a peer URL for its report.
     fn ask<'a>(&'a self, url: &'a str, query: &'a Query) -> BoxFuture<'a, Result<Report, String>>;
+    /// Returns why the host of a peer URL cannot be looked up now, if it cannot.
+    fn lookup_error<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Option<String>>;
 }
 
 /// What a process is, before and after it becomes a member.
@@ -69,6 +71,22 @@ impl Participant {
             urls.retain(|url| !survey.answers.contains_key(url));
             let answers = join_all(urls.iter().map(|url| self.ask(url, &query))).await;
             survey.answers.extend(urls.iter().cloned().zip(answers));
+        }
+        survey
+    }
+
+    /// Like [`Self::survey`] for the listed URLs, and tells failed lookups from silent processes.
+    pub(super) async fn survey_with_lookups(&self, own: Report) -> Survey {
+        let members = own.member().into_iter().flat_map(|it| &it.members);
+        let known = members.flat_map(|member| &member.peer_urls);
+        let urls: BTreeSet<String> = known.chain(&own.listed).cloned().collect();
+        // The lookups come first. Otherwise one could succeed just after its query has timed out.
+        let errors = join_all(urls.iter().map(|url| self.link.lookup_error(url))).await;
+        let mut survey = self.survey(own, urls.iter().cloned().collect()).await;
+        for (url, error) in urls.iter().zip(errors) {
+            if let (Some(Err(reason)), Some(error)) = (survey.answers.get_mut(url), error) {
+                *reason = format!("{UNRESOLVED} {url}: {error}");
+            }
         }
         survey
     }

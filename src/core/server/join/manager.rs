@@ -171,7 +171,8 @@ impl Manager {
         if !self.is_long_ago(since) {
             return None;
         }
-        diagnose(&self.survey(self.participant.link.listed()).await)
+        let own = self.report_for(self.server.identity.member_id);
+        diagnose(&self.participant.survey_with_lookups(own).await)
     }
 
     /// Waits until the other members keep their quorum without this one. The caller limits the

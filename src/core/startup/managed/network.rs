@@ -7,6 +7,7 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use quorate_net::tls::connect::Connector;
 
 use crate::{
     config::{JoinConfig, JoinList, ServerConfig},
@@ -62,6 +63,14 @@ impl JoinLink for Network {
 
     fn ask<'a>(&'a self, url: &'a str, query: &'a Query) -> BoxFuture<'a, Result<Report, String>> {
         Box::pin(self.client.ask(url, query))
+    }
+
+    fn lookup_error<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Option<String>> {
+        Box::pin(async move {
+            let connector = Connector::new(url, self.client.tls.as_ref()).ok()?;
+            let checked = connector.check_host().await;
+            checked.err().map(|error| error.to_string())
+        })
     }
 }
 

@@ -103,7 +103,7 @@ impl Managed {
         loop {
             let diagnosis = self.manager.next_round().await;
             let offer = match &diagnosis {
-                Some(Diagnosis::NoQuorum { best, silent }) if best.0 == self.id => {
+                Some(Diagnosis::NoQuorum { best, silent, .. }) if best.0 == self.id => {
                     Some(silent.join(", "))
                 }
                 _ => None,
@@ -129,7 +129,13 @@ impl Managed {
                     urls.join(","),
                     root.display()
                 ),
-                Some(Diagnosis::NoQuorum { best, silent }) => {
+                Some(Diagnosis::NoQuorum { unresolved, .. }) if !unresolved.is_empty() => format!(
+                    "this member has no leader, and {}. Those members may be running: check the \
+                     name server. If their names were deleted with them, see \"A lost quorum\" in \
+                     the manual",
+                    unresolved.join("; ")
+                ),
+                Some(Diagnosis::NoQuorum { best, silent, .. }) => {
                     no_quorum(&best.1, offered.is_some().then_some(root), &silent)
                 }
             };

@@ -2,7 +2,7 @@
 
 use quorate_state::membership::{ORIGIN_IN_ETCD, quorum};
 
-use super::survey::{Survey, overlap};
+use super::survey::{Survey, UNRESOLVED, overlap};
 use crate::peer::join::{KnownMember, MemberReport};
 
 /// A recovery raises the revision by this amount, so that clients never see it decrease.
@@ -24,6 +24,8 @@ pub enum Diagnosis {
         /// The names of the members at whose URLs no process answers, those of newcomers with old
         /// data, and further listed URLs without an answer. They may have newer data.
         silent: Vec<String>,
+        /// The errors of failed lookups. These processes were not asked, and may well run.
+        unresolved: Vec<String>,
     },
 }
 
@@ -71,9 +73,12 @@ pub(crate) fn diagnose(survey: &Survey) -> Option<Diagnosis> {
             silent.push(url.clone());
         }
     }
+    let reasons = survey.answers.values().filter_map(|it| it.as_ref().err());
+    let unresolved = reasons.filter(|reason| reason.starts_with(UNRESOLVED));
     Some(Diagnosis::NoQuorum {
         best: (best.id, best.name.clone()),
         silent,
+        unresolved: unresolved.cloned().collect(),
     })
 }
 

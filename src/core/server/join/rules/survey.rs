@@ -8,6 +8,8 @@ use crate::peer::join::{KnownMember, MemberReport, Report};
 
 /// The beginning of the reason for a missing report, if the query was neither answered nor refused.
 pub(crate) const TIMED_OUT: &str = "no answer within";
+/// The beginning of that reason, if the address of the process is unknown.
+pub(crate) const UNRESOLVED: &str = "cannot look up";
 
 /// What one process has found out.
 #[derive(Debug, PartialEq, Eq)]

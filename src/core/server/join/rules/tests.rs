@@ -191,6 +191,7 @@ fn best_survivor_has_the_highest_term_in_its_log() {
     let expected = Diagnosis::NoQuorum {
         best: (1, "m1".into()),
         silent: vec!["m3".into()],
+        unresolved: Vec::new(),
     };
     let reports = [survivor(2, (2, 90)), survivor(1, (3, 10))];
     assert_eq!(diagnose(&survey(&reports)), Some(expected));
@@ -210,6 +211,7 @@ fn learner_that_is_cut_off_does_not_take_the_others_for_lost() {
     let expected = Diagnosis::NoQuorum {
         best: (1, "m1".into()),
         silent: vec![url(2), url(3)],
+        unresolved: Vec::new(),
     };
     assert_eq!(alone((1, 1)), Some(expected));
 }
@@ -245,6 +247,7 @@ fn recovery_without_a_damaged_member_needs_consent() {
     let expected = Diagnosis::NoQuorum {
         best: (1, "m1".into()),
         silent: vec!["m3 (it runs, but has damaged or old data)".into()],
+        unresolved: Vec::new(),
     };
     assert_eq!(diagnose(&survey(&reports)), Some(expected));
 }
