@@ -70,6 +70,7 @@ spec:
             - --advertise-client-urls={{ $scheme }}://$(POD).{{ .Release.Namespace }}.svc:2379
             - --initial-advertise-peer-urls={{ $scheme }}://$(POD).{{ .Release.Namespace }}.svc:2380
             - --join-file=/etc/quorate/members/urls
+            - --no-founding-file=/etc/quorate/members/rolled-back
             - --stop-wait={{ .Values.stopWaitSeconds }}s
             {{- if .Values.tls.enabled }}
             - --cert-file=/etc/quorate/member/tls.crt
@@ -137,7 +138,12 @@ spec:
             {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
-        - {name: members, configMap: {name: {{ $name }}-members}}
+        # One volume has both, so a member never sees the list of a rollback without its mark.
+        - name: members
+          projected:
+            sources:
+              - configMap: {name: {{ $name }}-members}
+              - configMap: {name: {{ $name }}-rolled-back, optional: true}
         {{- range $folder, $secret := $secrets }}
         - {name: {{ $folder }}, secret: {secretName: {{ $secret }}}}
         {{- end }}

@@ -10,6 +10,8 @@ pub struct JoinConfig {
     pub list: JoinList,
     /// Authenticates the members to each other. Empty if peer certificates do that.
     pub secret: Secret,
+    /// While this file exists, the member founds no cluster.
+    pub no_founding_file: Option<PathBuf>,
     /// How long a stop is delayed while it would cost the quorum.
     pub stop_wait: Duration,
 }

@@ -334,6 +334,7 @@ mod tests {
         let join = Some(JoinConfig {
             list: JoinList::Fixed(Vec::new()),
             secret: Secret::default(),
+            no_founding_file: None,
             stop_wait: Duration::ZERO,
         });
         assert_eq!(check_as(9, join.clone(), "a", "http://a:1"), Ok(()));

@@ -101,3 +101,21 @@ async fn cluster_with_another_secret_stops_no_member() {
     group.check(1).await;
     assert!(!group.at(0).log_text().contains("two clusters"));
 }
+
+#[tokio::test]
+async fn file_forbids_to_found_a_cluster_but_not_to_join_one() {
+    let mut group = Group::new(2, 1, &[]);
+    let ban = group.file("ban", "the data is elsewhere");
+    let flag = format!("--no-founding-file={}", ban.display());
+    (0..2).for_each(|at| group.at(at).add_flags(&[&flag]));
+    group.start(0..1);
+    group.logs(0, "exists: the data is elsewhere").await;
+    assert!(!group.at(0).data_dir.exists());
+    std::fs::remove_file(ban).unwrap();
+    group.check(1).await;
+
+    group.file("ban", "");
+    group.list(2);
+    group.start(1..2);
+    group.check(2).await;
+}

@@ -36,6 +36,27 @@ async fn size_follows_the_values() {
 }
 
 #[tokio::test]
+async fn rollback_to_one_empty_member_founds_no_cluster() {
+    let node = Node::start(4).await;
+    let release = Release::install(&node, 1);
+    release.upgrade("--set replicas=3");
+    release.served("3 members", 3);
+
+    node.run("kubectl delete pvc data-db-0 --wait=false");
+    node.run("kubectl cordon node && kubectl delete pod db-0 db-1 db-2");
+    node.run("helm rollback db 1 && kubectl uncordon node");
+    node.wait_for("kubectl logs db-0", |log| {
+        log.contains("After `helm rollback`")
+    });
+    release.upgrade("--set replicas=3");
+    release.settled("rollback undone", 3);
+    assert!(
+        node.try_run("kubectl get configmap db-rolled-back")
+            .is_err()
+    );
+}
+
+#[tokio::test]
 async fn disasters_need_one_command_and_never_leave_an_empty_store() {
     let tries = env_number("QUORATE_TEST_CHART_TRIES").unwrap_or(3) as usize;
     let node = Node::start(6 + 2 * tries).await;

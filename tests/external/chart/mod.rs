@@ -48,6 +48,8 @@ async fn values_for_other_operators_make_their_objects() {
     );
     assert_eq!(all("PrometheusRule", "/spec/groups/0/name"), ["quorate"]);
     assert!(all("Secret", "/kind").is_empty());
+    // Applied as a plain object, the mark of a rollback would prevent the first start.
+    assert_eq!(all("ConfigMap", "/metadata/name"), ["db-members"]);
 }
 
 #[tokio::test]

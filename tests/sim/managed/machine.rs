@@ -46,6 +46,10 @@ impl JoinLink for Link {
         (0..*self.listed.lock()).map(peer_url).collect()
     }
 
+    fn founding_ban(&self) -> Option<String> {
+        None
+    }
+
     fn ask<'a>(&'a self, url: &'a str, query: &'a Query) -> BoxFuture<'a, Result<Report, String>> {
         let (reply, answer) = oneshot::channel();
         self.queries

@@ -32,8 +32,9 @@ pub(super) fn add_join(settings: &Settings, server: &mut ServerConfig) -> Result
             JoinList::File(path)
         }
         None if urls.is_empty() => {
-            let details: [&Flag; 3] = [
+            let details: [&Flag; 4] = [
                 flags::JOIN_SECRET_FILE,
+                flags::NO_FOUNDING_FILE,
                 flags::STOP_WAIT,
                 flags::INITIAL_RESTORE,
             ];
@@ -60,6 +61,7 @@ pub(super) fn add_join(settings: &Settings, server: &mut ServerConfig) -> Result
     server.join = Some(JoinConfig {
         list,
         secret: secret(settings, server)?,
+        no_founding_file: settings.get(flags::NO_FOUNDING_FILE),
         stop_wait: settings.get(flags::STOP_WAIT),
     });
     Ok(())

@@ -201,6 +201,8 @@ flags! {
              it does not list";
         JOIN_SECRET_FILE: OptionalPath = "",
             "Admit only members with the secret in this file; needed without peer certificates";
+        NO_FOUNDING_FILE: OptionalPath = "",
+            "Found no cluster while this file exists, and log its text as the reason";
         STOP_WAIT: Duration = "0s",
             "Delay a stop for at most this time while it would cost the quorum";
         INITIAL_RESTORE: String = "",

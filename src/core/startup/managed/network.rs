@@ -1,6 +1,8 @@
 //! The real network and list of a process with `--join`.
 
 use std::{
+    fs, io,
+    path::PathBuf,
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -36,6 +38,7 @@ pub(crate) fn participant(
             source_address: config.peer_source_address,
         },
         listed: Mutex::new(join.list.read().map_err(ServeError::JoinList)?),
+        no_founding_file: join.no_founding_file.clone(),
     });
     let is_file = matches!(join.list, JoinList::File(_));
     if is_file {
@@ -54,11 +57,23 @@ pub(crate) fn participant(
 struct Network {
     client: JoinClient,
     listed: Mutex<Vec<String>>,
+    no_founding_file: Option<PathBuf>,
 }
 
 impl JoinLink for Network {
     fn listed(&self) -> Vec<String> {
         self.listed.lock().clone()
+    }
+
+    fn founding_ban(&self) -> Option<String> {
+        let path = self.no_founding_file.as_ref()?;
+        let text = match fs::read_to_string(path) {
+            Ok(text) => text,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
+            Err(error) => error.to_string(),
+        };
+        let (path, text) = (path.display(), text.trim());
+        Some(format!("no cluster is founded while {path} exists: {text}"))
     }
 
     fn ask<'a>(&'a self, url: &'a str, query: &'a Query) -> BoxFuture<'a, Result<Report, String>> {
