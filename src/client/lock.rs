@@ -162,11 +162,12 @@ async fn wait_in_queue(client: &Client, claim: Claim, lease: i64) -> Result<Gran
 }
 
 /// Sends the claim. The request has no deadline.
+/// It may have queued before the leader was lost, so the caller repeats it under another lease.
 async fn request(client: &Client, claim: Claim, lease: i64) -> Result<Granted, Error> {
     match claim {
         Claim::Lock { name } => {
             let request = LockRequest { name, lease };
-            let reply = call!(client, AtMostOnce, lock.lock(request), until = None).await?;
+            let reply = call!(client, UnlessLeaderless, lock.lock(request), until = None).await?;
             Ok(Granted {
                 key: reply.key,
                 header: reply.header,
@@ -174,7 +175,13 @@ async fn request(client: &Client, claim: Claim, lease: i64) -> Result<Granted, E
         }
         Claim::Leadership { name, value } => {
             let request = CampaignRequest { name, lease, value };
-            let reply = call!(client, AtMostOnce, election.campaign(request), until = None).await?;
+            let reply = call!(
+                client,
+                UnlessLeaderless,
+                election.campaign(request),
+                until = None
+            )
+            .await?;
             Ok(Granted {
                 key: reply.leader.unwrap_or_default().key,
                 header: reply.header,

@@ -13,14 +13,11 @@
 use std::{future::pending, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use quorate_net::{
-    http_limits::Windows,
-    tls::connect::{Connector, root_cause},
-};
+use quorate_net::{http_limits::Windows, tls::connect::Connector};
 use tokio::time::timeout;
 use tonic::{Status, transport::Channel};
 
-use super::Client;
+use super::{Client, preface};
 use crate::{
     address::address,
     connection::{Connection, SILENCE_MAX},
@@ -199,10 +196,7 @@ impl Client {
         if !self.options.dial_timeout.is_zero() {
             settings = settings.connect_timeout(self.options.dial_timeout.saturating_mul(2));
         }
-        let channel = settings
-            .connect_with_connector(connector)
-            .await
-            .map_err(|error| root_cause(&error).to_string())?;
+        let channel = preface::connect(settings, connector).await?;
         let connection = self.connection_over(channel);
         if self.options.endpoints.len() == 1 {
             return Ok(Dialed::Usable(connection));

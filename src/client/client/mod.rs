@@ -3,7 +3,7 @@
 //!
 //! When a request may be sent again:
 //!
-//! - Before a connection is open, nothing has been sent. Every request moves on to the next
+//! - Before the server has begun HTTP/2, nothing has been sent. Every request moves on to the next
 //!   endpoint.
 //! - After that, idempotent requests are repeated ([`Retry::Idempotent`]).
 //! - Other requests are repeated only if the server certainly did not process them. A write whose
@@ -18,6 +18,7 @@
 
 mod diagnosis;
 mod dial;
+mod preface;
 
 use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
 
@@ -36,12 +37,15 @@ use crate::{
     rpc_error::{self, NO_LEADER},
 };
 
-/// Limit of attempts for an idempotent request. Source: etcd 3.7, `client/v3/options.go`.
-const ATTEMPTS_MAX: u32 = 100;
+/// Attempts of a request in quick succession. Further ones follow until its time has passed.
+/// Source: etcd 3.7, `client/v3/options.go`.
+const QUICK_ATTEMPTS: u32 = 100;
 /// Limit of logins for one request.
 pub(crate) const LOGINS_MAX: u32 = 3;
 /// Pause before a request is sent again. Source: etcd 3.7, `client/v3/options.go`.
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
+/// That pause after [`QUICK_ATTEMPTS`].
+const LATE_RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// Longest pause between two rounds of connection attempts.
 const ROUND_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// A longer request timeout counts as this one, so that `Duration::MAX` gives a valid deadline.
@@ -56,8 +60,10 @@ type Rpc<'r, 'f> =
 pub enum Retry {
     /// Always: a repetition does no harm. At worst, it grants a second lease that expires unused.
     Idempotent,
-    /// Never, unless the server certainly did not process it.
+    /// Never, unless the server certainly did not process it. It waits for a leader.
     AtMostOnce,
+    /// As [`Retry::AtMostOnce`], but it fails if the member refuses it for lack of a leader.
+    UnlessLeaderless,
 }
 
 impl Retry {
@@ -208,6 +214,7 @@ impl Client {
     ) -> Result<(), Error> {
         let mut attempt = 0;
         let mut logins = 0;
+        let retry_until = deadline.unwrap_or_else(|| self.deadline());
         loop {
             attempt += 1;
             let connect_by = deadline.unwrap_or_else(|| self.deadline());
@@ -244,7 +251,8 @@ impl Client {
             if is_late && is_timeout(&status) {
                 return Err(self.deadline_error());
             }
-            if attempt == ATTEMPTS_MAX {
+            let is_quick = attempt < QUICK_ATTEMPTS;
+            if !is_quick && Instant::now() >= retry_until {
                 return Err(Error::Status(Box::new(status)));
             }
 
@@ -257,7 +265,12 @@ impl Client {
             } else if lacked_leader || self.may_send_again(retry, &status) {
                 self.debug(|| format!("sending again after: {}", rpc_error::text(&status)));
                 self.fail_over(&failure_text(&status));
-                sleep(RETRY_PAUSE).await;
+                let pause = if is_quick {
+                    RETRY_PAUSE
+                } else {
+                    LATE_RETRY_PAUSE
+                };
+                sleep(pause).await;
             } else {
                 return Err(Error::Status(Box::new(status)));
             }
@@ -292,7 +305,9 @@ impl Client {
         let lost = status.code() == Code::Unavailable
             || is_timeout(status)
             || rpc_error::is_connection_error(status);
-        self.can_leave_learner(status) || (lost && retry.allows_after(status))
+        // A member refuses a write with this text only if it has not proposed it.
+        let awaits_leader = retry == Retry::AtMostOnce && status.message() == rpc_error::NO_LEADER;
+        self.can_leave_learner(status) || awaits_leader || (lost && retry.allows_after(status))
     }
 
     /// Whether a learner has refused the request, and another endpoint may serve it.

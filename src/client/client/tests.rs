@@ -183,6 +183,13 @@ async fn read_is_repeated_while_server_is_unavailable() {
 }
 
 #[tokio::test]
+async fn read_is_repeated_until_its_deadline() {
+    let fake = Fake::start(vec![Status::unavailable("starting"); 101]).await;
+    let client = client_with_timeout(&fake, Duration::from_hours(1));
+    get(&client).await.unwrap();
+}
+
+#[tokio::test]
 async fn write_is_sent_once() {
     let fake = Fake::start(vec![
         Status::unavailable("etcdserver: request timed out");

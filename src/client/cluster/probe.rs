@@ -156,7 +156,7 @@ async fn check_read(client: &Client, deadline: Instant) -> Option<String> {
     };
     let read = call!(
         client,
-        AtMostOnce,
+        UnlessLeaderless,
         kv.range(request),
         until = Some(deadline)
     )

@@ -104,7 +104,7 @@ pub(crate) async fn hashes(members: Vec<(&Client, &mut Facts)>) {
     };
     let reads = members
         .iter()
-        .map(|(client, _)| call!(client, AtMostOnce, kv.range(read.clone())));
+        .map(|(client, _)| call!(client, UnlessLeaderless, kv.range(read.clone())));
     let are_current = join_all(reads).await.iter().all(Result::is_ok);
     let revisions = members.iter().map(|(_, facts)| facts.status.revision);
     let revision = if are_current {

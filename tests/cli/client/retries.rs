@@ -55,6 +55,13 @@ async fn timeout_of_a_proxy_repeats_only_reads() {
 }
 
 #[tokio::test]
+async fn write_waits_for_a_leader() {
+    let no_leader = (Code::Unavailable, "etcdserver: no leader");
+    assert!(is_repeated("put k v", 1, "Put", no_leader).await);
+    assert!(!is_repeated("put k v", 1, "Put", TIMED_OUT).await);
+}
+
+#[tokio::test]
 async fn backup_is_requested_again_before_its_first_piece() {
     assert!(is_repeated("snapshot save file", 1, "Snapshot", TIMED_OUT).await);
 }

@@ -76,7 +76,6 @@ async fn rejected_certificates_are_reported_to_client_and_log() {
     let key = format!("--key={}", kit.text("stranger.key"));
     kit.files().write("other.pem", &stranger.pem);
     let other = format!("--cacert={}", kit.text("other.pem"));
-    // Each command retries until its timeout, so they run at the same time.
     let cases: [&[&String]; 3] = [
         &[&files[0]],
         &[&files[0], &cert, &key],
@@ -128,7 +127,6 @@ async fn rejected_requests_report_the_tls_cause() {
             format!("--key={}", kit.text(&format!("{name}.key"))),
         ]
     };
-    // Each command retries until its timeout, so they run at the same time.
     let mut commands = Vec::new();
     for (identity, cause) in [
         (&[][..], "remote error: tls: certificate required"),
@@ -141,10 +139,10 @@ async fn rejected_requests_report_the_tls_cause() {
             "remote error: tls: expired certificate",
         ),
     ] {
-        for (words, is_write) in [
-            (&["put", "key", "value"][..], true),
-            (&["lease", "grant", "60"], true),
-            (&["get", "key"], false),
+        for words in [
+            &["put", "key", "value"][..],
+            &["lease", "grant", "60"],
+            &["get", "key"],
         ] {
             let mut command = quorate(words);
             command
@@ -160,10 +158,6 @@ async fn rejected_requests_report_the_tls_cause() {
                     !output.status.success() && stderr.contains(cause),
                     "{words:?}: {stderr}"
                 );
-                assert!(
-                    !is_write || stderr.contains("code = Unavailable"),
-                    "{words:?}: {stderr}"
-                );
             });
         }
     }
@@ -172,7 +166,7 @@ async fn rejected_requests_report_the_tls_cause() {
         output(quorate(&["put", "key", "value"]).arg(format!("--endpoints=http://{endpoint}")))
             .await;
     let stderr = String::from_utf8(plain.stderr).unwrap();
-    assert!(stderr.contains("code = Unavailable"), "{stderr}");
+    assert!(stderr.contains("may require TLS"), "{stderr}");
 }
 
 /// etcdctl exits with the same code, because it cannot create its client.

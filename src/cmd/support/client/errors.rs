@@ -12,8 +12,10 @@ const TLS: &str = "Check the scheme of the endpoint, --cacert, --cert and --key.
 /// A member that waits for its cluster answers only probes, over HTTP/1.1.
 const NO_GRPC: &str = "This port offers no gRPC. If it is a member's client port, the member may still \
     wait for the others, or convert its data: see its log.";
+const NO_HTTP_2: &str = "The server may require TLS (https://). Or it is a member that still waits \
+    for the others: see its log, or wait with --command-timeout.";
 /// Parts of error texts, with their remedies. The first that occurs is used.
-const REMEDIES: [(&str, &str); 7] = [
+const REMEDIES: [(&str, &str); 8] = [
     ("no application protocol", NO_GRPC),
     ("refused", START),
     ("No such file", START),
@@ -21,6 +23,7 @@ const REMEDIES: [(&str, &str); 7] = [
     ("ertificate", TLS),
     ("corrupt message", TLS),
     ("handshake", TLS),
+    ("HTTP/2", NO_HTTP_2),
 ];
 
 impl From<Error> for CliError {
