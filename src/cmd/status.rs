@@ -49,7 +49,7 @@ impl Args {
             global: context.global.clone().with_password("Password: ")?,
             ..context.clone()
         };
-        if self.watch && !context.line.has("command-timeout") {
+        if self.watch && context.global.fails_fast {
             context.global.command_timeout = WATCH_TIMEOUT;
         }
         let mut collector = StatusCollector::new(context.global.client()?);

@@ -4,15 +4,17 @@ use std::{ffi::OsString, time::Duration};
 
 use bytes::Bytes;
 use quorate_client::{
-    Client,
+    Client, Error,
     gotext::{format_duration, parse_duration, quote},
     keys::requests,
     watcher,
     watcher::Watcher,
 };
 use quorate_proto::mvccpb::KeyValue;
+use tokio::time::{Instant, timeout};
 
 use super::support::{
+    client::Patience,
     context::Session,
     error::{CliError, Kind},
     key,
@@ -46,10 +48,17 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
         let key = key::bytes(self.name);
-        let (first, revision) = read(client, &key).await?;
+        let began = Instant::now();
+        let mut patience = Patience::new(self.timeout);
+        let (first, revision) = loop {
+            match read(client, &key).await {
+                Ok(found) => break found,
+                Err(error) => patience.pause_after(error).await?,
+            }
+        };
         let limit = self.timeout.unwrap_or(Duration::MAX);
         let waiting = self.until.wait(client, first.clone(), revision);
-        let kv = match tokio::time::timeout(limit, waiting).await {
+        let kv = match timeout(limit.saturating_sub(began.elapsed()), waiting).await {
             Ok(met) => met?,
             // The key is read once more, because the watch may have been at a member that stopped
             // answering.
@@ -71,7 +80,7 @@ impl Args {
 
 /// Reads a key and the store's revision. A missing key has version 0, as in the event of a
 /// deletion.
-async fn read(client: &Client, key: &Bytes) -> Result<(KeyValue, i64), CliError> {
+async fn read(client: &Client, key: &Bytes) -> Result<(KeyValue, i64), Error> {
     let (kv, revision) = requests::get(client, key, 0).await?;
     Ok((
         kv.unwrap_or_else(|| KeyValue {

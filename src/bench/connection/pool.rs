@@ -7,6 +7,7 @@ use prost::Message;
 use quorate_proto::etcdserverpb::{
     MemberListRequest, MemberListResponse, StatusRequest, StatusResponse,
 };
+use tokio::time::{Instant, sleep};
 
 use crate::{
     connection::{
@@ -18,6 +19,9 @@ use crate::{
     },
     settings::{endpoint::Endpoint, run::Settings},
 };
+
+/// Pause before a connection that has failed is tried again.
+const DIAL_PAUSE: Duration = Duration::from_millis(100);
 
 /// The open connections, and the token that their requests carry.
 pub(crate) struct Pool {
@@ -101,10 +105,7 @@ impl Pool {
         ensure!(!endpoints.is_empty(), "there is no endpoint to connect to");
         let mut connections = Vec::with_capacity(count);
         for endpoint in endpoints.iter().cycle().take(count) {
-            connections.push(
-                Http2Connection::connect(endpoint, settings.dial_timeout, settings.tls.as_ref())
-                    .await?,
-            );
+            connections.push(dial(endpoint, settings).await?);
         }
         let pool = Pool {
             connections,
@@ -156,5 +157,21 @@ impl Pool {
             }
         }
         bail!("none of the endpoints is the leader: give all members in --endpoints")
+    }
+}
+
+/// Opens one connection. If the settings ask for it, it waits for a server that is starting.
+async fn dial(endpoint: &Endpoint, settings: &Settings) -> anyhow::Result<Http2Connection> {
+    let began = Instant::now();
+    let mut left = settings.dial_timeout;
+    loop {
+        let dialed = Http2Connection::connect(endpoint, left, settings.tls.as_ref()).await;
+        left = settings
+            .dial_timeout
+            .saturating_sub(began.elapsed() + DIAL_PAUSE);
+        if dialed.is_ok() || !settings.dials_again || left < DIAL_PAUSE {
+            return dialed;
+        }
+        sleep(DIAL_PAUSE).await;
     }
 }

@@ -42,6 +42,8 @@ pub struct Settings {
     pub timeout: Duration,
     /// Time limit for establishing a connection.
     pub dial_timeout: Duration,
+    /// Whether a connection that fails is tried again within that time.
+    pub dials_again: bool,
     /// Seed for random keys and values.
     pub seed: u64,
     /// Whether keys and defaults are those of etcd's tool `benchmark`.

@@ -11,6 +11,8 @@ use quorate_proto::etcdserverpb::AuthenticateRequest;
 
 use crate::cmd::support::terminal;
 
+const DIAL_TIMEOUT_DEFAULT: Duration = Duration::from_secs(5);
+
 /// Longest run. A much longer one could overflow the calculation of its end.
 const DURATION_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 
@@ -64,9 +66,9 @@ pub(crate) struct Shared {
     /// Timeout for a request
     #[arg(long, global = true, value_parser = parse_duration, default_value = "10s")]
     pub timeout: Duration,
-    /// Timeout for establishing a connection; 0 means that of a request
-    #[arg(long, global = true, value_parser = parse_duration, default_value = "5s")]
-    pub dial_timeout: Duration,
+    /// Time to wait for a connection; 0 means that of a request; by default one attempt of 5s
+    #[arg(long, global = true, value_parser = parse_duration)]
+    pub dial_timeout: Option<Duration>,
     /// CA bundle that verifies the servers' certificates, instead of the system's CAs
     #[arg(long, global = true, value_name = "FILE")]
     pub cacert: Option<PathBuf>,
@@ -177,10 +179,10 @@ pub(crate) enum ReportFormat {
 impl Shared {
     /// Returns the settings for `--endpoints`. `total_default` applies if the flags set no end.
     pub(crate) fn settings(&self, total_default: u64) -> anyhow::Result<Settings> {
-        let dial_timeout = if self.dial_timeout.is_zero() {
-            self.timeout
-        } else {
-            self.dial_timeout
+        let dial_timeout = match self.dial_timeout {
+            None => DIAL_TIMEOUT_DEFAULT,
+            Some(Duration::ZERO) => self.timeout,
+            Some(given) => given,
         };
         Ok(Settings {
             endpoints: self.endpoints.clone(),
@@ -193,6 +195,7 @@ impl Shared {
             pace: self.pace(total_default),
             timeout: self.timeout,
             dial_timeout,
+            dials_again: self.dial_timeout.is_some(),
             seed: self.seed,
             as_benchmark: self.as_benchmark,
             server_pids: self.server_pid.clone(),

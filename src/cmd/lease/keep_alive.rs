@@ -53,7 +53,12 @@ impl Args {
         session.client.check_reachable().await?;
         let print =
             |reply: &LeaseKeepAliveResponse| session.output.print(Reply::LeaseKeepAlive(reply));
-        renew_until_expired(&session.client, id, context.global.dial_timeout, print).await?;
+        // etcdctl ignores the command timeout here.
+        let mut first_wait = context.global.dial_timeout;
+        if context.personality == Personality::Quorate && context.line.has("command-timeout") {
+            first_wait = first_wait.max(context.global.command_timeout);
+        }
+        renew_until_expired(&session.client, id, first_wait, print).await?;
         if context.personality == Personality::Quorate {
             let text = format!(
                 "lease {} has expired or was revoked, or no member has renewed it in time",

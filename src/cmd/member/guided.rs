@@ -30,6 +30,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{dry_run::print_plan, failures};
 use crate::cmd::support::{
+    client::Patience,
     context::Context,
     error::{CliError, Kind, note},
     output::{Format, Output, Reply, unsupported},
@@ -72,12 +73,13 @@ pub(crate) async fn run(
     check_format(&output, options.dry_run)?;
     let mut collector = StatusCollector::new(context.global.client()?)
         .checking_removal_of(options.possibly_removed.clone());
-    let first = first_status(&mut collector).await?;
+    let deadline = Instant::now() + options.timeout;
+    let is_told_to_wait = context.line.has("wait") || context.line.has("timeout");
+    let first = first_status(&mut collector, is_told_to_wait.then_some(options.timeout)).await?;
     let goal = make(&first)?;
     if options.dry_run {
         return dry_run(&output, &first.view, &goal);
     }
-    let deadline = Instant::now() + options.timeout;
     let mut guided = GuidedChange {
         output,
         collector,
@@ -97,22 +99,28 @@ pub(crate) async fn run(
 }
 
 /// Fetches the first status of a command. It must be confirmed by a quorum, because nothing can be
-/// changed without one.
+/// changed without one. With `wait`, it is requested again for that time.
 pub(crate) async fn first_status(
     collector: &mut StatusCollector,
+    wait: Option<Duration>,
 ) -> Result<ClusterStatus, CliError> {
-    match collector.fetch(true).await {
-        Ok(cluster) => Ok(cluster),
-        Err(error) => {
-            let timed_out = matches!(error, RpcError::Deadline { .. });
-            let cli = CliError::from(error);
-            Err(if timed_out && collector.client().last_error().is_none() {
-                cli.hint("A member answers, but it has no quorum: see member list --detail")
-            } else {
-                cli
-            })
+    let mut patience = Patience::new(wait);
+    let error = loop {
+        let paused = match collector.fetch(true).await {
+            Ok(cluster) => return Ok(cluster),
+            Err(error) => patience.pause_after(error).await,
+        };
+        if let Err(error) = paused {
+            break error;
         }
-    }
+    };
+    let timed_out = matches!(error, RpcError::Deadline { .. });
+    let cli = CliError::from(error);
+    Err(if timed_out && collector.client().last_error().is_none() {
+        cli.hint("A member answers, but it has no quorum: see member list --detail")
+    } else {
+        cli
+    })
 }
 
 /// Prints the dry run of a change that has one step. `plan` describes it for the present cluster.
@@ -122,7 +130,7 @@ pub(crate) async fn print_step(
 ) -> Result<(), CliError> {
     let output = context.output()?;
     output.check_rows()?;
-    let view = first_status(&mut StatusCollector::new(context.global.client()?))
+    let view = first_status(&mut StatusCollector::new(context.global.client()?), None)
         .await?
         .view;
     print_plan(&output, &[plan(&view)?])

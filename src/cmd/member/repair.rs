@@ -44,7 +44,7 @@ impl Args {
         let output = context.output()?;
         output.check_rows()?;
         let mut collector = StatusCollector::new(context.global.client()?);
-        let view = guided::first_status(&mut collector).await?.view;
+        let view = guided::first_status(&mut collector, None).await?.view;
         let member = find_member(&view, &self.member)?;
         let client = context.session()?.client;
         call!(client, AtMostOnce, storage.repair(RepairRequest { member }))
@@ -91,7 +91,7 @@ async fn until_repaired(client: &Client, collector: &mut StatusCollector, member
         if has_alarm {
             continue;
         }
-        if let Ok(status) = guided::first_status(collector).await
+        if let Ok(status) = guided::first_status(collector, None).await
             && status
                 .view
                 .get(member)

@@ -7,7 +7,7 @@ use quorate_client::{
     cluster::{
         overview,
         status::StatusCollector,
-        view::{Answer, MemberStatus, MemberView},
+        view::{Answer, MemberStatus, MemberView, View},
     },
     gotext::parse_duration,
 };
@@ -15,7 +15,7 @@ use quorate_proto::{metadata::NOT_ALL_QUORATE, storage::EndEtcdModeRequest};
 use tokio::time::{Instant, sleep};
 
 use crate::cmd::support::{
-    client::own_call_error,
+    client::{Patience, own_call_error},
     context::Context,
     error::{CliError, Kind, note},
     output,
@@ -43,8 +43,16 @@ impl Args {
         let mut collector = StatusCollector::new(context.global.client()?);
         let began = Instant::now();
         let mut reported = String::new();
+        let mut patience = Patience::new(context.line.has("timeout").then_some(self.timeout));
         loop {
-            let members = match finish(&mut collector).await? {
+            let view = match overview::view(&mut collector).await {
+                Ok(view) => view,
+                Err(error) => {
+                    patience.pause_after(error).await?;
+                    continue;
+                }
+            };
+            let members = match finish(&collector, &view).await? {
                 Attempt::Ended => return output::line("The cluster has left etcd mode"),
                 Attempt::WasOff => return output::line("The cluster is not in etcd mode"),
                 Attempt::Blocked(members) => members,
@@ -76,8 +84,7 @@ enum Attempt {
 }
 
 /// Makes one attempt to end etcd mode. Members that prevent it cause `Blocked`, not an error.
-async fn finish(collector: &mut StatusCollector) -> Result<Attempt, CliError> {
-    let view = overview::view(collector).await?;
+async fn finish(collector: &StatusCollector, view: &View) -> Result<Attempt, CliError> {
     // The server checks this too, but needs seconds to notice a silent member. A learner accepts no
     // login.
     let describe = |member: &MemberView| match &member.answer {

@@ -35,11 +35,17 @@ pub(crate) struct Session {
 
 impl Context {
     /// Creates the context. As `etcdctl`, it waits for unreachable servers and has no `--output` or
-    /// `--decode`. As `quorate`, it fails at once unless `--command-timeout` is given.
-    pub(crate) fn new(personality: Personality, global: Global, line: Line) -> Self {
+    /// `--decode`. As `quorate`, it fails at once unless it is given a time to wait.
+    pub(crate) fn new(personality: Personality, mut global: Global, line: Line) -> Self {
+        // etcdctl waits for the dial timeout only when it logs in.
+        let waits_for_dial = line.has("dial-timeout")
+            && (personality == Personality::Quorate || !global.user.is_empty());
+        if waits_for_dial && !line.has("command-timeout") {
+            global.command_timeout = global.command_timeout.max(global.dial_timeout);
+        }
         let global = match personality {
             Personality::Quorate => Global {
-                fails_fast: !line.has("command-timeout"),
+                fails_fast: !line.has("command-timeout") && !waits_for_dial,
                 explains_timeouts: true,
                 ..global
             },

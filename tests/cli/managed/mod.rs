@@ -4,3 +4,4 @@ mod bad_input;
 mod events;
 mod group;
 mod two_clusters;
+mod waiting;

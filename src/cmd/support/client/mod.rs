@@ -3,9 +3,11 @@
 mod discovery;
 pub(crate) mod endpoints;
 mod errors;
+mod patience;
 
 pub(crate) use discovery::discover_endpoints;
 pub(crate) use errors::own_call_error;
+pub(crate) use patience::Patience;
 use quorate_client::{Client, Credentials, Options};
 
 use super::{
