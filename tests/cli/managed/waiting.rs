@@ -16,7 +16,7 @@ const LINES: [(&str, &str); 13] = [
     ("del other --command-timeout=2m", ""),
     ("get k --dial-timeout=2m", ""),
     ("member list --command-timeout=2m", ""),
-    ("lock l true --command-timeout=2m", ""),
+    ("lease grant 60 --command-timeout=2m", ""),
     ("wait k --timeout=2m", ""),
     ("migrate finish --timeout=2m", ""),
     ("bench put --total=1 --dial-timeout=2m --timeout=2m", ""),
