@@ -18,9 +18,16 @@ data:
     Return to the earlier number of replicas. To begin without that data, run
     `kubectl -n {{ $namespace }} delete configmap {{ $name }}-rolled-back`
 
-{{- /* An upgrade keeps the mark while the list leaves out a volume. */}}
+{{- /*
+An upgrade keeps the mark if a list leaves out a volume. The earlier list counts too, because a pod
+may still have it.
+*/}}
+{{- $size := int .Values.replicas }}
+{{- with (lookup "v1" "ConfigMap" $namespace (print $name "-members")).data }}
+{{- $size = trim .urls | splitList "\n" | len | min $size | int }}
+{{- end }}
 {{- $events := "pre-install,post-upgrade,post-delete" }}
-{{- range untilStep (int .Values.replicas) (include "quorate.membersMax" . | int) 1 }}
+{{- range untilStep $size (include "quorate.membersMax" . | int) 1 }}
 {{- if lookup "v1" "PersistentVolumeClaim" $namespace (print "data-" $name "-" .) | dig "spec" "volumeName" "" }}
 {{- $events = "pre-install,post-delete" }}
 {{- end }}

@@ -104,18 +104,24 @@ async fn cluster_with_another_secret_stops_no_member() {
 
 #[tokio::test]
 async fn file_forbids_to_found_a_cluster_but_not_to_join_one() {
-    let mut group = Group::new(2, 1, &[]);
+    let mut group = Group::new(3, 1, &[]);
     let ban = group.file("ban", "the data is elsewhere");
     let flag = format!("--no-founding-file={}", ban.display());
-    (0..2).for_each(|at| group.at(at).add_flags(&[&flag]));
+    (0..3).for_each(|at| group.at(at).add_flags(&[&flag]));
     group.start(0..1);
     group.logs(0, "exists: the data is elsewhere").await;
-    assert!(!group.at(0).data_dir.exists());
-    std::fs::remove_file(ban).unwrap();
-    group.check(1).await;
 
-    group.file("ban", "");
+    // The list grows and the ban ends at one moment, as in a mounted volume.
+    group.at(0).pause();
     group.list(2);
+    std::fs::remove_file(ban).unwrap();
+    group.at(0).resume();
+    group.logs(0, "only when all listed members answer").await;
+    assert!(!group.at(0).data_dir.exists());
     group.start(1..2);
     group.check(2).await;
+    group.list(3);
+    group.file("ban", "");
+    group.start(2..3);
+    group.check(3).await;
 }

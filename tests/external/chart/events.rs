@@ -50,6 +50,7 @@ async fn rollback_to_one_empty_member_founds_no_cluster() {
     });
     release.upgrade("--set replicas=3");
     release.settled("rollback undone", 3);
+    release.upgrade("--set replicas=3");
     assert!(
         node.try_run("kubectl get configmap db-rolled-back")
             .is_err()

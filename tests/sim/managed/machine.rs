@@ -46,7 +46,7 @@ impl JoinLink for Link {
         (0..*self.listed.lock()).map(peer_url).collect()
     }
 
-    fn founding_ban(&self) -> Option<String> {
+    fn founding_ban(&self, _: &[String]) -> Option<String> {
         None
     }
 

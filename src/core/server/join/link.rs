@@ -29,8 +29,8 @@ const REPEAT_AFTER: Duration = Duration::from_secs(30);
 pub trait JoinLink: Send + Sync {
     /// Returns the present list of URLs, in ascending order.
     fn listed(&self) -> Vec<String>;
-    /// Returns why this process must not found a cluster now, if it must not.
-    fn founding_ban(&self) -> Option<String>;
+    /// Returns why this process must not found a cluster with this list now, if it must not.
+    fn founding_ban(&self, listed: &[String]) -> Option<String>;
     /// Asks the process at a peer URL for its report.
     fn ask<'a>(&'a self, url: &'a str, query: &'a Query) -> BoxFuture<'a, Result<Report, String>>;
     /// Returns why the host of a peer URL cannot be looked up now, if it cannot.

@@ -59,13 +59,13 @@ impl Newcomer {
             let own = self.report();
             let listed = own.listed.clone();
             let survey = self.participant.survey(own, listed).await;
-            let ban = self.participant.link.founding_ban();
-            let decision = match (decide(&survey), &ban) {
-                (Decision::Enter(Entry::Found), Some(ban)) => Decision::Wait(ban.clone()),
-                (decision, _) => decision,
-            };
-            // The quiet time begins when a ban ends, because the list may change with it.
-            if ban.is_some() || previous.as_ref() != Some(&survey) {
+            let mut decision = decide(&survey);
+            if decision == Decision::Enter(Entry::Found)
+                && let Some(ban) = self.participant.link.founding_ban(&survey.own.listed)
+            {
+                decision = Decision::Wait(ban);
+            }
+            if previous.as_ref() != Some(&survey) {
                 previous = Some(survey);
                 unchanged_since = clock.now();
             }

@@ -2,7 +2,7 @@
 
 use std::{
     fs, io,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -37,6 +37,7 @@ pub(crate) fn participant(
             tls: tls.peer_calls.clone(),
             source_address: config.peer_source_address,
         },
+        list: join.list.clone(),
         listed: Mutex::new(join.list.read().map_err(ServeError::JoinList)?),
         no_founding_file: join.no_founding_file.clone(),
     });
@@ -56,6 +57,7 @@ pub(crate) fn participant(
 
 struct Network {
     client: JoinClient,
+    list: JoinList,
     listed: Mutex<Vec<String>>,
     no_founding_file: Option<PathBuf>,
 }
@@ -65,15 +67,15 @@ impl JoinLink for Network {
         self.listed.lock().clone()
     }
 
-    fn founding_ban(&self) -> Option<String> {
-        let path = self.no_founding_file.as_ref()?;
-        let text = match fs::read_to_string(path) {
-            Ok(text) => text,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
-            Err(error) => error.to_string(),
-        };
-        let (path, text) = (path.display(), text.trim());
-        Some(format!("no cluster is founded while {path} exists: {text}"))
+    fn founding_ban(&self, listed: &[String]) -> Option<String> {
+        if let Some(ban) = self.no_founding_file.as_deref().and_then(read_ban) {
+            return Some(ban);
+        }
+        // The ban may have ended because the list has grown. So the list is read after it.
+        match self.list.read() {
+            Ok(urls) => (urls != listed).then(|| "the list of members is changing".into()),
+            Err(error) => Some(error),
+        }
     }
 
     fn ask<'a>(&'a self, url: &'a str, query: &'a Query) -> BoxFuture<'a, Result<Report, String>> {
@@ -87,6 +89,17 @@ impl JoinLink for Network {
             checked.err().map(|error| error.to_string())
         })
     }
+}
+
+/// Returns the reason to wait, unless the file does not exist.
+fn read_ban(path: &Path) -> Option<String> {
+    let text = match fs::read_to_string(path) {
+        Ok(text) => text,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
+        Err(error) => error.to_string(),
+    };
+    let (path, text) = (path.display(), text.trim());
+    Some(format!("no cluster is founded while {path} exists: {text}"))
 }
 
 async fn follow_list(list: JoinList, network: Weak<Network>) {
