@@ -226,9 +226,8 @@ impl Client {
             }
 
             let may_move = attempt == 1 && self.has_other_endpoints();
-            let requires_leader = may_move && retry == Retry::AtMostOnce;
             let mut request = request_until(deadline);
-            if requires_leader {
+            if may_move && retry == Retry::AtMostOnce {
                 require_leader(&mut request);
             }
             let sent = rpc(connection.clone(), request);
@@ -256,13 +255,12 @@ impl Client {
                 return Err(Error::Status(Box::new(status)));
             }
 
-            let lacked_leader = requires_leader && status.message() == NO_LEADER;
             if self.login.was_overtaken(&status) {
                 self.log_in_again(&status);
             } else if logins < LOGINS_MAX && self.login.can_refresh_token(&status) {
                 logins += 1;
                 self.log_in_again(&status);
-            } else if lacked_leader || self.may_send_again(retry, &status) {
+            } else if self.may_send_again(retry, &status) {
                 self.debug(|| format!("sending again after: {}", rpc_error::text(&status)));
                 self.fail_over(&failure_text(&status));
                 let pause = if is_quick {
@@ -290,7 +288,7 @@ impl Client {
         let other = Box::pin(self.replace_if_unusable(connection)).await;
         match retry {
             Retry::Idempotent => rpc(other, request_until(Some(deadline))).await,
-            Retry::AtMostOnce => pending().await,
+            Retry::AtMostOnce | Retry::UnlessLeaderless => pending().await,
         }
     }
 
@@ -306,7 +304,7 @@ impl Client {
             || is_timeout(status)
             || rpc_error::is_connection_error(status);
         // A member refuses a write with this text only if it has not proposed it.
-        let awaits_leader = retry == Retry::AtMostOnce && status.message() == rpc_error::NO_LEADER;
+        let awaits_leader = retry == Retry::AtMostOnce && status.message() == NO_LEADER;
         self.can_leave_learner(status) || awaits_leader || (lost && retry.allows_after(status))
     }
 
