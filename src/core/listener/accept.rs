@@ -8,8 +8,8 @@
 //! Malformed bytes or a panic in a handler close only the connection concerned.
 //! The limits for clients are in [`limits`](super::limits).
 //!
-//! On stop, a listener accepts no more connections. When the member's writes have ended, other
-//! open requests have [`STOP_GRACE`] to finish. Then their connections are closed.
+//! On stop, a listener accepts no more connections. When the member has ended its requests, their
+//! responses have [`STOP_GRACE`] to leave. Then the connections are closed.
 
 #[cfg(test)]
 mod tests;
@@ -70,7 +70,7 @@ pub(crate) async fn serve<G, GB, H>(
     H: HttpHandler,
 {
     let slots = Arc::clone(&limits.slots);
-    let writes_ended = limits.writes_ended.clone();
+    let requests_ended = limits.requests_ended.clone();
     let stopped = stop.clone().cancelled_owned();
     let task_for = move |accepted| {
         let server = ConnectionServer {
@@ -91,8 +91,8 @@ pub(crate) async fn serve<G, GB, H>(
         never = acceptor.serve(&slots, &mut connections, task_for) => match never {},
     }
 
-    if let Some(writes_ended) = writes_ended {
-        writes_ended
+    if let Some(requests_ended) = requests_ended {
+        requests_ended
             .run_until_cancelled(all_ended(&mut connections))
             .await;
     }

@@ -60,7 +60,7 @@ pub(crate) struct ServingPorts {
     /// requests need the other members.
     close_peers: CancellationToken,
     /// Lets the stopping listeners for clients close the connections that are still open.
-    pub writes_ended: CancellationToken,
+    pub requests_ended: CancellationToken,
 }
 
 impl ServingPorts {
@@ -206,7 +206,7 @@ impl BoundPorts {
             clients: JoinSet::new(),
             peers: JoinSet::new(),
             close_peers: CancellationToken::new(),
-            writes_ended: CancellationToken::new(),
+            requests_ended: CancellationToken::new(),
         };
         let grpc = grpc_router(config, member, jobs);
         let facts = Arc::new(ServerHealth::new(
@@ -218,7 +218,7 @@ impl BoundPorts {
             ConnectionLimits::new(config, Arc::clone(&member.server().memory.budget))
                 .with_traces(config, monitoring.traces.clone())
                 .with_threads(&runtimes.clients);
-        connections.writes_ended = Some(serving.writes_ended.clone());
+        connections.requests_ended = Some(serving.requests_ended.clone());
         jobs.spawn(connections.enforce_limits().boxed());
         let mut http = HttpRouter {
             endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line),

@@ -72,12 +72,11 @@ impl From<Hooks> for SharedHooks {
 
 /// Interval of the attempts to find the other members; see [`update_peers`].
 const PEERS_RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a stopping member waits for its writes in progress. It is etcd's default request timeout.
+/// How long a stopping member serves its open requests, and those that are still on their way.
+const REQUESTS_GRACE: Duration = Duration::from_millis(400);
+/// That time if writes are in progress. It is etcd's default request timeout.
 const WRITES_GRACE: Duration = Duration::from_secs(7);
 const WRITES_CHECK_INTERVAL: Duration = Duration::from_millis(10);
-/// How long other requests may take after that. The remaining ones get an error; the listeners
-/// allow a little more time for that.
-const REQUESTS_GRACE: Duration = Duration::from_millis(400);
 /// How long writing the rest of the audit log may take at the end.
 const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
 /// How long a stop waits for threads that still read the data, such as one that computes a hash.
@@ -255,18 +254,12 @@ fn shut_down(
     jobs.block_on(async {
         tokio::select! {
             () = serving.clients_ended() => {}
-            _ = timeout(WRITES_GRACE, writes_ended(member.server())) => {}
-        }
-        serving.writes_ended.cancel();
-        if timeout(REQUESTS_GRACE, serving.clients_ended())
-            .await
-            .is_err()
-        {
-            member.end_requests();
-            serving.clients_ended().await;
+            _ = timeout(WRITES_GRACE, grace_period(member.server())) => {}
         }
     });
     member.end_requests();
+    serving.requests_ended.cancel();
+    jobs.block_on(serving.clients_ended());
     jobs.block_on(serving.end_peers());
     if let Some(audit) = member.server().auth.audit()
         && jobs
@@ -280,8 +273,10 @@ fn shut_down(
     ended
 }
 
-/// Waits until no write is in progress, or this member is cut off and cannot finish them.
-async fn writes_ended(server: &ServerHandle) {
+/// Waits for [`REQUESTS_GRACE`], and then until no write is in progress. A member that is cut off
+/// cannot finish its writes.
+async fn grace_period(server: &ServerHandle) {
+    tokio::time::sleep(REQUESTS_GRACE).await;
     while !server.pending_requests.is_empty() && !server.node.status().is_cut_off {
         tokio::time::sleep(WRITES_CHECK_INTERVAL).await;
     }

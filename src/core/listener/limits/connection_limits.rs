@@ -66,7 +66,7 @@ pub(crate) struct ConnectionLimits {
     /// Whether requests carry the client's certificate.
     pub pass_certificate: bool,
     /// If it is set, a stopping listener closes no connection before this is cancelled.
-    pub writes_ended: Option<CancellationToken>,
+    pub requests_ended: Option<CancellationToken>,
 }
 
 /// A thread that serves connections.
@@ -102,7 +102,7 @@ impl ConnectionLimits {
         Self {
             slots: Arc::new(Slots::new(slots).closing_idle(SLOT_INTERVAL, close_idlest)),
             threads: Arc::default(),
-            writes_ended: None,
+            requests_ended: None,
             streams_max: config.max_concurrent_streams.min(STREAMS_MAX),
             ping_interval: config.grpc_keepalive_interval,
             ping_timeout: config.grpc_keepalive_timeout,
