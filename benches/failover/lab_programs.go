@@ -86,7 +86,8 @@ func programKinds() (kinds []programKind) {
 	}
 	add("Sessions and locks", "lock-service", newService(lockService))
 	add("Sessions and locks", "election-service", newService(electionService))
-	add("Clients", "go-health-checks", newHealthChecker)
+	add("Go's client", "go-client", newGoClient(false))
+	add("Go's client", "go-health-checks", newGoClient(true))
 	add("Clients", "jetcd", newJetcd, "jetcd")
 	add("Clients", "etcd3gw", newEtcd3gw, "etcd3gw")
 	add("Clients", "quorate-commands", newCommands)

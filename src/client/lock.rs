@@ -131,7 +131,9 @@ async fn acquire(
                     lease,
                 });
             }
-            Err(Error::Status(status)) if rpc_error::is_unavailable(&status) => {
+            Err(Error::Status(status))
+                if rpc_error::is_unavailable(&status) || rpc_error::is_timeout(&status) =>
+            {
                 client.fail_over(&rpc_error::text(&status));
             }
             Err(error) => {

@@ -145,6 +145,11 @@ pub fn is_unavailable(status: &Status) -> bool {
     is_connection_error(status) || status.code() == Code::Unavailable
 }
 
+/// Whether the client, the server or a proxy has stopped waiting.
+pub(crate) fn is_timeout(status: &Status) -> bool {
+    matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled)
+}
+
 /// Whether the same request would be refused again.
 pub fn is_permanent(status: &Status) -> bool {
     matches!(

@@ -204,6 +204,8 @@ pub(crate) fn outcome(status: &Status) -> Outcome {
         | Code::Unauthenticated => Outcome::Refused(text),
         // Refused by a limit before it was proposed.
         Code::Unknown if text == "etcdserver: too many requests" => Outcome::Failed(text),
+        // Go's client repeats a write after this code.
+        Code::DeadlineExceeded => Outcome::Failed(text),
         _ => Outcome::Unknown(text),
     }
 }

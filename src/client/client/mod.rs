@@ -34,7 +34,7 @@ use crate::{
     error::Error,
     login::Login,
     options::Options,
-    rpc_error::{self, NO_LEADER},
+    rpc_error::{self, NO_LEADER, is_timeout},
 };
 
 /// Attempts of a request in quick succession. Further ones follow until its time has passed.
@@ -403,10 +403,6 @@ fn failure_text(status: &Status) -> String {
     } else {
         text
     }
-}
-
-fn is_timeout(status: &Status) -> bool {
-    matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled)
 }
 
 #[cfg(test)]

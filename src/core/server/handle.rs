@@ -289,7 +289,17 @@ impl ServerHandle {
             self.metrics.proposals_failed.inc();
             self.node.abandon(id);
         });
-        let delivered = match writer.unless_gone(&mut delivery).await {
+        let waiting = async {
+            let status = self.node.status();
+            match writer.refuse_after {
+                // The future is boxed, so that it does not enlarge the future of every write.
+                Some(limit) if status.leader == 0 || status.is_cut_off => {
+                    Box::pin(self.withdraw_when_cut_off(id, limit, &mut delivery)).await
+                }
+                _ => (&mut delivery).await,
+            }
+        };
+        let delivered = match writer.unless_gone(waiting).await {
             Some(delivered) => delivered,
             None => {
                 // The caller still needs the outcome, for example for the audit log.
@@ -311,7 +321,32 @@ impl ServerHandle {
             // This disarms the guard.
             ScopeGuard::into_inner(on_failure);
         }
-        outcome
+        match outcome {
+            Err(Unavailable::NotProposed) if writer.refuse_after.is_some() => {
+                Err(Unavailable::Withdrawn)
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// Waits for `delivery`. After `limit`, the proposal is withdrawn if this member is cut off.
+    async fn withdraw_when_cut_off<T>(
+        &self,
+        id: u64,
+        limit: Duration,
+        mut delivery: impl Future<Output = T> + Unpin,
+    ) -> T {
+        let mut cut_off = self.node.cut_off();
+        let is_due = async {
+            self.clock.sleep(limit).await;
+            cut_off.wait_for(|is_cut_off| *is_cut_off).await.is_ok()
+        };
+        tokio::select! {
+            biased;
+            delivered = &mut delivery => return delivered,
+            true = is_due => self.node.withdraw(id),
+        }
+        delivery.await
     }
 
     pub(super) fn reply_memory(&self, writer: Writer<'_>) -> ReplyMemory {

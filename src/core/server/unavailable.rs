@@ -13,6 +13,12 @@ pub enum Unavailable {
     /// This member is cut off. The request has no effect.
     #[error("no leader")]
     NoLeader,
+    /// No leader has taken the write in time, and it has no effect.
+    #[error("context deadline exceeded")]
+    NotProposed,
+    /// The same before the request timeout, for a client that repeats the write at another member.
+    #[error("no leader")]
+    Withdrawn,
     /// The request was never proposed, so nothing has changed.
     #[error("server stopped")]
     Stopped,

@@ -6,6 +6,7 @@ use quorate_proto::{
 };
 use tokio::{io::AsyncWriteExt, net::TcpStream};
 
+use super::cut_off::cut_off_first;
 use crate::common::{Clients, Cluster, Member, auth, http, put, range_all, wait_until};
 
 /// Regression: such a write was proposed to the next leader, and overwrote its client's later one.
@@ -42,7 +43,7 @@ async fn lose_writes(mut cluster: Cluster) {
         tokio::spawn(
             async move { tokio::join!(put(&mut leaves, "abandoned", ""), locks.lock(lock)) },
         );
-    let connection = put_over_http(&cluster.members[0]).await;
+    let connection = post(&cluster.members[0], "/v3/kv/put").await;
     wait_for_proposals(&cluster.members[0], 4).await;
     drop(connection);
     abandoned.abort();
@@ -63,11 +64,43 @@ async fn lose_writes(mut cluster: Cluster) {
     assert_eq!(revision, 3);
 }
 
-/// Sends a put over HTTP/1, and returns its connection.
-pub(super) async fn put_over_http(member: &Member) -> TcpStream {
+/// Regression: both were proposed when the member was back. A late unlock gave a lock two holders.
+#[tokio::test]
+async fn unlock_is_dropped_after_a_closed_connection_or_its_deadline() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let endpoint = cluster.members[0].endpoint();
+    let mut clients = Clients::to(&endpoint).await;
+    put(&mut clients, "http", "").await;
+    put(&mut clients, "grpc", "").await;
+    cut_off_first(&mut cluster).await;
+
+    let connection = post(&cluster.members[0], "/v3/lock/unlock").await;
+    wait_for_proposals(&cluster.members[0], 1).await;
+    drop(connection);
+    // Unlike tonic, this client does not cancel the call at its deadline.
+    let socket = TcpStream::connect(endpoint).await.unwrap();
+    let (mut calls, driver) = h2::client::handshake(socket).await.unwrap();
+    tokio::spawn(driver);
+    let request = ::http::Request::post("http://localhost/v3lockpb.Lock/Unlock")
+        .header("content-type", "application/grpc")
+        .header("grpc-timeout", "100m");
+    let (response, mut body) = calls
+        .send_request(request.body(()).unwrap(), false)
+        .unwrap();
+    body.send_data("\0\0\0\0\x06\n\x04grpc".into(), true)
+        .unwrap();
+    assert_eq!(response.await.unwrap().headers()["grpc-status"], "4");
+
+    cluster.members[1..].iter_mut().for_each(|it| it.resume());
+    put(&mut clients, "last", "").await;
+    assert_eq!(range_all(&mut clients).await.unwrap().count, 3);
+}
+
+/// Sends a request for the key "http" over HTTP/1, and returns its connection.
+pub(super) async fn post(member: &Member, path: &str) -> TcpStream {
     let body = r#"{"key": "aHR0cA=="}"#;
     let request = format!(
-        "POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n{body}",
+        "POST {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     );
     let mut connection = TcpStream::connect(member.endpoint()).await.unwrap();

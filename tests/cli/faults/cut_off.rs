@@ -14,7 +14,7 @@ use tonic_health::{
     pb::{HealthCheckRequest, health_client::HealthClient},
 };
 
-use super::abandoned::{put_over_http, wait_for_proposals};
+use super::abandoned::{post, wait_for_proposals};
 use crate::common::{Clients, Cluster, DEADLINE, auth, http, put, range_all, wait_until};
 
 const LEASE: i64 = 7;
@@ -57,13 +57,17 @@ async fn requests_wait_for_the_quorum_unless_their_client_moves_on() {
     let moving_on = async {
         let read = clients.kv.range(like_go(auth::range("key", ""))).await;
         assert_eq!(read.unwrap_err().message(), "etcdserver: no leader");
-        // "No leader" would end the renewals of a program that requires a leader.
+        let write = clients.kv.put(like_go(auth::put("refused"))).await;
+        let refusal = write.unwrap_err();
+        assert_eq!(refusal.code(), Code::DeadlineExceeded);
+        assert_eq!(refusal.message(), "etcdserver: no leader");
+        // Go's `KeepAliveOnce` gives up after any text of etcd.
         let mut request = like_go(());
         let metadata = request.metadata_mut();
         metadata.insert("hasleader", "true".parse().unwrap());
         assert_eq!(
             renew(clients.clone(), request).await.unwrap_err().message(),
-            "etcdserver: request timed out, possibly due to connection lost"
+            "quorate: this member cannot reach the leader"
         );
         cluster.members[1..].iter_mut().for_each(|it| it.resume());
     };
@@ -72,6 +76,19 @@ async fn requests_wait_for_the_quorum_unless_their_client_moves_on() {
     assert_eq!(ttl.unwrap(), TTL_SECS);
     assert_eq!([http_renewal, http_read, http_put], [200; 3]);
     wait_for_health(&clients, ServingStatus::Serving).await;
+    let refused = clients.kv.range(auth::range("refused", "")).await;
+    assert_eq!(refused.unwrap().into_inner().count, 0);
+}
+
+/// With this code of etcd 3.7.5, Go's client repeats the write at the next member.
+#[tokio::test]
+async fn write_that_no_leader_has_taken_ends_with_deadline_exceeded() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    cut_off_first(&mut cluster).await;
+    let mut clients = Clients::to(&cluster.members[0].endpoint()).await;
+    let failed = clients.kv.put(auth::put("key")).await.unwrap_err();
+    assert_eq!(failed.code(), Code::DeadlineExceeded, "{failed}");
+    assert_eq!(failed.message(), "context deadline exceeded");
 }
 
 /// Regression: after a second, a token that this member could not know yet was called invalid.
@@ -104,7 +121,7 @@ async fn stopping_member_lets_a_slow_write_finish() {
 async fn stopping_member_closes_an_http_connection_without_an_error() {
     let mut cluster = Cluster::start(3, &[]).await;
     cut_off_first(&mut cluster).await;
-    let mut connection = put_over_http(&cluster.members[0]).await;
+    let mut connection = post(&cluster.members[0], "/v3/kv/put").await;
     wait_for_proposals(&cluster.members[0], 1).await;
     cluster.members[0].terminate().await;
     let mut response = String::new();
@@ -138,7 +155,7 @@ async fn our_client_waits_for_a_lock_elsewhere_if_its_member_freezes() {
 }
 
 /// Freezes the other members, and waits until the first has noticed that it is cut off.
-async fn cut_off_first(cluster: &mut Cluster) {
+pub(super) async fn cut_off_first(cluster: &mut Cluster) {
     cluster.members[1..].iter_mut().for_each(|it| it.pause());
     let clients = Clients::to(&cluster.members[0].endpoint()).await;
     wait_for_health(&clients, ServingStatus::NotServing).await;

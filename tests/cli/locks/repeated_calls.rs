@@ -3,8 +3,8 @@
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
-        AuthRoleRevokePermissionRequest, AuthUserChangePasswordRequest, LeaseGrantRequest,
-        LeaseRevokeRequest,
+        AlarmRequest, AlarmType, AuthRoleRevokePermissionRequest, AuthUserChangePasswordRequest,
+        LeaseGrantRequest, LeaseRevokeRequest, alarm_request::AlarmAction,
     },
     v3electionpb::{CampaignRequest, election_client::ElectionClient},
     v3lockpb::{LockRequest, lock_client::LockClient},
@@ -42,17 +42,32 @@ async fn late_clean_up_spares_the_key_with_which_a_later_call_has_won() {
     }
 }
 
-/// Regression: the later call failed with "session is expired", although its lease lived.
+/// Its client may have given it up unnoticed, and a new key would then hold the lock for no one.
 #[tokio::test]
-async fn later_call_joins_again_if_a_clean_up_deletes_its_key() {
+async fn repeated_call_does_not_bring_a_deleted_key_back() {
     for service in [Service::Lock, Service::Election] {
         let (mut cluster, mut clients, repeated) = repeat_at_another_member(service).await;
         cluster.members[0].resume();
         wait_for_queue(&mut clients, "", &["job/1"]).await;
         revoke(&mut clients, "", HOLDER).await;
-        outcome(repeated).await.unwrap();
-        assert_eq!(queue(&mut clients, "").await, ["job/2"]);
+        let failed = outcome(repeated).await.unwrap_err();
+        assert!(failed.message().ends_with("session is expired"), "{failed}");
+        assert_eq!(queue(&mut clients, "").await, [""; 0]);
     }
+}
+
+/// Regression: the call wrote its key only at its turn, failed, and left the key as the holder.
+#[tokio::test]
+async fn repeated_call_wins_while_space_is_exhausted() {
+    let (_cluster, mut clients, repeated) = repeat_at_another_member(Service::Lock).await;
+    let alarm = AlarmRequest {
+        action: AlarmAction::Activate.into(),
+        member_id: 1,
+        alarm: AlarmType::Nospace.into(),
+    };
+    clients.maintenance.alarm(alarm).await.unwrap();
+    revoke(&mut clients, "", HOLDER).await;
+    outcome(repeated).await.unwrap();
 }
 
 /// Regression: the call failed at its turn, and its key stayed as the holder.
@@ -109,9 +124,12 @@ async fn repeat_at_another_member(service: Service) -> (Cluster, Clients, Call) 
     cluster.members[0].pause();
     first.abort();
 
-    let applied = applied_index(&mut clients).await;
     let repeated = call(service, &clients, "", WAITER);
-    wait_for_entry_after(&mut clients, applied).await;
+    wait_until("the repeated call has written the key", async || {
+        let found = clients.kv.range(auth::range("job/2", "")).await.unwrap();
+        found.into_inner().kvs[0].version == 2
+    })
+    .await;
     (cluster, clients, repeated)
 }
 

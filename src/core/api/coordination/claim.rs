@@ -7,15 +7,19 @@
 //! | condition | why no other call has won |
 //! |---|---|
 //! | An older key exists in the queue. | A call wins only when all older keys are gone. |
-//! | This call has created the key, and its version is still 1. | Any other call writes the key again before it wins. |
+//! | This call has created the key, and its version is still 1. | Any other call writes the key again when it finds it. |
 //!
-//! A call that has found its key may therefore lose it while it waits. It then joins again.
+//! A call that has found its key may still lose it while it waits. It then fails, as in etcd. It
+//! must not join again, because its client may have released the key on purpose.
 
 use std::{collections::VecDeque, time::Duration};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use quorate_proto::etcdserverpb::ResponseHeader;
+use quorate_proto::{
+    etcdserverpb::{ResponseHeader, TxnRequest},
+    mvccpb::KeyValue,
+};
 use tonic::{Code, Status};
 
 use super::{
@@ -152,62 +156,44 @@ impl Call {
 
     /// Joins the queue and waits to be the first. Returns `None` if the client has gone.
     async fn win(&mut self, responder: &mut Responder<Won>) -> Option<Result<Won, Status>> {
-        let mut has_lost_key = false;
-        loop {
-            // This runs to its end even if the client goes, because it may create the key.
-            let value = self.claim.value.clone().unwrap_or_default();
-            let place = match queue::join(&self.client, &self.entry, value).await {
-                Ok(place) => place,
-                Err(status) if has_lost_key && is_lease_gone(&status) => {
-                    return Some(Err(self.session_expired()));
-                }
-                Err(status) => return Some(Err(status)),
-            };
-            let is_creator = place.found.is_none();
-            if !is_creator && !responder.has_client() {
-                // The key belongs to another call, which is probably the repetition of this one.
-                return None;
-            }
-            self.place = Some(place.clone());
-            match responder.unless_gone(self.wait_for_turn(&place)).await? {
-                Ok(Some(won)) => return Some(Ok(won)),
-                Ok(None) if is_creator => return Some(Err(self.session_expired())),
-                Ok(None) => has_lost_key = true,
-                Err(status) => return Some(Err(status)),
-            }
-            self.place = None;
+        // This runs to its end even if the client goes, because it may create the key.
+        let value = self.claim.value.clone().unwrap_or_default();
+        let place = match queue::join(&self.client, &self.entry, value).await {
+            Ok(place) => place,
+            Err(status) => return Some(Err(status)),
+        };
+        if place.found.is_some() && !responder.has_client() {
+            // The key belongs to another call, which is probably the repetition of this one.
+            return None;
         }
+        self.place = Some(place.clone());
+        let won = responder.unless_gone(self.wait_for_turn(&place)).await?;
+        Some(won.and_then(|won| won.ok_or_else(|| self.session_expired())))
+    }
+
+    /// Returns the write that a call needs for a key which it has found, if it needs one.
+    fn take_over(&self, found: &KeyValue) -> Option<TxnRequest> {
+        let (key, revision) = (self.entry.key.clone(), found.create_revision);
+        if let Some(value) = self.claim.value.clone().filter(|it| *it != found.value) {
+            return Some(proclaim(key, revision, value, self.entry.lease));
+        }
+        let is_settled = self.client.local.settled().0.lock().contains(&revision);
+        let creator_may_clean_up = found.version == 1 && !is_settled;
+        creator_may_clean_up.then(|| rewrite(key, revision))
     }
 
     /// Waits until the key is the first, and no clean-up can delete it. Returns `None` if it was
     /// deleted.
     async fn wait_for_turn(&self, place: &Place) -> Result<Option<Won>, Status> {
         let Self { client, entry, .. } = self;
-        if let (Some(found), Some(value)) = (&place.found, &self.claim.value)
-            && found.value != *value
+        if let Some(write) = place.found.as_ref().and_then(|it| self.take_over(it))
+            && !client.txn(write).await?.succeeded
         {
-            let update = proclaim(
-                entry.key.clone(),
-                place.revision,
-                value.clone(),
-                entry.lease,
-            );
-            if !client.txn(update).await?.succeeded {
-                return Ok(None);
-            }
+            return Ok(None);
         }
-        let Some((header, version)) = queue::wait_until_first(client, entry, place).await? else {
+        let Some(header) = queue::wait_until_first(client, entry, place).await? else {
             return Ok(None);
         };
-        let creator_may_clean_up = place.found.is_some()
-            && version == 1
-            && !client.local.settled().0.lock().contains(&place.revision);
-        if creator_may_clean_up {
-            let written = client.txn(rewrite(entry.key.clone(), place.revision));
-            if !written.await?.succeeded {
-                return Ok(None);
-            }
-        }
         Ok(Some(Won {
             key: entry.key.clone(),
             lease: entry.lease,

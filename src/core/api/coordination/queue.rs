@@ -48,8 +48,8 @@ pub(crate) async fn join(
     })
 }
 
-/// Waits until the key is the first in its queue. Returns a header of that moment and the version
-/// of the key, or `None` if the key was deleted. May be cancelled at any time.
+/// Waits until the key is the first in its queue. Returns a header of that moment, or `None` if
+/// the key was deleted. May be cancelled at any time.
 ///
 /// # Errors
 /// Those of a range, "lost watcher" if the caller may not watch, and [`ApiError::Stopped`].
@@ -57,14 +57,18 @@ pub(crate) async fn wait_until_first(
     client: &CallerClient,
     entry: &QueueEntry,
     place: &Place,
-) -> Result<Option<(ResponseHeader, i64)>, Status> {
+) -> Result<Option<ResponseHeader>, Status> {
     let is_own = |kv: &KeyValue| kv.key == entry.key && kv.create_revision == place.revision;
-    if let Some(own) = local_holder(client, &entry.queue).await?.filter(is_own) {
-        return Ok(Some((place.header, own.version)));
+    if local_holder(client, &entry.queue)
+        .await?
+        .as_ref()
+        .is_some_and(is_own)
+    {
+        return Ok(Some(place.header));
     }
     wait_for_predecessors(client, &entry.queue, place.revision).await?;
     let own = client.first_key(get(entry.key.clone())).await?;
-    Ok(own.kv.filter(is_own).map(|kv| (own.header, kv.version)))
+    Ok(own.kv.filter(is_own).map(|_| own.header))
 }
 
 /// Deletes the key, unless another call may have won with it: see [`claim`](super::claim).

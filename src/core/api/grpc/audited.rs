@@ -216,7 +216,11 @@ fn verdict_of(reply: &Reply) -> Cow<'static, str> {
 fn unknown_outcome(unavailable: Unavailable) -> Cow<'static, str> {
     let text = ApiError::from(unavailable).code_and_text().1;
     match unavailable {
-        Unavailable::TooLarge | Unavailable::TooManyRequests | Unavailable::Stopped => text.into(),
+        Unavailable::TooLarge
+        | Unavailable::TooManyRequests
+        | Unavailable::NotProposed
+        | Unavailable::Withdrawn
+        | Unavailable::Stopped => text.into(),
         _ => format!("unknown: {text}").into(),
     }
 }

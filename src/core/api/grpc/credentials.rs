@@ -40,7 +40,7 @@ const GATEWAY_METADATA: &str = "grpcgateway-accept";
 /// Metadata that etcd's Go client and ours send with each call. Source: etcd 3.7,
 /// `client/v3/ctx.go`.
 const VERSION_METADATA: &str = "client-api-version";
-/// A member that is cut off refuses a read after this fraction of the time that its client has
+/// A member that is cut off refuses a request after this fraction of the time that its client has
 /// left. Go's client makes 100 attempts, which then last until its deadline.
 const REFUSAL_DIVISOR: u32 = 20;
 
@@ -53,7 +53,7 @@ pub struct RequestCredentials {
     certificate_name: Option<Arc<str>>,
     from_gateway: bool,
     timeout: Option<Duration>,
-    /// Whether the client repeats reads and renewals at another member after `Unavailable`.
+    /// See [`Self::moves_on`].
     moves_on: bool,
     /// See [`Writer::client_gone`].
     client_gone: Option<CancellationToken>,
@@ -96,8 +96,10 @@ impl RequestCredentials {
     /// The credentials of a stream. They are always kept, since authentication may be turned on
     /// before the stream ends.
     pub fn of_stream(headers: &HeaderMap, extensions: &Extensions) -> Self {
+        let connection: Option<Arc<ConnectionInfo>> = extensions.get().cloned();
         Self {
-            connection: extensions.get().cloned(),
+            client_gone: connection.as_ref().and_then(|it| it.input_ended.clone()),
+            connection,
             ..Self::read(headers, extensions.get())
         }
     }
@@ -155,7 +157,17 @@ impl RequestCredentials {
         }
     }
 
-    /// Whether the client repeats a read or a renewal at another member after `Unavailable`.
+    /// Runs work that precedes a write. A long wait there must not let the write arrive after later
+    /// ones of its client.
+    ///
+    /// # Errors
+    /// `Cancelled` if the work still waits when the client has gone.
+    pub(crate) async fn unless_gone<T>(&self, work: impl Future<Output = T>) -> Result<T, Status> {
+        let done = self.writer().unless_gone(work).await;
+        done.ok_or_else(|| Status::cancelled("context canceled"))
+    }
+
+    /// Whether the client repeats a refused request at another member.
     ///
     /// Only such a client gains from an early error. Others pass it on to their program, or move
     /// only after a timeout, as Patroni does.
@@ -163,8 +175,8 @@ impl RequestCredentials {
         self.moves_on
     }
 
-    /// Returns the time after which a member that is cut off refuses a `Range`, if it does.
-    pub(crate) fn refuse_read_after(&self) -> Option<Duration> {
+    /// Returns the time after which a member that is cut off refuses a `Range` or a write, if it does.
+    pub(crate) fn refuse_after(&self) -> Option<Duration> {
         let timeout = self.timeout.filter(|_| self.moves_on)?;
         Some(timeout / REFUSAL_DIVISOR)
     }
@@ -185,7 +197,7 @@ impl RequestCredentials {
         let author = match &self.verified {
             Some(author) => Author::clone(author),
             None if !server.state.auth.is_enabled() => Author::default(),
-            None => identify(server, credentials).await?,
+            None => self.unless_gone(identify(server, credentials)).await??,
         };
         Ok(Caller {
             author,
@@ -271,6 +283,7 @@ impl RequestCredentials {
             memory: self.usage().map(|usage| &usage.memory),
             is_charged: self.message.is_some(),
             timeout: self.timeout,
+            refuse_after: self.refuse_after(),
             client_gone: self.client_gone.as_ref(),
             reserved_bytes: self.reserved_bytes,
         }

@@ -84,6 +84,8 @@ pub enum ApiError {
     TooManyDamaged,
     SharedTtl,
     EtcdMode,
+    NotProposed,
+    Withdrawn,
     Quota(PrefixQuotaRefusal),
 }
 
@@ -225,6 +227,10 @@ impl ApiError {
             Self::TooManyRequests => (Unknown, "etcdserver: too many requests"),
             Self::NoLeader => (Unavailable, "etcdserver: no leader"),
             Self::NotLeader => (FailedPrecondition, "etcdserver: not leader"),
+            // Go's client repeats even a write after this code, so it must have had no effect.
+            // Source: etcd 3.7, `client/v3/retry_interceptor.go`.
+            Self::NotProposed => (Code::DeadlineExceeded, "context deadline exceeded"),
+            Self::Withdrawn => (Code::DeadlineExceeded, "etcdserver: no leader"),
             Self::LeaderChanged => (Unavailable, "etcdserver: leader changed"),
             Self::Stopped => (Unavailable, "etcdserver: server stopped"),
             // etcd returns "server stopped" here too. Its clients cannot tell whether a write was
@@ -452,6 +458,8 @@ impl From<Unavailable> for ApiError {
             Unavailable::TooManyRequests => Self::TooManyRequests,
             Unavailable::LeaderChanged => Self::LeaderChanged,
             Unavailable::NoLeader => Self::NoLeader,
+            Unavailable::NotProposed => Self::NotProposed,
+            Unavailable::Withdrawn => Self::Withdrawn,
             Unavailable::Stopped => Self::Stopped,
             Unavailable::StoppedInProgress => Self::StoppedInProgress,
             Unavailable::Timeout => Self::Timeout,

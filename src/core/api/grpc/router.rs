@@ -4,6 +4,7 @@ use std::{
     convert::Infallible,
     future::{Future, ready},
     task::{Context, Poll},
+    time::Duration,
 };
 
 use futures_util::TryFutureExt;
@@ -57,6 +58,10 @@ use crate::{
     server::ServerHandle,
 };
 
+/// A call outlives its deadline by this time, in which its client normally cancels it. Go's client
+/// would repeat a write whose `DeadlineExceeded` came before its own deadline.
+const CANCEL_TIME: Duration = Duration::from_millis(50);
+
 /// All services of the client port.
 #[derive(Clone)]
 pub(crate) struct GrpcRouter {
@@ -87,6 +92,20 @@ impl Service<Request<RequestBody>> for GrpcRouter {
         if take_gzip_header(request.headers_mut()) {
             request = request.map(|body| body.decompressed(self.server.limits.message_bytes_max()));
         }
+        // A read does no harm after its deadline, and saves the timer.
+        let is_range = request.uri().path() == "/etcdserverpb.KV/Range";
+        let timeout = request.body().timeout.filter(|_| !is_range);
+        let answer = self.route(request);
+        match timeout {
+            Some(timeout) => until_deadline(answer, timeout),
+            None => answer,
+        }
+    }
+}
+
+impl GrpcRouter {
+    /// Passes a call to its service.
+    fn route(&mut self, mut request: Request<RequestBody>) -> HttpFuture {
         let path = request.uri().path();
         if self.server.is_learner() && !may_serve_as_learner(path) {
             let status = older_versions::not_for_learner(&self.server);
@@ -129,6 +148,17 @@ impl Service<Request<RequestBody>> for GrpcRouter {
         let Some(loss) = loss else { return answer };
         Box::pin(async move { Ok(loss.end_on_loss(answer.await?)) })
     }
+}
+
+/// Drops a call after its client's timeout. The client's cancellation may be lost in a partition,
+/// and a write must not be proposed after that.
+fn until_deadline(answer: HttpFuture, timeout: Duration) -> HttpFuture {
+    Box::pin(async move {
+        match tokio::time::timeout(timeout.saturating_add(CANCEL_TIME), answer).await {
+            Ok(response) => response,
+            Err(_) => refuse(Status::deadline_exceeded("context deadline exceeded")).await,
+        }
+    })
 }
 
 /// Passes a call of the KV service to the handler of its method.

@@ -46,7 +46,7 @@ pub(crate) async fn range(
             return Err(older_versions::not_for_learner(&server));
         }
         server
-            .linearizable_or_refused(credentials.refuse_read_after())
+            .linearizable_or_refused(credentials.refuse_after())
             .await?;
     }
     admit_short_read(&server, &credentials).await?;

@@ -92,7 +92,8 @@ pub(super) async fn try_ranges(
     let on_thread = server.clone();
     let request = request.clone();
     let long = move || reserve(&on_thread, &request, full);
-    let reserved = run_in_turn(server, credentials.memory(server), work, long).await?;
+    let trial = run_in_turn(server, credentials.memory(server), work, long);
+    let reserved = credentials.unless_gone(trial).await??;
     reserved.map(Some).ok_or_else(too_many_keys)
 }
 

@@ -296,8 +296,10 @@ impl LeaseService {
             let status = self.server.node.status();
             let is_cut_off = status.leader == 0 && status.is_cut_off;
             if fails_early && (is_cut_off || self.connects_to_no_voter()) {
-                // After "no leader", Go's client would end the renewals that require a leader.
-                return Err(ApiError::TimeoutConnectionLost.into());
+                // After a text of etcd, Go's client would end some kinds of renewals.
+                return Err(Status::unavailable(
+                    "quorate: this member cannot reach the leader",
+                ));
             }
             if self.server.clock.now() >= deadline {
                 let error = if status.leader == 0 {

@@ -82,9 +82,9 @@ struct Link {
     peer_usable_bytes: Option<u64>,
     /// When the peer's last ping arrived.
     pinged_at: u64,
-    /// For how long its pings have arrived, while ours had no response and no relay was found.
+    /// For how long its pings have arrived, while ours had no response.
     one_way_ticks: u64,
-    /// Recent times at which the link became one-way.
+    /// Recent times at which the link ceased to be one-way, other than through a relay.
     one_way_count: u32,
     /// Whether only the connections that the peer makes work.
     is_one_way: bool,
@@ -279,21 +279,20 @@ impl Link {
 
     /// Finds out whether the link is one-way. A relay is better, so it gets the time to be found.
     fn check_direction(&mut self, now: u64) {
-        if self.has_worked_for(FORGET_TICKS, now) {
+        if self.has_worked_for(FORGET_TICKS, now) || self.one_way_ticks >= FORGET_TICKS {
             self.one_way_count = 0;
         }
         let is_recent = |tick| now < tick + SILENCE_TICKS;
-        if is_recent(self.heard_at) || !is_recent(self.pinged_at) || self.relay.is_some() {
+        if is_recent(self.heard_at) || !is_recent(self.pinged_at) {
             self.one_way_ticks = 0;
-            self.is_one_way = false;
-        } else if !self.is_one_way {
+            self.one_way_count += u32::from(self.is_one_way);
+        } else {
+            // This also counts during a detour, so that the loss of its relay costs no further wait.
             self.one_way_ticks += 1;
-            // Like a change of route, this repeats the entries in flight. So the wait doubles too.
-            if self.one_way_ticks > doubled(self.patience(), self.one_way_count) {
-                self.is_one_way = true;
-                self.one_way_count += 1;
-            }
         }
+        // Like a change of route, this repeats the entries in flight. So the wait doubles too.
+        let wait = doubled(self.patience(), self.one_way_count);
+        self.is_one_way = self.relay.is_none() && self.one_way_ticks > wait;
     }
 
     fn tick(&mut self, now: u64) {

@@ -75,10 +75,14 @@ impl StreamingService<Bytes> for Method {
             metadata.remove(name);
         }
         let proxy = Arc::clone(&self.proxy);
-        let call = Call {
+        let mut call = Call {
             path: self.path.clone(),
             metadata,
         };
+        // Other calls wait for a leader. Source: etcd 3.7, `server/proxy/grpcproxy`.
+        if !matches!(call.method(), "Watch" | "LeaseKeepAlive") {
+            call.metadata.remove("hasleader");
+        }
         Box::pin(async move {
             let began = Instant::now();
             let responses = forward(&proxy, &call, requests).await;

@@ -61,6 +61,8 @@ pub(crate) struct Writer<'a> {
     pub is_charged: bool,
     /// How long the client waits for the response, if it has announced that.
     pub timeout: Option<Duration>,
+    /// The time after which a member that is cut off gives the write back, if it does.
+    pub refuse_after: Option<Duration>,
     /// Cancelled when the client has gone, if the write's future is not dropped then.
     pub client_gone: Option<&'a CancellationToken>,
     /// The bytes that are charged in advance for the lists in the reply.

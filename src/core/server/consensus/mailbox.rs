@@ -58,6 +58,8 @@ pub(crate) struct Inbox {
     pub changes: Vec<ProposedChange>,
     /// The ids of proposals whose clients have gone. Each request adds at most one.
     pub abandoned: BTreeSet<u64>,
+    /// The ids of proposals that should wait no longer for a leader. Each request adds at most one.
+    pub withdrawn: BTreeSet<u64>,
     pub messages: Vec<wire::Message>,
     appends: Load,
     /// Messages with proposals that followers have forwarded.
@@ -133,6 +135,7 @@ impl Inbox {
         self.proposals.clear();
         self.changes.clear();
         self.abandoned.clear();
+        self.withdrawn.clear();
         self.messages.clear();
         self.reads.clear();
         self.controls.clear();
@@ -147,8 +150,10 @@ impl Inbox {
 
     /// Whether an item waits for which the loop must make a turn.
     fn wants_attention(&self, wake_on: WakeOn) -> bool {
-        let has_proposals =
-            !self.proposals.is_empty() || !self.changes.is_empty() || !self.abandoned.is_empty();
+        let has_proposals = !self.proposals.is_empty()
+            || !self.changes.is_empty()
+            || !self.abandoned.is_empty()
+            || !self.withdrawn.is_empty();
         let has_controls =
             !self.controls.is_empty() || !self.stopped.is_empty() || self.stop.is_some();
         let has_reads = wake_on.reads && !self.reads.is_empty();
@@ -234,6 +239,14 @@ impl Mailbox {
         // A loop that has stopped proposes nothing.
         let _ = self.put(|inbox| {
             inbox.abandoned.insert(id);
+            Ok(())
+        });
+    }
+
+    pub(crate) fn withdraw(&self, id: u64) {
+        // A loop that has stopped has dropped all proposals.
+        let _ = self.put(|inbox| {
+            inbox.withdrawn.insert(id);
             Ok(())
         });
     }

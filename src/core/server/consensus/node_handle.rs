@@ -155,6 +155,11 @@ impl NodeHandle {
         self.mailbox.abandon(id);
     }
 
+    /// Drops this proposal or change if it still waits for a leader.
+    pub(crate) fn withdraw(&self, id: u64) {
+        self.mailbox.withdraw(id);
+    }
+
     /// Returns how much of the log each member has. `None` if this member does not lead or is
     /// stopping.
     pub(crate) async fn followers(&self) -> Option<Followers> {

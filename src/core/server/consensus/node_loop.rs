@@ -309,6 +309,9 @@ impl NodeLoop {
         if !inbox.abandoned.is_empty() {
             self.drop_abandoned(&inbox.abandoned);
         }
+        if !inbox.withdrawn.is_empty() {
+            self.drop_queued(&inbox.withdrawn);
+        }
         self.reads.take(&mut inbox.reads);
         let stop = inbox.stop;
         inbox.clear();

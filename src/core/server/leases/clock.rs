@@ -24,6 +24,10 @@ const WAITING_THREADS_MAX: usize = 16;
 /// A new leader gives each lease its full TTL and this many election timeouts. etcd 3.7 adds one
 /// (`server/lease/lessor.go`), but it needs another one to replace a leader whose process has ended.
 const GRACE_ELECTIONS: u32 = 2;
+/// From this number of leases on, a new leader lets only [`EXPIRIES_PER_SECOND`] end in each second.
+/// Source: etcd 3.7, `server/lease/lessor.go`.
+const SPREAD_FROM: usize = 1000;
+const EXPIRIES_PER_SECOND: usize = 750;
 
 /// The result of a renewal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -140,11 +144,12 @@ impl LeaseClock {
             Some(leading) if leading.term <= term => {
                 let lessor = self.lessor.read();
                 let start = at + self.grace;
-                inner.deadlines.replace_all(
-                    lessor
-                        .iter()
-                        .map(|(id, lease)| (id, start + seconds(lease.seconds_left()))),
-                );
+                let deadlines = lessor
+                    .iter()
+                    .map(|(id, lease)| (id, start + seconds(lease.seconds_left())));
+                inner
+                    .deadlines
+                    .replace_all(spread(deadlines.collect()).into_iter());
                 inner.leading = Some(Leading {
                     has_deadlines: true,
                     ..leading
@@ -271,6 +276,18 @@ impl LeaseClock {
             inner.outdated.extend(ids);
         }
     }
+}
+
+/// Postpones deadlines that lie close together. Their clients need time to reach the new leader.
+fn spread(mut deadlines: Vec<(i64, Duration)>) -> Vec<(i64, Duration)> {
+    if deadlines.len() >= SPREAD_FROM {
+        deadlines.sort_unstable_by_key(|&(id, deadline)| (deadline, id));
+        for at in EXPIRIES_PER_SECOND..deadlines.len() {
+            let earliest = deadlines[at - EXPIRIES_PER_SECOND].1 + seconds(1);
+            deadlines[at].1 = deadlines[at].1.max(earliest);
+        }
+    }
+    deadlines
 }
 
 /// Updates the deadlines for the grants, revocations and checkpoints that were applied at `at`.

@@ -216,6 +216,18 @@ fn link_without_a_relay_is_one_way_while_only_the_pings_of_the_peer_arrive() {
     assert_eq!(network.0[0].detours(), []);
 }
 
+/// Regression: each loss of the relay doubled the pause of a healthy quorum.
+#[test]
+fn one_way_link_is_used_at_once_whenever_its_relay_falls_silent() {
+    let mut network = Network::healthy(3);
+    for _ in 0..5 {
+        network.run_one_way(50, &[(0, 1)]);
+        assert_eq!(network.route(), Some(2));
+        network.run_one_way(3, &[(0, 1), (0, 2), (2, 0), (1, 2), (2, 1)]);
+        assert!(network.0[0].is_one_way(1));
+    }
+}
+
 /// Regression: such a leader stayed, and the leases that were renewed at its followers expired.
 #[test]
 fn member_is_unreachable_only_if_no_peer_can_connect_and_one_responds() {

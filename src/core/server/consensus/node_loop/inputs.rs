@@ -145,7 +145,9 @@ impl NodeLoop {
     /// Queues new proposals and membership changes, and offers them to the node. Those that do not
     /// fit into their queue are refused.
     pub(super) fn take_proposals(&mut self, inbox: &mut Inbox, now: Instant) {
-        let deadline = now + self.options.request_timeout;
+        // This comes before the request's own deadline, whose error leaves the outcome open.
+        let limit = self.options.request_timeout;
+        let deadline = now + limit.saturating_sub(self.options.tick * 2);
         for (id, data) in inbox.proposal_ids.drain(..).zip(inbox.proposals.drain(..)) {
             if !self.queued_proposals.push(deadline, id, data) {
                 (self.wiring.dropped)(id, Unavailable::TooManyRequests);

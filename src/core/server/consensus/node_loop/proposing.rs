@@ -142,9 +142,14 @@ impl NodeLoop {
     /// elsewhere, and a late copy of this one would overwrite that.
     pub(super) fn drop_abandoned(&mut self, ids: &BTreeSet<u64>) {
         self.in_flight.abandon(ids);
+        self.drop_queued(ids);
+    }
+
+    /// Drops those of `ids` that wait for a leader. No leader has a copy that can be committed.
+    pub(super) fn drop_queued(&mut self, ids: &BTreeSet<u64>) {
         let proposals = self.queued_proposals.remove(ids);
         for id in proposals.into_iter().chain(self.queued_changes.remove(ids)) {
-            (self.wiring.dropped)(id, Unavailable::Timeout);
+            (self.wiring.dropped)(id, Unavailable::NotProposed);
         }
     }
 }

@@ -29,7 +29,7 @@ impl NodeLoop {
         let expired_proposals = self.queued_proposals.expire(now);
         let expired_changes = self.queued_changes.expire(now);
         for id in expired_proposals.into_iter().chain(expired_changes) {
-            (self.wiring.dropped)(id, Unavailable::Timeout);
+            (self.wiring.dropped)(id, Unavailable::NotProposed);
         }
         self.tick_proposals(now);
         next

@@ -110,6 +110,18 @@ fn delayed_renewal_neither_shortens_nor_revives_a_lease() {
     assert_eq!(world.renew(1, 18.0), Renewal::Expired);
 }
 
+/// Regression: all ended in the same second, up to minutes earlier than in etcd.
+#[test]
+fn new_leader_spreads_the_ends_of_many_leases() {
+    let world = World::new();
+    (1..=1600).for_each(|id| world.grant(id, 10, 0.0));
+    world.clock.leadership(4, true);
+    world.clock.applied(4, &[], world.at(0.0));
+    let renew = |ids: &[i64], secs| world.clock.renew(4, ids, world.at(secs)).unwrap();
+    assert_eq!(renew(&[750, 751], 12.5), [Renewal::Expired, renewed(10)]);
+    assert_eq!(renew(&[1500, 1501], 13.5), [Renewal::Expired, renewed(10)]);
+}
+
 #[test]
 fn new_leader_grants_the_full_ttl_and_two_election_timeouts() {
     let world = World::new();
