@@ -128,8 +128,14 @@ async fn run_quorate_link(
     loop {
         on_connected(peer, stream, &dialled, inbound);
         let connected = tokio::select! {
-            reason = serve_stream(peer, stream, &dialled, &mut responses, inbound) => return reason,
-            () = peer.became_one_way.notified() => return "the peer does not respond".to_owned(),
+            reason = serve_stream(peer, stream, &dialled, &mut responses, inbound) => {
+                // After an outage, TCP would repeat the other link's data only seconds later.
+                if stream == Route::Control {
+                    peer.seems_dead.notify_waiters();
+                }
+                return reason;
+            }
+            () = peer.seems_dead.notified() => return "the peer does not respond".to_owned(),
             connected = connect_over_next_route(peer, stream, dialled.via) => connected,
         };
         dialled = match connected {

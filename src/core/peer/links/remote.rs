@@ -54,8 +54,8 @@ pub(crate) struct Peer {
     relay: watch::Sender<Option<Relay>>,
     is_rejected: AtomicBool,
     is_one_way: AtomicBool,
-    /// Notified when it is found that only the peer's connections work.
-    pub(super) became_one_way: Notify,
+    /// Notified when the links should close their connections, although those have not failed yet.
+    pub(super) seems_dead: Notify,
     /// The server version that the peer last reported.
     pub version: ArcSwapOption<String>,
     /// Set if the peer ran etcd when it last answered.
@@ -86,7 +86,7 @@ impl Peer {
             relay: watch::Sender::new(None),
             is_rejected: AtomicBool::new(false),
             is_one_way: AtomicBool::new(false),
-            became_one_way: Notify::new(),
+            seems_dead: Notify::new(),
             version: ArcSwapOption::empty(),
             etcd: ArcSwapOption::empty(),
             etcd_streams: Streams::default(),
@@ -128,7 +128,7 @@ impl Peer {
     pub(crate) fn set_one_way(&self, is_one_way: bool) {
         let was_one_way = self.is_one_way.swap(is_one_way, Ordering::Relaxed);
         if is_one_way && !was_one_way {
-            self.became_one_way.notify_waiters();
+            self.seems_dead.notify_waiters();
         }
     }
 
