@@ -4,7 +4,7 @@ use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
         AlarmRequest, AlarmType, AuthRoleRevokePermissionRequest, AuthUserChangePasswordRequest,
-        LeaseGrantRequest, LeaseRevokeRequest, alarm_request::AlarmAction,
+        DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, alarm_request::AlarmAction,
     },
     v3electionpb::{CampaignRequest, election_client::ElectionClient},
     v3lockpb::{LockRequest, lock_client::LockClient},
@@ -42,13 +42,30 @@ async fn late_clean_up_spares_the_key_with_which_a_later_call_has_won() {
     }
 }
 
+/// Regression: the later call failed with "session is expired", although its lease lived.
+#[tokio::test]
+async fn late_clean_up_leaves_the_place_in_the_queue_to_a_later_call() {
+    for service in [Service::Lock, Service::Election] {
+        let (mut cluster, mut clients, repeated) = repeat_at_another_member(service).await;
+        let applied = applied_index(&mut clients).await;
+        cluster.members[0].resume();
+        wait_for_entry_after(&mut clients, applied).await;
+        assert_eq!(queue(&mut clients, "").await, ["job/1", "job/2"]);
+        repeated.abort();
+        wait_for_queue(&mut clients, "", &["job/1"]).await;
+    }
+}
+
 /// Its client may have given it up unnoticed, and a new key would then hold the lock for no one.
 #[tokio::test]
 async fn repeated_call_does_not_bring_a_deleted_key_back() {
     for service in [Service::Lock, Service::Election] {
-        let (mut cluster, mut clients, repeated) = repeat_at_another_member(service).await;
-        cluster.members[0].resume();
-        wait_for_queue(&mut clients, "", &["job/1"]).await;
+        let (_cluster, mut clients, repeated) = repeat_at_another_member(service).await;
+        let release = DeleteRangeRequest {
+            key: "job/2".into(),
+            ..Default::default()
+        };
+        clients.kv.delete_range(release).await.unwrap();
         revoke(&mut clients, "", HOLDER).await;
         let failed = outcome(repeated).await.unwrap_err();
         assert!(failed.message().ends_with("session is expired"), "{failed}");

@@ -44,7 +44,7 @@ fn explicit_defaults_give_default_config() {
         .map(|flag| format!("--{}={}", flag.name, flag.default).into())
         .collect();
     let mut plan = plan(&Settings::from_args(&args).unwrap().0).unwrap();
-    assert_eq!(std::mem::take(&mut plan.server.command_line).len(), 129);
+    assert_eq!(std::mem::take(&mut plan.server.command_line).len(), 130);
     assert_eq!(
         format!("{:?}", plan.server),
         format!("{:?}", ServerConfig::default())

@@ -36,7 +36,7 @@ mod tests {
 
     #[test]
     fn flag_counts_match_etcd() {
-        assert_eq!(shown().count(), 113 + 16);
+        assert_eq!(shown().count(), 113 + 17);
         assert_eq!(IGNORED.len(), 15);
         assert_eq!(
             all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(),

@@ -1,25 +1,22 @@
 //! One call of `Lock` or `Campaign`, from its key to its response or its clean-up.
 //!
 //! A client that gives up a call repeats it with the same lease, perhaps at another member. Both
-//! calls then use the same key, and the clean-up of the first may be applied at any later time. So
-//! the clean-up deletes the key only under a condition that shows that no other call has won:
+//! calls then use the same key, and the clean-up of the first may be applied at any later time.
+//! Three rules ensure that it never deletes a key with which another call has won:
 //!
-//! | condition | why no other call has won |
-//! |---|---|
-//! | An older key exists in the queue. | A call wins only when all older keys are gone. |
-//! | This call has created the key, and its version is still 1. | Any other call writes the key again when it finds it. |
+//! 1. A call wins only if the last write of the key is its own. So it writes a key that it finds.
+//! 2. A clean-up deletes the key only if the last write is that of its own call.
+//! 3. That write must have created the key, or an older key must have existed at that time.
+//!    Otherwise an earlier call may have won already.
 //!
-//! A call that has found its key may still lose it while it waits. It then fails, as in etcd. It
-//! must not join again, because its client may have released the key on purpose.
+//! A call that loses its key while it waits fails, as in etcd. It must not join again, because its
+//! client may have released the key on purpose.
 
 use std::{collections::VecDeque, time::Duration};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use quorate_proto::{
-    etcdserverpb::{ResponseHeader, TxnRequest},
-    mvccpb::KeyValue,
-};
+use quorate_proto::etcdserverpb::ResponseHeader;
 use tonic::{Code, Status};
 
 use super::{
@@ -62,7 +59,7 @@ pub struct Won {
     pub header: ResponseHeader,
 }
 
-/// The create revisions of keys whose creator has answered at this member, and never cleans up.
+/// The create revisions of keys with which a call has won at this member. No clean-up deletes them.
 ///
 /// A holder that calls again need not write such a key. So it causes no revision, as in etcd.
 #[derive(Default)]
@@ -137,8 +134,10 @@ struct Call {
     client: CallerClient,
     claim: Claim,
     entry: QueueEntry,
-    /// The key that the clean-up withdraws.
-    place: Option<Place>,
+    /// The create revision of the key, once this call has joined.
+    created: Option<i64>,
+    /// The revision of this call's write, if its clean-up may delete the key in that state.
+    deletable: Option<i64>,
 }
 
 impl Call {
@@ -150,50 +149,78 @@ impl Call {
             client,
             claim,
             entry,
-            place: None,
+            created: None,
+            deletable: None,
         })
     }
 
     /// Joins the queue and waits to be the first. Returns `None` if the client has gone.
     async fn win(&mut self, responder: &mut Responder<Won>) -> Option<Result<Won, Status>> {
-        // This runs to its end even if the client goes, because it may create the key.
-        let value = self.claim.value.clone().unwrap_or_default();
-        let place = match queue::join(&self.client, &self.entry, value).await {
-            Ok(place) => place,
-            Err(status) => return Some(Err(status)),
+        let (place, written) = loop {
+            // This runs to its end even if the client goes, because it may write the key.
+            match self.join(responder).await {
+                Ok(Some(joined)) => break joined,
+                Ok(None) if responder.has_client() => {}
+                Ok(None) => return None,
+                Err(status) => return Some(Err(status)),
+            }
         };
-        if place.found.is_some() && !responder.has_client() {
-            // The key belongs to another call, which is probably the repetition of this one.
-            return None;
-        }
-        self.place = Some(place.clone());
-        let won = responder.unless_gone(self.wait_for_turn(&place)).await?;
+        let turn = self.wait_for_turn(&place, written);
+        let won = responder.unless_gone(turn).await?;
         Some(won.and_then(|won| won.ok_or_else(|| self.session_expired())))
     }
 
-    /// Returns the write that a call needs for a key which it has found, if it needs one.
-    fn take_over(&self, found: &KeyValue) -> Option<TxnRequest> {
-        let (key, revision) = (self.entry.key.clone(), found.create_revision);
-        if let Some(value) = self.claim.value.clone().filter(|it| *it != found.value) {
-            return Some(proclaim(key, revision, value, self.entry.lease));
+    /// Creates the key or takes it over. Returns its place and the revision of its last write.
+    /// Returns `None` if the key exists and the client has gone, or if it was deleted just now.
+    async fn join(&mut self, responder: &Responder<Won>) -> Result<Option<(Place, i64)>, Status> {
+        let value = self.claim.value.clone().unwrap_or_default();
+        let place = queue::join(&self.client, &self.entry, value).await?;
+        let created = place.revision;
+        let Some(found) = &place.found else {
+            (self.created, self.deletable) = (Some(created), Some(created));
+            return Ok(Some((place, created)));
+        };
+        if !responder.has_client() {
+            // The key belongs to another call, which is probably the repetition of this one.
+            return Ok(None);
         }
-        let is_settled = self.client.local.settled().0.lock().contains(&revision);
-        let creator_may_clean_up = found.version == 1 && !is_settled;
-        creator_may_clean_up.then(|| rewrite(key, revision))
+        self.created = Some(created);
+        let key = self.entry.key.clone();
+        let write = match self.claim.value.clone().filter(|it| *it != found.value) {
+            Some(value) => proclaim(key, created, value, self.entry.lease),
+            None if self.is_settled(created) => {
+                let written = found.mod_revision;
+                return Ok(Some((place, written)));
+            }
+            None => rewrite(key, created),
+        };
+        let result = self.client.txn(write).await?;
+        if !result.succeeded {
+            return Ok(None);
+        }
+        let written = result.header.revision;
+        if queue::older_holder(&self.client, &self.entry, created)
+            .await?
+            .is_some()
+        {
+            self.deletable = Some(written);
+        }
+        Ok(Some((place, written)))
     }
 
     /// Waits until the key is the first, and no clean-up can delete it. Returns `None` if it was
     /// deleted.
-    async fn wait_for_turn(&self, place: &Place) -> Result<Option<Won>, Status> {
+    async fn wait_for_turn(&self, place: &Place, written: i64) -> Result<Option<Won>, Status> {
         let Self { client, entry, .. } = self;
-        if let Some(write) = place.found.as_ref().and_then(|it| self.take_over(it))
-            && !client.txn(write).await?.succeeded
-        {
-            return Ok(None);
-        }
-        let Some(header) = queue::wait_until_first(client, entry, place).await? else {
+        let Some((header, modified)) = queue::wait_until_first(client, entry, place).await? else {
             return Ok(None);
         };
+        if modified != written && !self.is_settled(place.revision) {
+            let write = rewrite(entry.key.clone(), place.revision);
+            if !client.txn(write).await?.succeeded {
+                return Ok(None);
+            }
+        }
         Ok(Some(Won {
             key: entry.key.clone(),
             lease: entry.lease,
@@ -203,14 +230,17 @@ impl Call {
         }))
     }
 
+    fn is_settled(&self, created: i64) -> bool {
+        self.client.local.settled().0.lock().contains(&created)
+    }
+
     /// Sends the success. Returns `false` if the client has gone.
     fn answer(&self, responder: Responder<Won>, won: Won) -> bool {
         let revision = won.revision;
-        let is_creator = self.place.as_ref().is_some_and(|it| it.found.is_none());
         // The lock is held while sending, so that the client's next call finds the revision.
         let mut settled = self.client.local.settled().0.lock();
         let is_sent = responder.send(Ok(won));
-        if is_sent && is_creator {
+        if is_sent {
             if settled.len() == SETTLED_MAX {
                 settled.pop_front();
             }
@@ -243,10 +273,19 @@ impl Call {
                 _ => Ok(()),
             };
         }
-        match &self.place {
-            Some(place) => queue::withdraw(client, &self.entry, place).await,
-            None => Ok(()),
+        let Some(created) = self.created else {
+            return Ok(());
+        };
+        if client.server().state.is_etcd_mode() {
+            // A call at a member of etcd wins without writing the key.
+            return queue::delete_if_waiting(client, &self.entry, created).await;
         }
+        if let Some(written) = self.deletable {
+            client
+                .txn(self.entry.delete_if_unchanged(created, written))
+                .await?;
+        }
+        Ok(())
     }
 
     fn session_expired(&self) -> Status {

@@ -15,7 +15,6 @@ use super::{
 use crate::{api::grpc::error::ApiError, watch::Filters};
 
 /// The position of a call's key in its queue.
-#[derive(Clone)]
 pub(crate) struct Place {
     /// The header of the transaction that created or found the key.
     pub header: ResponseHeader,
@@ -48,8 +47,9 @@ pub(crate) async fn join(
     })
 }
 
-/// Waits until the key is the first in its queue. Returns a header of that moment, or `None` if
-/// the key was deleted. May be cancelled at any time.
+/// Waits until the key is the first in its queue. Returns a header of that moment and the revision
+/// of the key's last write, or `None` if the key was deleted.
+/// May be cancelled at any time.
 ///
 /// # Errors
 /// Those of a range, "lost watcher" if the caller may not watch, and [`ApiError::Stopped`].
@@ -57,49 +57,50 @@ pub(crate) async fn wait_until_first(
     client: &CallerClient,
     entry: &QueueEntry,
     place: &Place,
-) -> Result<Option<ResponseHeader>, Status> {
+) -> Result<Option<(ResponseHeader, i64)>, Status> {
     let is_own = |kv: &KeyValue| kv.key == entry.key && kv.create_revision == place.revision;
-    if local_holder(client, &entry.queue)
-        .await?
-        .as_ref()
-        .is_some_and(is_own)
-    {
-        return Ok(Some(place.header));
+    if let Some(own) = local_holder(client, &entry.queue).await?.filter(is_own) {
+        return Ok(Some((place.header, own.mod_revision)));
     }
     wait_for_predecessors(client, &entry.queue, place.revision).await?;
     let own = client.first_key(get(entry.key.clone())).await?;
-    Ok(own.kv.filter(is_own).map(|_| own.header))
+    Ok(own
+        .kv
+        .filter(is_own)
+        .map(|kv| (own.header, kv.mod_revision)))
 }
 
-/// Deletes the key, unless another call may have won with it: see [`claim`](super::claim).
+/// Deletes the key with the create revision `created`, unless it is the first in its queue.
 ///
 /// # Errors
 /// Those of a range and of a transaction.
-pub(crate) async fn withdraw(
+pub(crate) async fn delete_if_waiting(
     client: &CallerClient,
     entry: &QueueEntry,
-    place: &Place,
+    created: i64,
 ) -> Result<(), Status> {
-    // A call at a member of etcd wins without writing the key.
-    if place.found.is_none() && !client.server().state.is_etcd_mode() {
-        let unshared = entry.delete_if_unchanged(place.revision);
-        if client.txn(unshared).await?.succeeded {
-            return Ok(());
-        }
-    }
     // Each further pass follows the deletion of one of the older keys.
-    while let Some(holder) = local_holder(client, &entry.queue).await?
-        && holder.create_revision < place.revision
-    {
-        let result = client
-            .txn(entry.delete_behind(&holder, place.revision))
-            .await?;
+    while let Some(holder) = older_holder(client, entry, created).await? {
+        let result = client.txn(entry.delete_behind(&holder, created)).await?;
         let own = result.found.into_iter().flatten().next();
-        if own.is_none_or(|own| own.create_revision != place.revision) {
+        if own.is_none_or(|own| own.create_revision != created) {
             break;
         }
     }
     Ok(())
+}
+
+/// Returns the first key of the queue, if it was created before the revision `created`.
+///
+/// # Errors
+/// Those of a range.
+pub(crate) async fn older_holder(
+    client: &CallerClient,
+    entry: &QueueEntry,
+    created: i64,
+) -> Result<Option<KeyValue>, Status> {
+    let holder = local_holder(client, &entry.queue).await?;
+    Ok(holder.filter(|holder| holder.create_revision < created))
 }
 
 /// Reads the first key of a queue without a quorum. That is enough after a call has joined: this

@@ -94,13 +94,13 @@ impl QueueEntry {
         }
     }
 
-    /// Deletes the key that was created at `revision`, if it was never written again.
-    pub(crate) fn delete_if_unchanged(&self, revision: i64) -> TxnRequest {
+    /// Deletes the key that was created at `revision`, if its last write is that of `written`.
+    pub(crate) fn delete_if_unchanged(&self, revision: i64, written: i64) -> TxnRequest {
         let mut request = resign(self.key.clone(), revision);
         request.compare.push(Compare {
-            target: CompareTarget::Version.into(),
+            target: CompareTarget::Mod.into(),
             key: self.key.clone(),
-            target_union: Some(TargetUnion::Version(1)),
+            target_union: Some(TargetUnion::ModRevision(written)),
             ..Compare::default()
         });
         request
@@ -130,7 +130,7 @@ pub(crate) fn proclaim(key: Bytes, revision: i64, value: Bytes, lease: i64) -> T
     guarded(key.clone(), revision, put(key, value, lease))
 }
 
-/// Raises the version of the key that was created at `revision`, and changes nothing else.
+/// Writes the key that was created at `revision` again, with the same value and lease.
 pub(crate) fn rewrite(key: Bytes, revision: i64) -> TxnRequest {
     let unchanged = Request::RequestPut(PutRequest {
         key: key.clone(),
