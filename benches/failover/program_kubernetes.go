@@ -26,12 +26,18 @@ const (
 	watchResumeTime = 1500 * time.Millisecond
 	// A new controller manager needs this long to start its controllers.
 	controllersStartTime = 5 * time.Second
+	// After this error the API server watches again. But it lists again if the error returns within
+	// a minute. So without a pause, one row would change the result of the next.
+	watchError      = "watch chan error"
+	watchErrorPause = time.Minute
 )
 
 type kubernetes struct {
 	site
 	server  *apiserver
 	manager *process
+	// watchErrors counts those of earlier rows.
+	watchErrors int
 }
 
 func newKubernetes(s site) program { return &kubernetes{site: s} }
@@ -47,10 +53,22 @@ func (k *kubernetes) prepare() (err error) {
 	if err := within(recoveryLimit, k.checkServer); err != nil {
 		return err
 	}
+	if err := k.pauseAfterWatchErrors(); err != nil {
+		return err
+	}
 	if k.manager.hasExited() {
 		return k.startManager()
 	}
 	return nil
+}
+
+func (k *kubernetes) pauseAfterWatchErrors() error {
+	log, err := os.ReadFile(k.Logs + "-apiserver.log")
+	if count := strings.Count(string(log), watchError); count > k.watchErrors {
+		k.watchErrors = count
+		time.Sleep(watchErrorPause)
+	}
+	return err
 }
 
 // checkServer succeeds if the API server is ready, and the ConfigMap that the load reads exists.
