@@ -40,7 +40,7 @@ mod tests {
         assert_eq!(IGNORED.len(), 15);
         assert_eq!(
             all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(),
-            128 + 16 + former::ALL.len()
+            128 + 17 + former::ALL.len()
         );
     }
 
