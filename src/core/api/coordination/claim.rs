@@ -5,7 +5,7 @@
 //! Three rules ensure that it never deletes a key with which another call has won:
 //!
 //! 1. A call wins only if the last write of the key is its own. So it writes a key that it finds.
-//! 2. A clean-up deletes the key only if the last write is that of its own call.
+//! 2. A clean-up deletes the key only if its own call has made the last write.
 //! 3. That write must have created the key, or an older key must have existed at that time.
 //!    Otherwise an earlier call may have won already.
 //!
