@@ -102,13 +102,21 @@ pub fn run(
         config.force_new_cluster && notes::damage(&config.data_dir)?.is_none();
     let hooks = SharedHooks::from(hooks);
     let mut unusable = None;
+    let mut rivals = Vec::new();
     // Only a member with `--join` starts again. It sets data aside, which has a limit, or it has
     // served clients since its last start.
     loop {
         let mut threads = RuntimeThreads::default();
         let runtimes = threads.start_all().map_err(ServeError::Runtime)?;
         let may_rejoin = config.join.is_some() && unusable.is_none();
-        let ended = serve(&mut config, &stop, &hooks, &runtimes, unusable.take());
+        let ended = serve(
+            &mut config,
+            &stop,
+            &hooks,
+            &runtimes,
+            unusable.take(),
+            &rivals,
+        );
         drop(threads);
         let restart = match ended {
             Ok(Some(restart)) if !stop.is_cancelled() => restart,
@@ -121,7 +129,7 @@ pub fn run(
         match restart {
             Restart::AsNewcomer(reason) => unusable = Some(reason),
             Restart::Recovered => recovery::begin(&config)?,
-            Restart::Displaced => {}
+            Restart::Displaced(urls) => rivals = urls,
         }
     }
 }
@@ -145,6 +153,7 @@ fn serve(
     hooks: &SharedHooks,
     runtimes: &Runtimes,
     unusable: Option<String>,
+    rivals: &[String],
 ) -> Result<Option<Restart>, ServeError> {
     let Runtimes { jobs, peers, .. } = runtimes;
     let _inside = jobs.enter();
@@ -180,6 +189,9 @@ fn serve(
     let stop = &CancellationToken::new();
     let member = RunningMember::start(config, new_member, stop, &metrics, peers, &member_tls)?;
     let managed = join.map(|(join, participant)| Managed::new(join, participant, &member));
+    if let Some(managed) = &managed {
+        managed.manager.suspect_rivals_at(rivals.to_vec());
+    }
     let server = member.server().clone();
     preload_state(&server);
     jobs.spawn(run_background_jobs(server.clone()).boxed());

@@ -120,13 +120,18 @@ impl Manager {
         self.state.lock().is_established = true;
     }
 
+    /// Makes the next search ask these URLs, which this member's own list may not name.
+    pub(crate) fn suspect_rivals_at(&self, urls: Vec<String>) {
+        self.state.lock().strangers.extend(urls);
+    }
+
     /// Searches for other clusters behind the list, and logs them. Returns when this member serves
-    /// clients, but must give way.
-    pub async fn wait_until_displaced(&self) {
+    /// clients, but must give way. The result is the URLs of the other cluster.
+    pub async fn wait_until_displaced(&self) -> Vec<String> {
         let mut repetition = Repetition::default();
         loop {
             let rival = self.search_for_rival().await;
-            let must_give_way = rival.as_ref().is_some_and(|it| it.precedence.is_some());
+            let stronger = rival.clone().filter(|it| it.precedence.is_some());
             if let Some(text) = rival.as_ref().map(explain_rival)
                 && repetition.is_due(&text, self.server.clock.now())
             {
@@ -139,8 +144,11 @@ impl Manager {
                 state.is_established
             };
             // Without a leader it is not ready anyway, and may be about to join the other cluster.
-            if must_give_way && is_established && self.leader() != 0 {
-                return;
+            if let Some(stronger) = stronger
+                && is_established
+                && self.leader() != 0
+            {
+                return stronger.urls;
             }
             self.server.clock.sleep(SURVEY_PAUSE).await;
         }

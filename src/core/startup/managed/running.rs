@@ -24,9 +24,9 @@ pub(crate) enum Restart {
     AsNewcomer(String),
     /// An operator has requested a recovery.
     Recovered,
-    /// Another cluster has precedence. The restart ends the connections of all clients, and the
-    /// next member waits before it accepts new ones.
-    Displaced,
+    /// The cluster at these URLs has precedence. The restart ends the connections of all clients,
+    /// and the next member waits before it accepts new ones.
+    Displaced(Vec<String>),
 }
 
 impl Restart {
@@ -82,7 +82,7 @@ impl Managed {
     ) -> Option<Restart> {
         tokio::select! {
             restart = self.manage(&config.data_dir) => Some(restart),
-            () = self.manager.wait_until_displaced() => Some(Restart::Displaced),
+            urls = self.manager.wait_until_displaced() => Some(Restart::Displaced(urls)),
             () = self.stopped(stop) => None,
         }
     }

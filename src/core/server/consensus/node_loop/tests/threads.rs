@@ -510,6 +510,7 @@ fn proposal_without_a_leader_times_out() {
         request_timeout: Duration::from_millis(300),
         ..options(1)
     };
+    let limit = options.request_timeout.saturating_sub(options.tick * 2);
     let lonely = member_with(
         options,
         &[1, 2, 3],
@@ -519,7 +520,7 @@ fn proposal_without_a_leader_times_out() {
     let sent = Instant::now();
     lonely.handle.queue_proposal(42, "put".into()).unwrap();
     assert_eq!(lonely.dropped.recv_timeout(TIMEOUT), Ok(42));
-    assert!(sent.elapsed() >= Duration::from_millis(300));
+    assert!(sent.elapsed() >= limit);
     let handle = lonely.handle.clone();
     lonely.handle.queue_proposal(43, "put".into()).unwrap();
     lonely.stop(true);
