@@ -144,8 +144,8 @@ pub(crate) struct Member {
     pub asleep_until: Nanos,
     /// When it was last told to defragment.
     pub defragmented: Option<Nanos>,
-    /// When it last installed a snapshot.
-    pub installed: Option<Nanos>,
+    /// When the running process has last received a whole snapshot.
+    pub received_snapshot: Option<Nanos>,
     pub time: MemberTime,
 }
 
@@ -236,7 +236,7 @@ impl Member {
             paused_until: 0,
             asleep_until: 0,
             defragmented: None,
-            installed: None,
+            received_snapshot: None,
             time,
         }
     }
@@ -253,7 +253,7 @@ impl Member {
         self.seeds = seeds;
         self.disk = Disk::new();
         self.defragmented = None;
-        self.installed = None;
+        self.received_snapshot = None;
     }
 
     /// Destroys the disk.

@@ -331,13 +331,16 @@ impl Scenario {
                 plan.traffic = Traffic::Writes;
                 plan.think_time = MILLIS..20 * MILLIS;
                 plan.network_delay = 50_000..60 * MILLIS;
+                // A leader keeps its log for a follower that has just received a snapshot. Only
+                // the next leader, which has cut its log already, sends a second one.
                 plan.weights = vec![
-                    (3, Kind::Partition),
+                    (12, Kind::Transfer),
+                    (1, Kind::Partition),
                     (1, Kind::Crash),
-                    (1, Kind::Pause),
                     (1, Kind::Loss),
                 ];
-                plan.fault_pause = 20 * MILLIS..2 * SECONDS;
+                plan.fault_pause = 20 * MILLIS..500 * MILLIS;
+                plan.restart = MILLIS..SECONDS;
             }
             Self::Issue18089 | Self::Issue19179 => {
                 plan.traffic = Traffic::Deletes;

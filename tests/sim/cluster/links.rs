@@ -440,6 +440,16 @@ impl Cluster {
             "snapshot sent",
             &[transfer.from as u64, transfer.to as u64, u64::from(ok)],
         );
+        if ok {
+            let before = self.members[transfer.to]
+                .received_snapshot
+                .replace(self.now);
+            if before.is_some_and(|when| self.now < when + 1_000 * MILLIS) {
+                let at = transfer.to as u64;
+                self.trace
+                    .record(self.now, "two snapshots within a second", &[at]);
+            }
+        }
         let to = self.members[transfer.to].id;
         let sender = &self.members[transfer.from];
         if let Some(process) = sender

@@ -171,11 +171,6 @@ impl Cluster {
 
     fn installed(&mut self, at: usize) {
         self.recorder.installs += 1;
-        let before = self.members[at].installed.replace(self.now);
-        if before.is_some_and(|when| self.now < when + 1_000 * MILLIS) {
-            self.trace
-                .record(self.now, "two snapshots within a second", &[at as u64]);
-        }
         let process = self.members[at].process.as_ref();
         if process.is_some_and(|process| process.assembly.server.state.auth.is_enabled()) {
             self.trace
