@@ -9,12 +9,14 @@
 //! | refuses the connection | the next one is tried at once |
 //! | does not answer | the next one is tried too, after [`NEXT_ENDPOINT_AFTER`] |
 //! | has no leader | it is used only if no other one has a leader |
+//!
+//! A connection that was idle for [`IDLE_MAX`] is tested again before a write.
 
 use std::{future::pending, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_net::{http_limits::Windows, tls::connect::Connector};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 use tonic::{Status, transport::Channel};
 
 use super::{Client, preface};
@@ -26,6 +28,10 @@ use crate::{
 
 /// Time after which the next endpoint is tried in parallel.
 const NEXT_ENDPOINT_AFTER: Duration = Duration::from_millis(200);
+/// After this time without a response, the member may have failed unnoticed.
+const IDLE_MAX: Duration = Duration::from_millis(500);
+/// Time limit for the test of an idle connection.
+const IDLE_TEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Client {
     /// Returns an open connection after at most one attempt for each endpoint.
@@ -40,6 +46,7 @@ impl Client {
         };
         state.next = at;
         state.open = Some(connection.clone());
+        state.answered_at = Some(Instant::now());
         state.login_error = login_error;
         Some(connection)
     }
@@ -80,6 +87,23 @@ impl Client {
             let at = state.next % self.options.endpoints.len();
             state.last_error = Some(format!("{}: {reason}", self.options.endpoints[at]));
             state.next = at + 1;
+        }
+    }
+
+    /// Drops the open connection if it was idle, and its member has no leader or does not answer.
+    pub(super) async fn test_idle_connection(&self, deadline: Instant) {
+        let idle = {
+            let state = self.state.lock();
+            let is_idle = state.answered_at.is_some_and(|at| at.elapsed() > IDLE_MAX);
+            state.open.clone().filter(|_| is_idle)
+        };
+        let Some(connection) = idle.filter(|_| self.has_other_endpoints()) else {
+            return;
+        };
+        let limit = deadline.min(Instant::now() + IDLE_TEST_TIMEOUT);
+        let tested = timeout_at(limit, connection.check_voter()).await;
+        if let Err(problem) = tested.unwrap_or_else(|_| Err("no answer in time".to_owned())) {
+            self.fail_over(&problem);
         }
     }
 

@@ -89,6 +89,8 @@ struct State {
     open: Option<Connection>,
     last_error: Option<String>,
     has_response: bool,
+    /// When the member of the open connection has last answered.
+    answered_at: Option<Instant>,
     /// The cluster of the first usable endpoint. The client must not continue in another one.
     cluster: Option<u64>,
     /// Why endpoints could not be dialed, by their index. Timeouts are not included.
@@ -215,6 +217,9 @@ impl Client {
         let mut attempt = 0;
         let mut logins = 0;
         let retry_until = deadline.unwrap_or_else(|| self.deadline());
+        if retry != Retry::Idempotent {
+            Box::pin(self.test_idle_connection(retry_until)).await;
+        }
         loop {
             attempt += 1;
             let connect_by = deadline.unwrap_or_else(|| self.deadline());
@@ -242,7 +247,9 @@ impl Client {
                 None => Ok(sent.await),
             };
             let Err(status) = answer.map_err(|_| self.deadline_error())? else {
-                self.state.lock().has_response = true;
+                let mut state = self.state.lock();
+                state.has_response = true;
+                state.answered_at = Some(Instant::now());
                 return Ok(());
             };
 

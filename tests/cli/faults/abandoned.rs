@@ -98,9 +98,14 @@ async fn unlock_is_dropped_after_a_closed_connection_or_its_deadline() {
 
 /// Sends a request for the key "http" over HTTP/1, and returns its connection.
 pub(super) async fn post(member: &Member, path: &str) -> TcpStream {
+    post_with(member, path, "").await
+}
+
+/// As [`post`], with further header lines.
+pub(super) async fn post_with(member: &Member, path: &str, headers: &str) -> TcpStream {
     let body = r#"{"key": "aHR0cA=="}"#;
     let request = format!(
-        "POST {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n{body}",
+        "POST {path} HTTP/1.1\r\nHost: localhost\r\n{headers}Content-Length: {}\r\n\r\n{body}",
         body.len()
     );
     let mut connection = TcpStream::connect(member.endpoint()).await.unwrap();

@@ -3,19 +3,26 @@
 
 use std::time::Duration;
 
-use quorate_client::{Client, Options};
+use quorate_client::{Client, Options, call, require_leader};
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, RangeRequest};
 use rustix::process::Signal;
 use serde_json::json;
-use tokio::{io::AsyncReadExt, time::timeout};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    time::timeout,
+};
 use tonic::{Code, Request, Status};
 use tonic_health::{
     ServingStatus,
     pb::{HealthCheckRequest, health_client::HealthClient},
 };
 
-use super::abandoned::{post, wait_for_proposals};
-use crate::common::{Clients, Cluster, DEADLINE, auth, http, put, range_all, wait_until};
+use super::abandoned::{post, post_with, wait_for_proposals};
+use crate::common::{
+    Clients, Cluster, DEADLINE, auth, http,
+    proxy::{self, Proxy},
+    put, range_all, wait_until,
+};
 
 const LEASE: i64 = 7;
 const TTL_SECS: i64 = 600;
@@ -102,6 +109,35 @@ async fn token_of_another_member_is_not_called_invalid() {
     assert_eq!(failed.code(), Code::Unavailable, "{failed}");
 }
 
+/// Regression: the write was proposed when the member had caught up, after later ones of its client.
+#[tokio::test]
+async fn write_that_waits_for_its_token_ends_with_its_client() {
+    let mut cluster = auth::cluster(3, &[], &[]).await;
+    cut_off_first(&mut cluster).await;
+    let token = "Authorization: abcdefghijklmnop.1000\r\n";
+    let mut connection = post_with(&cluster.members[0], "/v3/kv/put", token).await;
+    connection.shutdown().await.unwrap();
+    let mut response = String::new();
+    connection.read_to_string(&mut response).await.unwrap();
+    assert!(response.contains("context canceled"), "{response}");
+}
+
+/// etcd 3.7.5's proxy passes `hasleader` on only for streams.
+#[tokio::test]
+async fn write_through_the_proxy_waits_although_it_requires_a_leader() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let member = [cluster.members[0].endpoint()];
+    let proxy = Proxy::start(&mut proxy::command("grpc-proxy", &member, &[])).await;
+    let mut clients = proxy.clients().await;
+    cut_off_first(&mut cluster).await;
+    let mut request = Request::new(auth::put("key"));
+    require_leader(&mut request);
+    let write = tokio::spawn(async move { clients.kv.put(request).await });
+    wait_for_proposals(&cluster.members[0], 1).await;
+    cluster.members[1..].iter_mut().for_each(|it| it.resume());
+    write.await.unwrap().unwrap();
+}
+
 /// Regression: the write failed 400 ms after the signal, while etcd waits for it.
 #[tokio::test]
 async fn stopping_member_lets_a_slow_write_finish() {
@@ -152,6 +188,24 @@ async fn our_client_waits_for_a_lock_elsewhere_if_its_member_freezes() {
     held.release().await.unwrap();
     let won = timeout(DEADLINE, waiting).await.expect("it gets the lock");
     won.unwrap().unwrap();
+}
+
+/// Regression: a shell sent its next put to the frozen member, and could not repeat it.
+#[tokio::test]
+async fn our_client_writes_elsewhere_if_its_member_froze_while_it_was_idle() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let endpoints = [0, 1].map(|at| cluster.members[at].endpoint());
+    let client = Client::new(Options::new(endpoints)).unwrap();
+    // A slow first endpoint would be passed over.
+    cluster.members[1].pause();
+    client.connection_without_deadline().await;
+    cluster.members[1].resume();
+
+    cluster.members[0].pause();
+    // The idle time is the input of this test.
+    tokio::time::sleep(Duration::from_millis(600)).await;
+    let written = call!(client, AtMostOnce, kv.put(auth::put("key"))).await;
+    written.unwrap();
 }
 
 /// Freezes the other members, and waits until the first has noticed that it is cut off.
