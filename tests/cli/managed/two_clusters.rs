@@ -1,5 +1,9 @@
 //! Members of two clusters behind one list. Only one of the clusters may serve clients.
 
+use std::fs;
+
+use tokio::process::Command;
+
 use super::group::Group;
 use crate::common::command::{etcdctl, output, put_with_retries, stdout};
 
@@ -61,6 +65,29 @@ async fn member_that_lists_only_itself_gives_way_to_its_callers() {
     group.write(1).await;
 }
 
+/// Regression: it elected itself under the id of the cluster, and both sides confirmed writes.
+#[tokio::test]
+async fn copy_from_the_time_as_the_only_member_gives_way() {
+    let mut group = Group::running(3, 1, &[]).await;
+    let root = group.at(0).data_dir.clone();
+    let copy = group.cluster.dir().join("copy");
+    group.at(0).kill();
+    stdout(Command::new("cp").arg("-a").args([&root, &copy])).await;
+    group.list(3);
+    group.start(0..3);
+    group.check(3).await;
+
+    group.wipe(0);
+    fs::rename(copy, root).unwrap();
+    group.write(1).await;
+    group.start(0..1);
+    assert_gives_way(&mut group, 0).await;
+    group.logs(0, "its data is an old copy").await;
+    group.wipe(0);
+    group.start(0..1);
+    group.check(3).await;
+}
+
 #[tokio::test]
 async fn equal_clusters_wait_until_the_list_is_corrected() {
     let mut group = Group::running(2, 1, &[]).await;
@@ -71,7 +98,7 @@ async fn equal_clusters_wait_until_the_list_is_corrected() {
     group.at(1).restart().await;
     put_with_retries(&[group.at(1).endpoint()], "other", "1").await;
 
-    let both = std::fs::read_to_string(group.list(2)).unwrap();
+    let both = fs::read_to_string(group.list(2)).unwrap();
     group.file("other-list", &both);
     for at in 0..2 {
         assert_gives_way(&mut group, at).await;
@@ -114,7 +141,7 @@ async fn file_forbids_to_found_a_cluster_but_not_to_join_one() {
     // The list grows and the ban ends at one moment, as in a mounted volume.
     group.at(0).pause();
     group.list(2);
-    std::fs::remove_file(ban).unwrap();
+    fs::remove_file(ban).unwrap();
     group.at(0).resume();
     group.logs(0, "only when all listed members answer").await;
     assert!(!group.at(0).data_dir.exists());

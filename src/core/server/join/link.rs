@@ -93,15 +93,16 @@ impl Participant {
         survey
     }
 
-    /// Returns whether a member of another cluster than that of `own` answers at one of `urls`.
-    pub(super) async fn finds_other_cluster(&self, own: &Report, urls: &[String]) -> bool {
+    /// Returns whether a member that is not in the cluster of `own` answers at one of `urls`.
+    pub(super) async fn finds_stranger(&self, own: &Report, urls: &[String]) -> bool {
         let query = self.query(own);
-        let cluster_of = |report: &Report| report.member().map(|it| it.cluster_id);
         let mut answers: FuturesUnordered<_> =
             urls.iter().map(|url| self.ask(url, &query)).collect();
         while let Some(answer) = answers.next().await {
-            let cluster = answer.as_ref().ok().and_then(cluster_of);
-            if cluster.is_some() && cluster != cluster_of(own) {
+            if let Ok(report) = answer
+                && let Some(other) = report.member()
+                && !own.has_member(other.cluster_id, report.id)
+            {
                 return true;
             }
         }

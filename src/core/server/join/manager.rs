@@ -66,7 +66,7 @@ struct State {
     leaderless_since: Option<Instant>,
     /// Whether this member has been allowed to serve clients.
     is_established: bool,
-    /// The URLs of members of other clusters that have called.
+    /// The URLs of callers that are members, but not of this cluster as this member knows it.
     strangers: BTreeSet<String>,
     has_searched_for_rivals: bool,
     /// The result of the last search.
@@ -91,15 +91,16 @@ impl Manager {
                 applicants.extend(query.applicant_url.clone());
             }
         }
+        let report = self.report_for(query.from);
         if let Some((cluster_id, url)) = &query.member
-            && *cluster_id != self.server.identity.cluster_id
+            && !report.has_member(*cluster_id, query.from)
         {
             let strangers = &mut self.state.lock().strangers;
             if strangers.len() < STRANGERS_MAX {
                 strangers.insert(url.clone());
             }
         }
-        self.report_for(query.from)
+        report
     }
 
     /// Waits until this member, which has caught up, may serve clients.
@@ -240,11 +241,14 @@ impl Manager {
         let earlier = self.state.lock().rival.clone();
         if let Some(rival) = &earlier {
             urls.extend(rival.urls.iter().cloned());
-        } else if !self.participant.finds_other_cluster(&own, &urls).await {
+        } else if !self.participant.finds_stranger(&own, &urls).await {
             return None;
         }
         urls.extend(own.listed);
-        find_rival(&self.survey(urls).await, earlier)
+        let survey = self.survey(urls).await;
+        find_rival(&survey, earlier, |id| {
+            self.server.state.members.read().is_removed(id)
+        })
     }
 
     fn reason_not_to_serve(&self, caught_up_at: Instant) -> Option<String> {

@@ -8,7 +8,7 @@ use super::{
     entering::{Decision, Entry, decide},
     leaderless::{Diagnosis, RECOVERY_BUMP, diagnose},
     leading::{Change, Leader},
-    rivals::find_rival,
+    rivals::{self, Rival},
     stopping::{StopEffect, effect_of_stop},
     survey::{Survey, TIMED_OUT},
 };
@@ -287,6 +287,11 @@ fn serving(clusters: &[Vec<Report>]) -> Vec<u64> {
     hosts
 }
 
+/// Finds the rival of a cluster that has removed no member.
+fn find_rival(survey: &Survey, earlier: Option<Rival>) -> Option<Rival> {
+    rivals::find_rival(survey, earlier, |_| false)
+}
+
 #[test]
 fn cluster_with_more_listed_members_serves() {
     let old = cluster(&[1, 2, 3], &[2, 3], 5, 3);
@@ -343,4 +348,33 @@ fn cluster_that_regains_its_quorum_does_not_wait_for_a_stopped_rival() {
     assert!(earlier.as_ref().is_some_and(|it| it.precedence.is_some()));
     let healed = cluster(&[1, 2, 3], &[2, 3], 5, 3);
     assert_eq!(find_rival(&survey(&healed), earlier), None);
+}
+
+#[test]
+fn member_that_lists_only_itself_gives_way_while_the_other_cluster_restarts() {
+    let own = cluster(&[1], &[1], 5, 1);
+    let with =
+        |running: &[u64]| survey(&[own.clone(), cluster(&[1, 2, 3], running, 5, 3)].concat());
+    let earlier = find_rival(&with(&[2, 3]), None);
+    assert!(earlier.as_ref().is_some_and(|it| it.precedence.is_some()));
+    assert_eq!(find_rival(&with(&[3]), earlier.clone()), earlier);
+}
+
+#[test]
+fn old_copy_of_a_sole_voter_gives_way_to_the_members_that_came_later() {
+    let copy = member(1, |it| it.members.truncate(1));
+    let with = |leader| {
+        let [second, third] = [2, 3].map(|id| member(id, |it| it.leader = leader));
+        [copy.clone(), second, third]
+    };
+    assert_eq!(serving(&[with(2).to_vec()]), [2, 3]);
+    let earlier = find_rival(&survey(&with(2)), None);
+    assert_eq!(find_rival(&survey(&with(0)), earlier.clone()), earlier);
+    assert_eq!(find_rival(&survey(&with(0)[..1]), earlier.clone()), earlier);
+    assert_eq!(find_rival(&survey(&[healthy(1)]), earlier), None);
+
+    // Neither the remains of a cluster stop it, nor members that it is adding or has removed.
+    assert_eq!(find_rival(&survey(&with(0)), None), None);
+    assert_eq!(find_rival(&survey(&with(1)), None), None);
+    assert_eq!(rivals::find_rival(&survey(&with(2)), None, |_| true), None);
 }
