@@ -206,6 +206,9 @@ impl ServerHandle {
         let encode = Proposal::prepare(author, &command);
         drop(command);
         let permit = self.admit_write(deposit, writer).await?;
+        if writer.has_gone() {
+            return Err(Unavailable::ClientGone);
+        }
         let enqueue = |id| {
             let data = encode(id);
             self.check_size(&data)?;

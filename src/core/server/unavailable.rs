@@ -19,6 +19,9 @@ pub enum Unavailable {
     /// The same before the request timeout, for a client that repeats the write at another member.
     #[error("no leader")]
     Withdrawn,
+    /// The client had gone before the write was proposed. It has no effect.
+    #[error("context canceled")]
+    ClientGone,
     /// The request was never proposed, so nothing has changed.
     #[error("server stopped")]
     Stopped,

@@ -231,8 +231,8 @@ async fn client_that_has_closed_its_sending_side_gets_its_response() {
         ),
         (
             &member,
-            post("/v3/kv/put", r#"{"key":"YQ=="}"#),
-            r#""revision":"2""#,
+            post("/v3/kv/range", r#"{"key":"YQ=="}"#),
+            r#""revision":"1""#,
         ),
     ] {
         let response = exchange(endpoint, request.as_bytes(), true).await;
@@ -250,6 +250,31 @@ async fn client_that_has_closed_its_sending_side_gets_its_response() {
         .await,
         ""
     );
+}
+
+/// Regression: the write overwrote the later ones that its client had made at other members.
+#[tokio::test]
+async fn write_that_arrives_with_its_cancellation_is_not_applied() {
+    let mut cluster = Cluster::single().await;
+    let endpoint = cluster.members[0].endpoint();
+    let message = frame(0, 1, 1, b"\0\0\0\0\x03\n\x01k");
+    let cancelled = [headers(1, "a"), message, frame(3, 0, 1, &CANCEL)].concat();
+    put_after(&endpoint, &cancelled, "a").await;
+
+    // In HTTP/1, a client cancels by closing the connection. etcd 3.7.5 answers with this status.
+    cluster.members[0].pause();
+    let mut connection = TcpStream::connect(&endpoint).await.unwrap();
+    let request =
+        "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ncontent-length: 14\r\n\r\n{\"key\":\"aw==\"}";
+    connection.write_all(request.as_bytes()).await.unwrap();
+    connection.shutdown().await.unwrap();
+    cluster.members[0].resume();
+    let mut response = String::new();
+    connection.read_to_string(&mut response).await.unwrap();
+    assert!(response.starts_with("HTTP/1.1 499"), "{response}");
+
+    let mut clients = Clients::to(&endpoint).await;
+    assert_eq!(put(&mut clients, "last", "").await, 3);
 }
 
 #[tokio::test]

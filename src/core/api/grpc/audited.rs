@@ -220,6 +220,7 @@ fn unknown_outcome(unavailable: Unavailable) -> Cow<'static, str> {
         | Unavailable::TooManyRequests
         | Unavailable::NotProposed
         | Unavailable::Withdrawn
+        | Unavailable::ClientGone
         | Unavailable::Stopped => text.into(),
         _ => format!("unknown: {text}").into(),
     }

@@ -164,7 +164,7 @@ impl RequestCredentials {
     /// `Cancelled` if the work still waits when the client has gone.
     pub(crate) async fn unless_gone<T>(&self, work: impl Future<Output = T>) -> Result<T, Status> {
         let done = self.writer().unless_gone(work).await;
-        done.ok_or_else(|| Status::cancelled("context canceled"))
+        done.ok_or_else(|| ApiError::ClientGone.into())
     }
 
     /// Whether the client repeats a refused request at another member.

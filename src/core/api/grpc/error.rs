@@ -86,6 +86,7 @@ pub enum ApiError {
     EtcdMode,
     NotProposed,
     Withdrawn,
+    ClientGone,
     Quota(PrefixQuotaRefusal),
 }
 
@@ -231,6 +232,7 @@ impl ApiError {
             // Source: etcd 3.7, `client/v3/retry_interceptor.go`.
             Self::NotProposed => (Code::DeadlineExceeded, "context deadline exceeded"),
             Self::Withdrawn => (Code::DeadlineExceeded, "etcdserver: no leader"),
+            Self::ClientGone => (Code::Cancelled, "context canceled"),
             Self::LeaderChanged => (Unavailable, "etcdserver: leader changed"),
             Self::Stopped => (Unavailable, "etcdserver: server stopped"),
             // etcd returns "server stopped" here too. Its clients cannot tell whether a write was
@@ -460,6 +462,7 @@ impl From<Unavailable> for ApiError {
             Unavailable::NoLeader => Self::NoLeader,
             Unavailable::NotProposed => Self::NotProposed,
             Unavailable::Withdrawn => Self::Withdrawn,
+            Unavailable::ClientGone => Self::ClientGone,
             Unavailable::Stopped => Self::Stopped,
             Unavailable::StoppedInProgress => Self::StoppedInProgress,
             Unavailable::Timeout => Self::Timeout,

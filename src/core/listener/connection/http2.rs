@@ -69,9 +69,12 @@ where
                 // After an error the stream is gone, and the connection reports its own errors.
                 Self::Sending(sending) => return sending.poll_send(cx).map(drop),
             };
-            let Poll::Ready(response) = Pin::new(response).poll(cx) else {
-                return respond.poll_reset(cx).map(drop);
-            };
+            // This comes first. A member that was frozen reads a write together with its
+            // cancellation, and the client may have made later writes elsewhere.
+            if respond.poll_reset(cx).is_ready() {
+                return Poll::Ready(());
+            }
+            let response = ready!(Pin::new(response).poll(cx));
             let (head, body) = response.into_parts();
             match respond.send_response(Response::from_parts(head, ()), body.is_end_stream()) {
                 Ok(stream) if !body.is_end_stream() => {

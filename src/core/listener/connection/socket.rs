@@ -145,7 +145,9 @@ impl<IO> ClientStream<IO> {
 
     /// Returns `Ready` if the connection may read.
     fn poll_turn(&mut self, cx: &Context<'_>) -> Poll<()> {
-        if self.reads < READS_PER_TURN {
+        // HTTP/1 has one call at a time, which must not begin before a waiting end of the input.
+        let is_http1 = self.output.is_none();
+        if is_http1 || self.reads < READS_PER_TURN {
             return Poll::Ready(());
         }
         self.reads = 0;
@@ -177,8 +179,6 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
         if let Some(half_close) = &mut this.half_close
             && buffer.remaining() == before
         {
-            // Nothing was read, so other tasks need no turn.
-            this.reads = 0;
             ready!(half_close.poll_end(cx));
         }
         Poll::Ready(Ok(()))

@@ -70,6 +70,11 @@ pub(crate) struct Writer<'a> {
 }
 
 impl Writer<'_> {
+    pub(crate) fn has_gone(&self) -> bool {
+        self.client_gone
+            .is_some_and(CancellationToken::is_cancelled)
+    }
+
     /// Runs `work`. Returns `None` if it still waits when the client has gone.
     pub(crate) async fn unless_gone<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         let Some(client_gone) = self.client_gone else {
