@@ -56,6 +56,24 @@ async fn late_clean_up_leaves_the_place_in_the_queue_to_a_later_call() {
     }
 }
 
+/// Regression: it needed two, so it never ended if a commit took over half of its client's time.
+#[tokio::test]
+async fn repeated_call_needs_one_commit() {
+    for service in [Service::Lock, Service::Election] {
+        let (cluster, mut clients, repeated) = repeat_at_another_member(service).await;
+        revoke(&mut clients, "", HOLDER).await;
+        outcome(repeated).await.unwrap();
+
+        let mut elsewhere = Clients::to(&cluster.members[2].endpoint()).await;
+        assert_eq!(queue(&mut elsewhere, "").await, ["job/2"]);
+        let before = applied_index(&mut elsewhere).await;
+        outcome(call(service, &elsewhere, "", WAITER))
+            .await
+            .unwrap();
+        assert_eq!(applied_index(&mut elsewhere).await, before + 1);
+    }
+}
+
 /// Its client may have given it up unnoticed, and a new key would then hold the lock for no one.
 #[tokio::test]
 async fn repeated_call_does_not_bring_a_deleted_key_back() {

@@ -65,6 +65,16 @@ pub struct Won {
 #[derive(Default)]
 pub(super) struct SettledKeys(Mutex<VecDeque<i64>>);
 
+impl SettledKeys {
+    fn add(&self, created: i64) {
+        let mut settled = self.0.lock();
+        if settled.len() == SETTLED_MAX {
+            settled.pop_front();
+        }
+        settled.push_back(created);
+    }
+}
+
 impl LocalClient {
     /// Returns the work of a call, and the future of its response. The work must run on a separate
     /// task, because it continues when that future is dropped.
@@ -77,11 +87,14 @@ impl LocalClient {
         impl Future<Output = Result<Won, Status>> + Send + use<>,
     ) {
         let (credentials, client_waits) = credentials.detach();
-        let (responder, response) = Responder::new();
+        let (responder, response) = Responder::<Won>::new();
+        let local = self.clone();
         let work = serve(self.for_caller(credentials), claim, responder);
         (work, async move {
             let _client_waits = client_waits;
-            response.await
+            response
+                .await
+                .inspect(|won| local.settled().add(won.revision))
         })
     }
 }
@@ -104,16 +117,16 @@ async fn serve(client: CallerClient, claim: Claim, mut responder: Responder<Won>
     let mut call = match Call::begin(client, claim).await {
         Ok(call) => call,
         Err(status) => {
-            responder.send(Err(status));
+            responder.send(Err(status)).await;
             return;
         }
     };
     let mut is_clean = match call.win(&mut responder).await {
-        Some(Ok(won)) => call.answer(responder, won) || call.clean_up().await,
+        Some(Ok(won)) => responder.send(Ok(won)).await || call.clean_up().await,
         Some(Err(status)) => {
             // A client that gets an error expects its key to be gone.
             let is_clean = call.clean_up().await;
-            responder.send(Err(status));
+            responder.send(Err(status)).await;
             is_clean
         }
         None => call.clean_up().await,
@@ -173,6 +186,19 @@ impl Call {
     /// Creates the key or takes it over. Returns its place and the revision of its last write.
     /// Returns `None` if the key exists and the client has gone, or if it was deleted just now.
     async fn join(&mut self, responder: &Responder<Won>) -> Result<Option<(Place, i64)>, Status> {
+        // If this member knows the key, a repeated call needs only one commit, as in etcd.
+        if let Some(created) = queue::locally_created(&self.client, &self.entry).await?
+            && !self.is_settled(created)
+            && let Some(header) = self.take_over(created).await?
+        {
+            let place = Place {
+                header,
+                revision: created,
+                found: None,
+            };
+            return Ok(Some((place, header.revision)));
+        }
+
         let value = self.claim.value.clone().unwrap_or_default();
         let place = queue::join(&self.client, &self.entry, value).await?;
         let created = place.revision;
@@ -184,28 +210,39 @@ impl Call {
             // The key belongs to another call, which is probably the repetition of this one.
             return Ok(None);
         }
+        let has_value = self
+            .claim
+            .value
+            .as_ref()
+            .is_none_or(|it| *it == found.value);
+        if has_value && self.is_settled(created) {
+            let written = found.mod_revision;
+            return Ok(Some((place, written)));
+        }
+        let header = self.take_over(created).await?;
+        Ok(header.map(|header| (place, header.revision)))
+    }
+
+    /// Writes the key that another call has created at this revision. Returns the header of the
+    /// write, or `None` if that key was deleted.
+    async fn take_over(&mut self, created: i64) -> Result<Option<ResponseHeader>, Status> {
         self.created = Some(created);
         let key = self.entry.key.clone();
-        let write = match self.claim.value.clone().filter(|it| *it != found.value) {
+        let write = match self.claim.value.clone() {
             Some(value) => proclaim(key, created, value, self.entry.lease),
-            None if self.is_settled(created) => {
-                let written = found.mod_revision;
-                return Ok(Some((place, written)));
-            }
             None => rewrite(key, created),
         };
         let result = self.client.txn(write).await?;
         if !result.succeeded {
             return Ok(None);
         }
-        let written = result.header.revision;
         if queue::older_holder(&self.client, &self.entry, created)
             .await?
             .is_some()
         {
-            self.deletable = Some(written);
+            self.deletable = Some(result.header.revision);
         }
-        Ok(Some((place, written)))
+        Ok(Some(result.header))
     }
 
     /// Waits until the key is the first, and no clean-up can delete it. Returns `None` if it was
@@ -232,21 +269,6 @@ impl Call {
 
     fn is_settled(&self, created: i64) -> bool {
         self.client.local.settled().0.lock().contains(&created)
-    }
-
-    /// Sends the success. Returns `false` if the client has gone.
-    fn answer(&self, responder: Responder<Won>, won: Won) -> bool {
-        let revision = won.revision;
-        // The lock is held while sending, so that the client's next call finds the revision.
-        let mut settled = self.client.local.settled().0.lock();
-        let is_sent = responder.send(Ok(won));
-        if is_sent {
-            if settled.len() == SETTLED_MAX {
-                settled.pop_front();
-            }
-            settled.push_back(revision);
-        }
-        is_sent
     }
 
     /// Makes one attempt to withdraw the key. Returns whether nothing is left to do.

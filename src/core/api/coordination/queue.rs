@@ -47,6 +47,23 @@ pub(crate) async fn join(
     })
 }
 
+/// Returns the create revision of the caller's key in this member's data, which may be outdated.
+///
+/// # Errors
+/// Those of a range.
+pub(crate) async fn locally_created(
+    client: &CallerClient,
+    entry: &QueueEntry,
+) -> Result<Option<i64>, Status> {
+    let own = RangeRequest {
+        serializable: true,
+        keys_only: true,
+        ..get(entry.key.clone())
+    };
+    let own = client.first_key(own).await?;
+    Ok(own.kv.map(|kv| kv.create_revision))
+}
+
 /// Waits until the key is the first in its queue. Returns a header of that moment and the revision
 /// of the key's last write, or `None` if the key was deleted.
 /// May be cancelled at any time.
