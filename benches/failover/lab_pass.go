@@ -29,9 +29,11 @@ const (
 )
 
 // leadTimes has the time from the start of the observation to the fault, for each pass in turn.
-// Patroni's loop of 10 s starts with the observation. So it runs 2.5, 0.5 or 4.5 s into the fault.
+// Patroni's loop of 10 s starts with the observation. So it runs 2.7, 0.7 or 4.7 s into the fault.
+// Other calls begin every 0.5 s. The fault comes between two of them: otherwise chance would decide
+// whether a kill hits one.
 var leadTimes = []time.Duration{
-	7500 * time.Millisecond, 9500 * time.Millisecond, 5500 * time.Millisecond,
+	7300 * time.Millisecond, 9300 * time.Millisecond, 5300 * time.Millisecond,
 }
 
 var errNotAsPlanned = errors.New("the fault could not begin as planned")

@@ -86,8 +86,8 @@ func programKinds() (kinds []programKind) {
 	}
 	add("Sessions and locks", "lock-service", newService(lockService))
 	add("Sessions and locks", "election-service", newService(electionService))
-	add("Go's client", "go-client", newGoClient(false))
-	add("Go's client", "go-health-checks", newGoClient(true))
+	add("Clients in Go", "go-client", newGoClient)
+	add("Clients in Go", "grpc-health-checks", newPlainClient)
 	add("Clients", "jetcd", newJetcd, "jetcd")
 	add("Clients", "etcd3gw", newEtcd3gw, "etcd3gw")
 	add("Clients", "quorate-commands", newCommands)
