@@ -67,7 +67,7 @@ async fn member_that_lists_only_itself_gives_way_to_its_callers() {
 
 /// Regression: it elected itself under the id of the cluster, and both sides confirmed writes.
 #[tokio::test]
-async fn copy_from_the_time_as_the_only_member_gives_way() {
+async fn copy_from_the_time_as_the_only_member_is_set_aside() {
     let mut group = Group::running(3, 1, &[]).await;
     let root = group.at(0).data_dir.clone();
     let copy = group.cluster.dir().join("copy");
@@ -81,11 +81,23 @@ async fn copy_from_the_time_as_the_only_member_gives_way() {
     fs::rename(copy, root).unwrap();
     group.write(1).await;
     group.start(0..1);
-    assert_gives_way(&mut group, 0).await;
     group.logs(0, "its data is an old copy").await;
-    group.wipe(0);
-    group.start(0..1);
     group.check(3).await;
+    assert!(group.has_set_aside(0, 1));
+}
+
+/// It still believes that it leads, and does not know the new member.
+#[tokio::test]
+async fn leader_that_was_frozen_while_the_cluster_grew_keeps_running() {
+    let mut group = Group::running(4, 3, &[]).await;
+    let leader = group.cluster.leader().await;
+    group.at(leader).pause();
+    group.list(4);
+    group.start(3..4);
+    group.at(3).ready().await.unwrap();
+    group.at(leader).resume();
+    group.check(4).await;
+    assert!(!group.at(leader).log_text().contains(r#""msg":"stopping""#));
 }
 
 #[tokio::test]

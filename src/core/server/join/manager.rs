@@ -17,7 +17,7 @@ use super::{
     rules::{
         leaderless::{Diagnosis, diagnose},
         leading::{Change, Leader},
-        rivals::{Rival, find_rival},
+        rivals::{Rival, find_rival, followed_leaders},
         stopping::{StopEffect, effect_of_stop},
         survey::{Survey, overlap},
     },
@@ -43,6 +43,14 @@ const SLOW_VOTER_ELECTIONS: u32 = 30;
 const APPLICANTS_MAX: usize = 16;
 /// Callers from other clusters that are called back in one round. Further ones call again.
 const STRANGERS_MAX: usize = 16;
+
+/// Why a member must stop serving.
+pub enum Displacement {
+    /// The cluster at these URLs has precedence.
+    ByRival(Vec<String>),
+    /// Its data is from before the present leader was added, and it has continued without that one.
+    OldCopy,
+}
 
 /// Manages the membership on one member.
 pub struct Manager {
@@ -127,11 +135,16 @@ impl Manager {
     }
 
     /// Searches for other clusters behind the list, and logs them. Returns when this member serves
-    /// clients, but must give way. The result is the URLs of the other cluster.
-    pub async fn wait_until_displaced(&self) -> Vec<String> {
+    /// clients but must give way, or when its data is an old copy.
+    pub async fn wait_until_displaced(&self) -> Displacement {
         let mut repetition = Repetition::default();
         loop {
-            let rival = self.search_for_rival().await;
+            let earlier = self.state.lock().rival.clone();
+            let survey = self.search_for_strangers(earlier.as_ref()).await;
+            if self.is_old_copy(survey.as_ref()).await {
+                return Displacement::OldCopy;
+            }
+            let rival = survey.and_then(|survey| find_rival(&survey, earlier));
             let stronger = rival.clone().filter(|it| it.precedence.is_some());
             if let Some(text) = rival.as_ref().map(explain_rival)
                 && repetition.is_due(&text, self.server.clock.now())
@@ -149,7 +162,7 @@ impl Manager {
                 && is_established
                 && self.leader() != 0
             {
-                return stronger.urls;
+                return Displacement::ByRival(stronger.urls);
             }
             self.server.clock.sleep(SURVEY_PAUSE).await;
         }
@@ -227,7 +240,8 @@ impl Manager {
     }
 
     /// Asks only the URLs at which another cluster can be: those without a link, and callers.
-    async fn search_for_rival(&self) -> Option<Rival> {
+    /// Returns a whole survey if there is one, or was one `earlier`.
+    async fn search_for_strangers(&self, earlier: Option<&Rival>) -> Option<Survey> {
         let own = self.report_for(self.server.identity.member_id);
         let members = self.server.members();
         let is_linked = |url: &String| {
@@ -238,17 +252,25 @@ impl Manager {
         urls.retain(|url| !is_linked(url) && !own.peer_urls.contains(url));
         urls.extend(std::mem::take(&mut self.state.lock().strangers));
 
-        let earlier = self.state.lock().rival.clone();
-        if let Some(rival) = &earlier {
+        if let Some(rival) = earlier {
             urls.extend(rival.urls.iter().cloned());
         } else if !self.participant.finds_stranger(&own, &urls).await {
             return None;
         }
         urls.extend(own.listed);
-        let survey = self.survey(urls).await;
-        find_rival(&survey, earlier, |id| {
-            self.server.state.members.read().is_removed(id)
-        })
+        Some(self.survey(urls).await)
+    }
+
+    /// Applies the rule of [`followed_leaders`], also to the own leader.
+    async fn is_old_copy(&self, survey: Option<&Survey>) -> bool {
+        let mut leaders = survey.map(followed_leaders).unwrap_or_default();
+        leaders.extend(Some(self.server.node.status().leader).filter(|id| *id != 0));
+        let lacks_one = || {
+            let members = self.server.state.members.read();
+            let is_known = |id| members.iter().any(|it| it.id == id) || members.is_removed(id);
+            !leaders.iter().copied().all(is_known)
+        };
+        lacks_one() && self.server.linearizable().await.is_ok() && lacks_one()
     }
 
     fn reason_not_to_serve(&self, caught_up_at: Instant) -> Option<String> {

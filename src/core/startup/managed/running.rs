@@ -12,7 +12,7 @@ use crate::{
     runtime::clock::now,
     server::join::{
         link::{Participant, Repetition},
-        manager::Manager,
+        manager::{Displacement, Manager},
         rules::leaderless::Diagnosis,
     },
     startup::{error::ServeError, running_member::RunningMember},
@@ -82,7 +82,12 @@ impl Managed {
     ) -> Option<Restart> {
         tokio::select! {
             restart = self.manage(&config.data_dir) => Some(restart),
-            urls = self.manager.wait_until_displaced() => Some(Restart::Displaced(urls)),
+            displacement = self.manager.wait_until_displaced() => Some(match displacement {
+                Displacement::ByRival(urls) => Restart::Displaced(urls),
+                Displacement::OldCopy => Restart::AsNewcomer(
+                    "its data is an old copy, from before the present leader was added".into(),
+                ),
+            }),
             () = self.stopped(stop) => None,
         }
     }

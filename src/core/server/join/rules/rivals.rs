@@ -2,12 +2,14 @@
 //!
 //! Clients may reach any listed member, so they would see two stores. All members compare the same
 //! facts, and so they choose the same cluster. Nothing is merged or deleted.
+//!
+//! [`followed_leaders`] finds the second cluster if both have one id.
 
 use std::collections::BTreeSet;
 
 use quorate_state::membership::quorum;
 
-use super::survey::{Survey, overlap};
+use super::survey::Survey;
 
 /// The revision of a store in which no key was ever written.
 const FIRST_REVISION: i64 = 1;
@@ -40,13 +42,8 @@ struct Rank {
 /// Returns a cluster that has precedence over the own one, or else any other cluster.
 ///
 /// `earlier` is the last result. It holds while a listed member of that cluster is silent, so that
-/// a restart there does not send the clients here. `is_removed` tells whether the own cluster has
-/// removed a member.
-pub(crate) fn find_rival(
-    survey: &Survey,
-    earlier: Option<Rival>,
-    is_removed: impl Fn(u64) -> bool,
-) -> Option<Rival> {
+/// a restart there does not send the clients here.
+pub(crate) fn find_rival(survey: &Survey, earlier: Option<Rival>) -> Option<Rival> {
     let own_cluster = survey.cluster().cluster_id;
     let is_own = |url: &String| {
         survey
@@ -62,24 +59,11 @@ pub(crate) fn find_rival(
         rivals.extend(others.into_iter().map(|id| compare(survey, id, list)));
     }
 
-    let had_successor = earlier
-        .as_ref()
-        .is_some_and(|it| it.cluster_id == own_cluster);
-    rivals.extend(find_successor(survey, had_successor, is_removed));
-
     let still_holds = |rival: &Rival| {
         let was_unlisted =
             |url: &String| rival.own_list.contains(url) && !survey.own.listed.contains(url);
         let is_silent = |url: &String| survey.report_at(url).is_none() && !was_unlisted(url);
-        // A leader that was only behind gets to know the later members.
-        let has_caught_up = rival.cluster_id == own_cluster
-            && survey
-                .cluster()
-                .members
-                .iter()
-                .any(|it| overlap(&it.peer_urls, &rival.urls));
         rival.precedence.is_some()
-            && !has_caught_up
             && rival.urls.iter().any(is_silent)
             && rival.rank >= rank(survey, own_cluster, &rival.list)
     };
@@ -87,42 +71,19 @@ pub(crate) fn find_rival(
     candidates.max_by_key(|rival| (rival.precedence.is_some(), rival.rank))
 }
 
-/// Finds members of the own cluster that its leader has never heard of, and that follow another
-/// leader. The own data is then a copy from before they were added, such as a snapshot of a volume.
-/// With `had_successor`, they may also be without a leader.
-fn find_successor(
-    survey: &Survey,
-    had_successor: bool,
-    is_removed: impl Fn(u64) -> bool,
-) -> Option<Rival> {
-    let own = survey.cluster();
-    // A sole voter is about to elect itself.
-    let is_sole_voter = own.voters().map(|it| it.id).eq([survey.own.id]);
-    let leader = if is_sole_voter {
-        survey.own.id
-    } else {
-        own.leader
-    };
-    let known = &survey.peer(leader)?.members;
-    let later_members = survey.peers().filter(|(report, peer)| {
-        let is_unknown = known.iter().all(|it| it.id != report.id) && !is_removed(report.id);
-        is_unknown && peer.leader != leader && (peer.leader != 0 || had_successor)
+/// Returns the leaders of all members whose history includes this member.
+///
+/// Each was added by a committed entry. So a member that has confirmed a read since, and still does
+/// not know one of them, runs on an old copy of its data with a history of its own.
+pub(crate) fn followed_leaders(survey: &Survey) -> BTreeSet<u64> {
+    let cluster_id = survey.cluster().cluster_id;
+    let related = survey.peers().filter(|(report, it)| {
+        it.is_caller_removed || report.has_member(cluster_id, survey.own.id)
     });
-    let urls: BTreeSet<_> = later_members
-        .flat_map(|(it, _)| it.peer_urls.clone())
-        .collect();
-    (!urls.is_empty()).then(|| Rival {
-        cluster_id: own.cluster_id,
-        urls: urls.into_iter().collect(),
-        precedence: Some("its data is an old copy from before those members were added"),
-        rank: Rank {
-            has_data: true,
-            has_quorum: true,
-            listed_urls: usize::MAX,
-        },
-        list: survey.own.listed.clone(),
-        own_list: survey.own.listed.clone(),
-    })
+    related
+        .map(|(_, it)| it.leader)
+        .filter(|id| *id != 0)
+        .collect()
 }
 
 fn compare(survey: &Survey, cluster_id: u64, list: &[String]) -> Rival {

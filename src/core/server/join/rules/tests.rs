@@ -8,7 +8,7 @@ use super::{
     entering::{Decision, Entry, decide},
     leaderless::{Diagnosis, RECOVERY_BUMP, diagnose},
     leading::{Change, Leader},
-    rivals::{self, Rival},
+    rivals::{find_rival, followed_leaders},
     stopping::{StopEffect, effect_of_stop},
     survey::{Survey, TIMED_OUT},
 };
@@ -287,11 +287,6 @@ fn serving(clusters: &[Vec<Report>]) -> Vec<u64> {
     hosts
 }
 
-/// Finds the rival of a cluster that has removed no member.
-fn find_rival(survey: &Survey, earlier: Option<Rival>) -> Option<Rival> {
-    rivals::find_rival(survey, earlier, |_| false)
-}
-
 #[test]
 fn cluster_with_more_listed_members_serves() {
     let old = cluster(&[1, 2, 3], &[2, 3], 5, 3);
@@ -361,20 +356,23 @@ fn member_that_lists_only_itself_gives_way_while_the_other_cluster_restarts() {
 }
 
 #[test]
-fn old_copy_of_a_sole_voter_gives_way_to_the_members_that_came_later() {
+fn leaders_count_only_if_their_followers_know_this_member() {
     let copy = member(1, |it| it.members.truncate(1));
-    let with = |leader| {
-        let [second, third] = [2, 3].map(|id| member(id, |it| it.leader = leader));
-        [copy.clone(), second, third]
-    };
-    assert_eq!(serving(&[with(2).to_vec()]), [2, 3]);
-    let earlier = find_rival(&survey(&with(2)), None);
-    assert_eq!(find_rival(&survey(&with(0)), earlier.clone()), earlier);
-    assert_eq!(find_rival(&survey(&with(0)[..1]), earlier.clone()), earlier);
-    assert_eq!(find_rival(&survey(&[healthy(1)]), earlier), None);
+    let real = member(2, |it| it.leader = 3);
+    assert_eq!(
+        followed_leaders(&survey(&[copy, real.clone()])),
+        [1, 3].into()
+    );
 
-    // Neither the remains of a cluster stop it, nor members that it is adding or has removed.
-    assert_eq!(find_rival(&survey(&with(0)), None), None);
-    assert_eq!(find_rival(&survey(&with(1)), None), None);
-    assert_eq!(rivals::find_rival(&survey(&with(2)), None, |_| true), None);
+    // The copy has admitted a member. That one says nothing about the real cluster.
+    let admitted = |is_caller_removed| {
+        member(4, |it| {
+            it.members.truncate(1);
+            it.leader = 4;
+            it.is_caller_removed = is_caller_removed;
+        })
+    };
+    let leaders = |other| followed_leaders(&survey(&[real.clone(), other]));
+    assert_eq!(leaders(admitted(false)), [3].into());
+    assert_eq!(leaders(admitted(true)), [3, 4].into());
 }
