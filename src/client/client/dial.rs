@@ -16,7 +16,7 @@ use std::{future::pending, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_net::{http_limits::Windows, tls::connect::Connector};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 use tonic::{Status, transport::Channel};
 
 use super::{Client, preface};
@@ -100,8 +100,13 @@ impl Client {
         let Some(connection) = idle.filter(|_| self.has_other_endpoints()) else {
             return;
         };
-        let limit = deadline.min(Instant::now() + IDLE_TEST_TIMEOUT);
-        let tested = timeout_at(limit, connection.check_voter()).await;
+        // Half of the time stays for another member.
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        let tested = timeout(
+            IDLE_TEST_TIMEOUT.min(time_left / 2),
+            connection.check_voter(),
+        )
+        .await;
         if let Err(problem) = tested.unwrap_or_else(|_| Err("no answer in time".to_owned())) {
             self.fail_over(&problem);
         }
