@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use http::Uri;
 use hyper_util::{
     client::legacy::connect::{Connected, Connection, HttpConnector, dns::Name},
@@ -102,7 +103,8 @@ impl Connector {
         })
     }
 
-    /// Limits the TCP handshake, but not the TLS handshake after it.
+    /// Limits the TCP handshake, but not the TLS handshake after it. Within that time, up to
+    /// [`ATTEMPTS_PER_TIMEOUT`] handshakes begin.
     pub fn with_tcp_timeout(self, timeout: Duration) -> Self {
         Self {
             tcp_timeout: Some(timeout),
@@ -173,8 +175,14 @@ impl Connector {
                 connector.set_nodelay(true);
                 connector.set_local_address(self.source);
                 connector.set_connect_timeout(timeout);
-                let connected = connector.call(uri.clone()).await.map_err(innermost)?;
-                Socket::Tcp(connected.into_inner())
+                let connected = match self.tcp_timeout {
+                    Some(limit) => {
+                        let attempt = || connector.call(uri.clone());
+                        first_of_attempts(attempt, limit / ATTEMPTS_PER_TIMEOUT).await
+                    }
+                    None => connector.call(uri.clone()).await,
+                };
+                Socket::Tcp(connected.map_err(innermost)?.into_inner())
             }
         };
         let Some((tls, host)) = &self.tls else {
@@ -194,6 +202,23 @@ impl Connector {
 /// Up to this many addresses of a host get a whole TCP timeout each. More addresses share that
 /// time.
 const TIMEOUTS_MAX: usize = 3;
+
+/// Linux repeats a lost SYN only after a second. Further attempts find the end of an outage sooner.
+const ATTEMPTS_PER_TIMEOUT: u32 = 4;
+
+/// Begins an attempt after each `pause`, until one of them has ended. Returns its result.
+async fn first_of_attempts<F: Future>(
+    mut attempt: impl FnMut() -> F,
+    pause: Duration,
+) -> F::Output {
+    let mut attempts = FuturesUnordered::new();
+    loop {
+        attempts.push(attempt());
+        if let Ok(Some(result)) = tokio::time::timeout(pause, attempts.next()).await {
+            return result;
+        }
+    }
+}
 
 async fn addresses_of(uri: &Uri) -> io::Result<host_names::Addresses> {
     host_names::look_up(host_of(uri)).await
@@ -293,5 +318,24 @@ mod tests {
                 assert!(connector.uri().host().is_some(), "{url}");
             }
         });
+    }
+
+    #[tokio::test]
+    async fn later_attempt_overtakes_those_without_an_answer() {
+        let mut begun = 0;
+        let attempt = || {
+            begun += 1;
+            let number = begun;
+            async move {
+                if number < 3 {
+                    std::future::pending::<()>().await;
+                }
+                number
+            }
+        };
+        assert_eq!(
+            first_of_attempts(attempt, Duration::from_millis(1)).await,
+            3
+        );
     }
 }

@@ -43,7 +43,7 @@ impl Node {
     }
 
     /// Whether a majority of the voters, this one included, sent a message in the last `ticks`.
-    fn has_heard_quorum(&self, ticks: usize) -> bool {
+    pub(super) fn has_heard_quorum(&self, ticks: usize) -> bool {
         let voters = self.raw.raft.prs().conf().voters().ids();
         let is_heard = |id: &u64| *id == self.options.id || self.last_contact.is_within(*id, ticks);
         2 * voters.iter().filter(is_heard).count() > voters.iter().count()

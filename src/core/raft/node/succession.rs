@@ -6,6 +6,8 @@
 //! 3. If several members ask, the one with the longest log goes first, and then the lowest id.
 //!    The others withdraw, so that the votes are not split.
 //! 4. After one more election timeout, only Raft's random timeouts apply.
+//! 5. But a member that hears no quorum keeps asking at each tick, without that order. When it hears
+//!    one again, the search begins anew. So an election follows the end of an outage at once.
 //!
 //! This only decides when a member campaigns. The rules for votes, and so safety, are unchanged.
 //! Without pre-votes none of it happens, because each campaign would depose the leader.
@@ -33,6 +35,8 @@ pub(super) struct Succession {
     term: u64,
     searching: usize,
     withdrawn: usize,
+    /// Whether the search has ended, and no quorum was heard since.
+    awaits_quorum: bool,
     /// The term whose leader was reported as stopped.
     stopped_term: u64,
     stopped: usize,
@@ -65,6 +69,13 @@ impl Node {
             self.give_up_leader();
         } else if self.seeks_successor() {
             self.campaign_unless_withdrawn();
+        } else if self.options.pre_vote && self.misses_leader() {
+            if !self.has_heard_quorum(self.options.election_ticks) {
+                self.succession.awaits_quorum = true;
+                self.campaign_unless_withdrawn();
+            } else if self.succession.awaits_quorum {
+                self.give_up_leader();
+            }
         }
     }
 
@@ -119,6 +130,7 @@ impl Node {
         self.raw.raft.become_follower(term, 0);
         self.succession.term = term;
         self.succession.searching = self.options.election_ticks;
+        self.succession.awaits_quorum = false;
         // A member with a slow disk lets the others go first.
         self.succession.withdrawn = if self.disk.lags() { WITHDRAWN_TICKS } else { 0 };
         self.campaign_unless_withdrawn();
@@ -139,8 +151,12 @@ impl Node {
     }
 
     fn seeks_successor(&self) -> bool {
-        let raft = &self.raw.raft;
-        self.succession.searching > 0 && self.succession.term == raft.term && raft.leader_id == 0
+        self.succession.searching > 0 && self.misses_leader()
+    }
+
+    /// Whether this member has given up the leader of its term, and has no other.
+    fn misses_leader(&self) -> bool {
+        self.succession.term == self.raw.raft.term && self.raw.raft.leader_id == 0
     }
 
     /// Whether this member is a better candidate than the sender of a request for a vote.
