@@ -204,9 +204,11 @@ impl ServerHandle {
         // A write waits in its encoded form. A decoded transaction may take many times as much
         // memory.
         let encode = Proposal::prepare(author, &command);
+        // etcd 3.4 serves clients of the v2 API that have closed their sending side.
+        let needs_client = !matches!(command, Command::Tree(_));
         drop(command);
         let permit = self.admit_write(deposit, writer).await?;
-        if writer.has_gone() {
+        if needs_client && writer.has_gone() {
             return Err(Unavailable::ClientGone);
         }
         let enqueue = |id| {

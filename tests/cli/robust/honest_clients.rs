@@ -234,6 +234,11 @@ async fn client_that_has_closed_its_sending_side_gets_its_response() {
             post("/v3/kv/range", r#"{"key":"YQ=="}"#),
             r#""revision":"1""#,
         ),
+        (
+            &member,
+            "PUT /v2/keys/a?value=b HTTP/1.0\r\n\r\n".to_owned(),
+            r#""action":"set""#,
+        ),
     ] {
         let response = exchange(endpoint, request.as_bytes(), true).await;
         assert!(response.contains(expected), "{request}: {response}");
@@ -255,11 +260,11 @@ async fn client_that_has_closed_its_sending_side_gets_its_response() {
 /// Regression: the write overwrote the later ones that its client had made at other members.
 #[tokio::test]
 async fn write_that_arrives_with_its_cancellation_is_not_applied() {
-    let mut cluster = Cluster::single().await;
-    let endpoint = cluster.members[0].endpoint();
+    let (mut cluster, _proxy, [endpoint, proxy]) = member_and_proxy().await;
     let message = frame(0, 1, 1, b"\0\0\0\0\x03\n\x01k");
     let cancelled = [headers(1, "a"), message, frame(3, 0, 1, &CANCEL)].concat();
     put_after(&endpoint, &cancelled, "a").await;
+    put_after(&proxy, &cancelled, "a").await;
 
     // In HTTP/1, a client cancels by closing the connection. etcd 3.7.5 answers with this status.
     cluster.members[0].pause();
@@ -274,7 +279,7 @@ async fn write_that_arrives_with_its_cancellation_is_not_applied() {
     assert!(response.starts_with("HTTP/1.1 499"), "{response}");
 
     let mut clients = Clients::to(&endpoint).await;
-    assert_eq!(put(&mut clients, "last", "").await, 3);
+    assert_eq!(put(&mut clients, "last", "").await, 4);
 }
 
 #[tokio::test]

@@ -43,6 +43,9 @@ pub(crate) async fn answer(
     proxy: Arc<Proxy>,
     mut request: http::Request<Body>,
 ) -> http::Response<Body> {
+    // hyper looks for a cancellation only when a call waits. A proxy that was frozen has read both
+    // at once, and must not forward a write that its client has given up.
+    tokio::task::yield_now().await;
     let request_bytes_max = proxy.config.upstream.request_bytes_max;
     let method = Method {
         proxy,
