@@ -152,6 +152,11 @@ func (c *contender) takeTurn(t trial) error {
 		c.seen.count(overlaps, "lease %x got %s while another one held it", lease.ID, c.lock)
 	}
 	pause(t, holdTime)
+	if t.Err() != nil {
+		// The rival's last call ends first. Otherwise its success could arrive just after its
+		// deadline, and no server could know that the key should go.
+		time.Sleep(repeatAfter + repeatAfter/2)
+	}
 	c.holders.Add(-1)
 
 	limit, cancel := context.WithTimeout(context.Background(), recoveryLimit)
