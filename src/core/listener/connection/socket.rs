@@ -290,7 +290,8 @@ mod tests {
     /// seconds.
     #[tokio::test]
     async fn connection_reads_no_faster_than_its_calls_start() {
-        let (_, mut stream) = ClientStream::open(join(repeat(7), sink())).await.unwrap();
+        let input = PREFACE.chain(repeat(0));
+        let (_, mut stream) = ClientStream::open(join(input, sink())).await.unwrap();
         let mut reads = || {
             let mut read = || {
                 let mut cx = Context::from_waker(Waker::noop());
