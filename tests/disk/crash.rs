@@ -279,7 +279,7 @@ fn first_start_survives_a_power_cut() {
 /// match. Here the copy gets its name when it is complete and on the disk. Until then, nothing
 /// else has changed.
 #[test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 fn crash_during_defragmentation_leaves_one_intact_state() {
     let mut tally = Tally::default();
     for seed in seeds().unwrap_or(40..40 + factor()) {

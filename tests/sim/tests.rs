@@ -95,19 +95,19 @@ fn random_runs_have_no_findings() {
 }
 
 #[test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 fn more_random_runs_have_no_findings() {
     assert_no_findings(seeds(1_000, 3), None);
 }
 
 #[test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 fn runs_with_many_leaders_have_no_findings() {
     assert_no_findings(seeds(0, 3), Some(Scenario::ManyLeaders));
 }
 
 #[test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 fn runs_with_users_have_no_findings() {
     assert_no_findings(seeds(0, 2), Some(Scenario::Users));
 }
@@ -115,7 +115,7 @@ fn runs_with_users_have_no_findings() {
 /// Checks that the runs with users contain what their checkers need. Otherwise the checkers would
 /// prove nothing.
 #[test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 fn runs_with_users_cover_every_auth_request() {
     const RUNS_MIN: usize = 6;
     let required_events = [
@@ -185,7 +185,7 @@ fn runs_with_users_cover_every_auth_request() {
 }
 
 #[test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 fn runs_of_one_seed_are_identical() {
     let runs = factor().div_ceil(8);
     let with_users = (0..runs).map(|seed| (seed, Some(Scenario::Users)));
@@ -243,7 +243,7 @@ fn scenarios_have_no_findings() {
 
 /// Repeats the runs in which the simulator has found bugs of the server.
 #[test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 fn fixed_bugs_stay_fixed() {
     let once = |seed, scenario| Options {
         scenario,

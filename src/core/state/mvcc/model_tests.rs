@@ -305,7 +305,7 @@ impl World {
 }
 
 #[test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 fn large_index_matches_a_model() {
     for seed in 0..5 {
         let mut world = World::new(seed);
