@@ -2,10 +2,12 @@
 //!
 //! `benches/failover` measures how long requests wait meanwhile.
 
+use quorate_client::require_leader;
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, MemberAddRequest,
-    MemberListRequest, MemberRemoveRequest,
+    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest,
+    MemberAddRequest, MemberListRequest, MemberRemoveRequest,
 };
+use tonic::Request;
 
 use super::{
     lab::{TestNetwork, address, endpoint},
@@ -123,7 +125,7 @@ fn leader_to_which_no_voter_can_connect_hands_over() {
 
 /// Regression: the request waited for 7 s, which is too late to renew a short lease elsewhere.
 #[test]
-fn follower_that_can_connect_to_no_voter_refuses_requests_for_the_leader() {
+fn follower_that_can_connect_to_no_voter_refuses_renewals() {
     let network = TestNetwork::new(3);
     network.run(async || {
         let mut scenario = Scenario::start_by_address(&network, 3, &[STEADY_LEADER]).await;
@@ -139,10 +141,18 @@ fn follower_that_can_connect_to_no_voter_refuses_requests_for_the_leader() {
         for to in ["m1", "m2"] {
             wait_for_status(&format!("it cannot connect to {to}")).await;
         }
-        let request = LeaseTimeToLiveRequest { id: 1, keys: false };
+        let mut request = Request::new(tokio_stream::once(LeaseKeepAliveRequest { id: 1 }));
+        // This also marks the client as one that moves to another member.
+        require_leader(&mut request);
         let mut follower = Clients::to(&endpoint(2)).await;
-        let refused = follower.lease.lease_time_to_live(request).await;
-        assert_eq!(refused.unwrap_err().message(), "etcdserver: no leader");
+        let renewal = async {
+            let responses = follower.lease.lease_keep_alive(request).await?;
+            responses.into_inner().message().await
+        };
+        assert_eq!(
+            renewal.await.unwrap_err().message(),
+            "quorate: this member cannot reach the leader"
+        );
     });
 }
 
