@@ -74,7 +74,7 @@ pub(crate) fn find_rival(survey: &Survey, earlier: Option<Rival>) -> Option<Riva
 /// Returns the leaders of all members whose history includes this member.
 ///
 /// Each was added by a committed entry. So a member that has confirmed a read since, and still does
-/// not know one of them, runs on an old copy of its data with a history of its own.
+/// not know one of them, runs on an old copy of its data with a separate history.
 pub(crate) fn followed_leaders(survey: &Survey) -> BTreeSet<u64> {
     let cluster_id = survey.cluster().cluster_id;
     let related = survey.peers().filter(|(report, it)| {
