@@ -152,7 +152,6 @@ const USERS: &[(&str, &[&str])] = &[
     ),
     ("object_store", &["src/core/backup/store/"]),
     ("age", &["src/core/backup/contents/encryption.rs"]),
-    ("raft_engine", &["src/core/storage/wal/"]),
     ("quorate_core::parts", &[]),
     ("rustls", &["src/core/net/tls/"]),
     ("tokio_rustls", &["src/core/net/tls/"]),

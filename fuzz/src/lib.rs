@@ -12,6 +12,7 @@ mod etcd_log;
 mod etcd_stream;
 mod json_request;
 mod peer_message;
+mod raft_log;
 
 /// A reader of external bytes, with valid inputs for it.
 pub struct Target {
@@ -62,6 +63,7 @@ targets! {
     etcd_stream: 2000,
     json_request: 2000,
     peer_message: 2000,
+    raft_log: 500,
 }
 
 /// Returns the target with this name.

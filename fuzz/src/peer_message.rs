@@ -11,8 +11,8 @@ use quorate_proto::{
     peer::{Batch, Entry, Message, Snapshot},
 };
 use quorate_raft::{
-    AppliedState, Configuration, EntryKind, LogStore, Node, NodeOptions, recover,
-    start_after_repair,
+    AppliedState, Configuration, EntryKind, LogStore, Node, NodeOptions, announce_snapshot,
+    recover, start_after_repair,
 };
 use quorate_state::apply::{Command, Proposal};
 use quorate_testing::MemoryLog;
@@ -184,8 +184,8 @@ impl Member {
             CAMPAIGN => self.node.campaign(),
             READ => self.node.read_index(number),
             // A member stops on purpose when the leader reports that its log has lost entries,
-            // began differently, or had another entry at the applied index.
-            APPEND if self.began_differently(&message) => {}
+            // or when the leader lacks its entry at the applied index.
+            APPEND | HEARTBEAT if self.is_disowned_by(&message) => {}
             HEARTBEAT if message.commit > self.node.status().last_index => {}
             SNAPSHOT
                 if message
@@ -200,8 +200,13 @@ impl Member {
         }
     }
 
-    fn began_differently(&self, append: &Message) -> bool {
-        self.applied.term == 1 && append.index == self.applied.index && append.log_term > 1
+    fn is_disowned_by(&self, message: &Message) -> bool {
+        let lacks_entry = if message.r#type == APPEND {
+            message.log_term != self.applied.term
+        } else {
+            message.reject
+        };
+        lacks_entry && message.index == self.applied.index
     }
 
     fn is_contradicted_by(&self, snapshot: &Snapshot) -> bool {
@@ -246,6 +251,7 @@ impl Member {
                     term: point.term,
                     configuration: self.node.configuration(),
                 };
+                announce_snapshot(&*self.log, point.index).unwrap();
                 self.node.snapshot_installed(self.applied.clone());
             }
         }

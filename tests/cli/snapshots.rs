@@ -247,25 +247,3 @@ async fn restore_and_defragmentation_work_in_a_limited_address_space() {
         .unwrap();
     assert!(output.status.success(), "{output:?}");
 }
-
-#[tokio::test]
-async fn only_the_restore_of_a_state_file_warns_about_writes_in_the_log() {
-    let mut cluster = Cluster::single().await;
-    put(&mut cluster.clients().await, "key", "value").await;
-    let snapshot = cluster.dir().join("snapshot.db");
-    run(&cluster, &format!("snapshot save {}", snapshot.display()))
-        .await
-        .unwrap();
-    cluster.members[0].kill();
-    let state = cluster.members[0].data_dir.join("member/snap/db");
-    for (file, warns) in [(snapshot, false), (state, true)] {
-        let output = std::process::Command::new(env!("CARGO_BIN_EXE_quorate"))
-            .args(["snapshot", "restore", "--skip-hash-check", "--data-dir"])
-            .args([cluster.dir().join(format!("restored-{warns}")), file])
-            .output()
-            .unwrap();
-        let notes = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{notes}");
-        assert_eq!(notes.contains("`quorate recover`"), warns, "{notes}");
-    }
-}

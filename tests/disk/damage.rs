@@ -32,7 +32,8 @@ fn stopped_member(seed: u64, stopped: bool) -> StoppedMember {
     let watch = Disk::watch(dir.path(), &Image::default());
     let mut member = run(dir.path(), watch.disk(), seed, 120);
     while member.flush().unwrap() {}
-    let allowed = member.tracker.allowed_now().lock().unwrap().clone();
+    let mut allowed = member.tracker.allowed_now().lock().unwrap().clone();
+    allowed.is_damaged = true;
     let killed = Image::read(dir.path());
     drop(member);
     let image = if stopped {
@@ -189,6 +190,51 @@ fn damaged_state_pages_are_refused_or_harmless() {
         ] {
             assert!(tally.refused(what) > 0, "{what} was never detected");
         }
+    }
+}
+
+/// Regression: the loss of a meta page that nothing needed stopped the member.
+#[test]
+fn loss_of_either_meta_page_is_repaired_where_the_log_allows_it() {
+    let mut repaired = [0; 2];
+    for seed in seeds().unwrap_or(3..7) {
+        let member = stopped_member(seed, true);
+        let [(path, good)] = member.files("/snap/db").try_into().expect("one state file");
+        let transaction = |page: usize| {
+            u64::from_le_bytes(*good[page * PAGE_BYTES + 144..].first_chunk().unwrap())
+        };
+        for page in 0..2 {
+            let is_last = transaction(page) > transaction(1 - page);
+            let mut zeroed = good.clone();
+            zeroed[page * PAGE_BYTES..][..PAGE_BYTES].fill(0);
+            let verdict = member.start(&path, Some(zeroed)).unwrap();
+            assert!(is_last || verdict == Verdict::Intact, "seed {seed}");
+            repaired[usize::from(is_last)] += usize::from(verdict == Verdict::Intact);
+        }
+    }
+    assert!(repaired.iter().all(|count| *count > 0), "{repaired:?}");
+}
+
+/// A copy is filled in several commits, and only the last one has all tables.
+#[test]
+fn loss_of_a_meta_page_after_a_defragmentation_loses_no_row() {
+    let dir = scratch();
+    let watch = Disk::watch(dir.path(), &Image::default());
+    let mut member = run(dir.path(), watch.disk(), 3, 120);
+    while member.flush().unwrap() {}
+    member.defragment().unwrap();
+    let allowed = member.tracker.allowed_now().lock().unwrap().clone();
+    drop(member);
+    let member = StoppedMember {
+        image: Image::read(dir.path()),
+        allowed,
+        references: References::default(),
+    };
+    let [(path, good)] = member.files("/snap/db").try_into().expect("one state file");
+    for page in 0..2 {
+        let mut zeroed = good.clone();
+        zeroed[page * PAGE_BYTES..][..PAGE_BYTES].fill(0);
+        assert_eq!(member.start(&path, Some(zeroed)), Ok(Verdict::Intact));
     }
 }
 

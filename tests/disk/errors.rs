@@ -6,7 +6,7 @@
 //!   power cut.
 //! - A failed sync may have lost its data for good. A later successful sync proves nothing.
 //!
-//! The member tolerates three failures: space for the log that cannot be allocated in advance, an
+//! The member tolerates three failures: space for the log that cannot be filled in advance, an
 //! obsolete file that cannot be removed, and failures while it stops. Then the run continues, and
 //! all other rules hold.
 
@@ -58,7 +58,6 @@ fn run(seed: u64, steps: usize, fault: Option<Fault>, count: &mut BTreeMap<Kind,
         count.insert(kind, disk.count(kind));
     }
     disk.set_fault(None);
-    // A log with a failed write keeps its files open, so the next start uses a copy.
     let files_at_exit = Image::read(dir.path());
     let mut power = DiskModel::new(&base);
     disk.events().iter().for_each(|event| power.apply(event));
@@ -155,7 +154,7 @@ fn fail(seed: u64, steps: usize, fault: Fault, references: &References) -> bool 
     ended.fault.is_none()
 }
 
-/// Regression test: one failed read while opening made the engine truncate the whole log.
+/// Regression test: one failed read while opening truncated the whole log.
 #[test]
 fn failed_read_loses_nothing() {
     fail_each(&[Kind::Read], 1);

@@ -15,7 +15,7 @@ use quorate_core::{
     parts::open_member,
 };
 use quorate_raft::{LogEntry, LogState, LogStore};
-use quorate_storage::{data_dir::etcd_files::kept_etcd_files, wal::FileSizes};
+use quorate_storage::{data_dir::etcd_files::kept_etcd_files, wal::LogSettings};
 use rand::{SeedableRng, rngs::StdRng};
 
 use super::{
@@ -86,7 +86,7 @@ fn start(
         wal_dir: paths.wal_dir.clone(),
         ..ServerConfig::default()
     };
-    let opened = open_member(&config, FileSizes::default()).unwrap();
+    let opened = open_member(&config, LogSettings::default()).unwrap();
     let log = opened.log.state().unwrap();
     let entries = opened
         .log

@@ -1,7 +1,7 @@
 //! Replaces the C library's file functions in this test program.
 //!
 //! A definition in the executable takes precedence over the shared library, for all linked
-//! code: the standard library, LMDB's C code, and `nix` below the log engine. Each function
+//! code: the standard library and LMDB's C code. Each function
 //! asks [`watched`] whether the call concerns a watched directory. If not, it makes the
 //! plain system call.
 //!

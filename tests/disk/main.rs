@@ -1,10 +1,10 @@
 //! Tests of the storage code on a disk that loses power, returns errors and damages files.
 //!
-//! The server's real code runs here, including LMDB and the log engine. The test program replaces
+//! The server's real code runs here, including LMDB and the Raft log. The test program replaces
 //! the C library's file functions ([`interpose`]).
 //!
 //! ```text
-//!  member (workload) ──► LMDB, log engine ──► interpose ──► disk: records calls, injects faults
+//!  member (workload) ──► LMDB, Raft log ────► interpose ──► disk: records calls, injects faults
 //!                                                              │
 //!  member opens each possible image  ◄── power: images ◄───────┘
 //! ```

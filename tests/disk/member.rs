@@ -4,6 +4,7 @@
 use std::{
     path::Path,
     sync::{Arc, Mutex, OnceLock},
+    time::Duration,
 };
 
 use quorate_core::{
@@ -14,7 +15,7 @@ use quorate_raft::{HardState, LogPoint, LogState, LogStore, LogWrite, Node, Node
 use quorate_storage::{
     backend::Durable,
     data_dir::DataDir,
-    wal::{EngineLog, FileSizes},
+    wal::{LogSettings, SegmentLog},
 };
 
 use super::{
@@ -24,10 +25,11 @@ use super::{
 
 /// The cluster ID and member ID that the first opened member got.
 static IDS: OnceLock<(u64, u64)> = OnceLock::new();
-/// Small, so that log files are often created and removed.
-const LOG_FILES: FileSizes = FileSizes {
-    file_bytes: 16 << 10,
-    purge_above_bytes: 32 << 10,
+/// Segments are small, so that they are often created and removed. The mark is synced only then and
+/// at a stop, so that a seed decides the calls.
+const LOG_SETTINGS: LogSettings = LogSettings {
+    segment_bytes: 16 << 10,
+    mark_delay: Duration::from_hours(1),
 };
 /// Rows in each step of a compaction.
 const SWEEP_ROWS: usize = 7;
@@ -52,7 +54,9 @@ impl LogModel {
                 .collect();
             next.state.start = point;
             next.state.last = point;
+            next.state.snapshot_index = next.state.snapshot_index.max(point.index);
         }
+        next.state.snapshot_index = next.state.snapshot_index.max(write.snapshot_index);
         if let (Some(first), Some(last)) = (write.entries.first(), write.entries.last()) {
             history.split_off(&first.index);
             history.extend(
@@ -97,6 +101,26 @@ pub struct StateModel {
 pub struct AllowedStates {
     pub logs: Vec<LogModel>,
     pub states: Vec<StateModel>,
+    /// Whether a file is damaged, so that the state or the start of the log may have to move.
+    pub is_damaged: bool,
+}
+
+impl AllowedStates {
+    /// Adds what a start may make of a damaged directory: an earlier state that ends at `applied`,
+    /// and a log that begins there. [`Member::finish`] shows that nothing is lost.
+    fn after_repairs(&self, applied: LogPoint) -> Self {
+        let mut allowed = self.clone();
+        for log in self.logs.iter().filter(|_| self.is_damaged) {
+            let mut moved = log.clone();
+            moved.state.start = applied;
+            allowed.logs.push(moved);
+            allowed.states.push(StateModel {
+                point: applied,
+                history: Arc::clone(&log.history),
+            });
+        }
+        allowed
+    }
 }
 
 /// Tracks the allowed states and attaches them to marks in the record.
@@ -133,20 +157,24 @@ impl Tracker {
     }
 
     fn logs(&mut self, logs: Vec<LogModel>) {
-        let states = self.now().states.clone();
-        self.set(AllowedStates { logs, states });
+        self.set(AllowedStates {
+            logs,
+            ..self.now().clone()
+        });
     }
 
     fn states(&mut self, states: Vec<StateModel>) {
-        let logs = self.now().logs.clone();
-        self.set(AllowedStates { logs, states });
+        self.set(AllowedStates {
+            states,
+            ..self.now().clone()
+        });
     }
 }
 
 /// A running member. See the module.
 pub struct Member {
     pub tracker: Tracker,
-    pub log: Arc<EngineLog>,
+    pub log: Arc<SegmentLog>,
     pub machine: Machine,
     dir: Arc<DataDir>,
     pub model: LogModel,
@@ -167,7 +195,7 @@ fn text(error: impl std::fmt::Display) -> String {
 impl Member {
     /// Opens the directory as a start does, and compares the result with the allowed states.
     pub fn open(root: &Path, mut tracker: Tracker) -> Result<Self, String> {
-        let opened = open_member(&config(root), LOG_FILES).map_err(text)?;
+        let opened = open_member(&config(root), LOG_SETTINGS).map_err(text)?;
         let OpenedMember {
             dir,
             backend,
@@ -183,7 +211,8 @@ impl Member {
             return Err("WRONG: the member has other ids".into());
         }
         let found = log.state().map_err(text)?;
-        let allowed = tracker.now();
+        let applied = applier.applied().point();
+        let allowed = tracker.now().after_repairs(applied);
         let Some(model) = allowed
             .logs
             .iter()
@@ -207,7 +236,6 @@ impl Member {
                 return Err("WRONG: entries of the log are not those that were written".into());
             }
         }
-        let applied = applier.applied().point();
         let Some(durable) = allowed
             .states
             .iter()
@@ -222,6 +250,7 @@ impl Member {
         tracker.set(AllowedStates {
             logs: vec![model.clone()],
             states: vec![durable.clone()],
+            is_damaged: false,
         });
         let machine = Machine::new(backend, applier)?;
         let mut member = Self {
@@ -395,6 +424,11 @@ impl Member {
         self.tracker
             .states(vec![self.durable.clone(), next.clone()]);
         let opened = self.dir.seal(&path, received).map_err(text)?;
+        let announcement = LogWrite {
+            snapshot_index: point.index,
+            ..LogWrite::default()
+        };
+        self.write(&[announcement], leader)?;
         self.dir.install_state(&path).map_err(text)?;
         self.durable = next;
         self.tracker.states(vec![self.durable.clone()]);

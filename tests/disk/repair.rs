@@ -7,7 +7,7 @@ use quorate_core::parts::{NewStateFile, open_member, replace_state_and_log};
 use quorate_raft::LogStore;
 use quorate_storage::{
     data_dir::{DataDir, notes},
-    wal::FileSizes,
+    wal::LogSettings,
 };
 use rand::{SeedableRng, rngs::StdRng};
 
@@ -19,16 +19,15 @@ use super::{
     workload::{run, scratch},
 };
 
-const MEMBER: u64 = 7;
-
 /// Does what a start does, with `source` in the place of the network.
 fn repair_if_damaged(root: &Path, source: &Machine) {
     let path = config(root).data_dir;
     if notes::damage(&path).unwrap().is_some() {
         let dir = Arc::new(DataDir::open(&path, None).unwrap());
+        let owner = dir.identity().unwrap().unwrap().log_owner();
         let (file, state) = NewStateFile::create(Arc::clone(&dir) as _).unwrap();
         copy_rows(&*source.backend.state().durable, &*state).unwrap();
-        replace_state_and_log(&dir, file, &*state, MEMBER).unwrap();
+        replace_state_and_log(&dir, file, &*state, owner).unwrap();
         notes::mark_repaired(&path).unwrap();
     }
 }
@@ -60,11 +59,15 @@ fn repair_survives_a_power_cut() {
             let left = scratch();
             power.cut(loss, &mut rng).write(left.path());
             repair_if_damaged(left.path(), &source);
-            let opened = open_member(&config(left.path()), FileSizes::default()).unwrap();
+            let opened = open_member(&config(left.path()), LogSettings::default()).unwrap();
             let log = opened.log.state().unwrap();
             assert_eq!(
                 (log.start, log.last, log.hard_state.vote),
-                (source.applied(), source.applied(), MEMBER),
+                (
+                    source.applied(),
+                    source.applied(),
+                    opened.identity.member_id
+                ),
                 "{event}"
             );
             assert_eq!(

@@ -16,7 +16,7 @@ use quorate_state::{
     apply::{Command, Proposal},
     prefix_quota::PrefixQuotaChange,
 };
-use quorate_storage::wal::FileSizes;
+use quorate_storage::wal::LogSettings;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use super::{
@@ -28,7 +28,7 @@ use super::{
 /// Returns the states that may be found before and during the first start.
 pub fn initial_states() -> AllowedStates {
     let dir = scratch();
-    let opened = open_member(&config(dir.path()), FileSizes::default()).unwrap();
+    let opened = open_member(&config(dir.path()), LogSettings::default()).unwrap();
     let state = opened.log.state().unwrap();
     let entries = opened
         .log
@@ -47,6 +47,7 @@ pub fn initial_states() -> AllowedStates {
             point: LogPoint::default(),
             history: Arc::default(),
         }],
+        is_damaged: false,
     }
 }
 
@@ -76,6 +77,7 @@ pub fn step(root: &Path, mut member: Member, rng: &mut StdRng) -> Result<Member,
         start,
         last,
         hard_state,
+        ..
     } = member.model.state;
     match rng.random_range(0..100) {
         0..40 => append(&mut member, rng)?,

@@ -3,11 +3,15 @@
 //! - [`MemoryLog`] and [`MemoryStore`] replace the Raft log and the state file.
 //! - [`SimulatedClock`] replaces the system's clock.
 //! - [`certificates`] issues certificates.
+//! - [`kubernetes`] builds stored objects of Kubernetes.
+//! - [`log_files`] opens a Raft log on disk without a member.
 //! - [`mangle`] gives malformed input to readers of external bytes.
 
 pub mod certificates;
 mod clock;
 mod comparable_rows;
+pub mod kubernetes;
+pub mod log_files;
 pub mod mangle;
 
 pub use clock::SimulatedClock;

@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use rustix::{fs::OFlags, process::geteuid};
+use rustix::fs::OFlags;
 
 /// The state of an export to a file.
 #[derive(Default, serde::Serialize, serde::Deserialize)]
@@ -51,9 +51,12 @@ pub(super) fn open_partial(path: &Path, valid: u64) -> io::Result<File> {
         }
     })?;
     let found = file.metadata()?;
-    let is_only_name = found.is_file() && found.nlink() == 1;
-    let is_own = found.uid() == geteuid().as_raw();
-    let others_have_access = found.mode() & 0o077 != 0;
+    // Some file systems have no counts, owners or modes. A new file shows what a private one has.
+    let new = tempfile::NamedTempFile::new_in(path.with_file_name("."))?;
+    let private = new.as_file().metadata()?;
+    let is_only_name = found.is_file() && found.nlink() <= 1;
+    let is_own = found.uid() == private.uid();
+    let others_have_access = found.mode() & 0o077 & !private.mode() != 0;
     if !is_only_name || !is_own || others_have_access {
         return Err(not_private());
     }

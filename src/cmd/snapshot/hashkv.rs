@@ -6,7 +6,7 @@ use quorate_client::gotext::flag_int;
 use quorate_core::offline::etcd_files;
 
 use crate::cmd::support::{
-    backup::{failure, one_path, with_file},
+    backup::{failure, one_path, warn_if_lagging, with_file},
     error::CliError,
     output::{Output, Reply},
 };
@@ -27,6 +27,7 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
         let hash = with_file(one_path("snapshot hashkv", &self.args)?, |path| {
+            warn_if_lagging(&path);
             etcd_files::hash_kv(&path, self.rev).map_err(failure)
         })
         .await?;

@@ -11,7 +11,7 @@ use quorate_core::offline::{
 
 use super::new_member::NewMemberArgs;
 use crate::cmd::support::{
-    backup::{failure, one_path, progress_bar, with_file},
+    backup::{failure, one_path, progress_bar, warn_if_lagging, with_file},
     error::{CliError, note},
     output::{Cell, Output, row},
 };
@@ -163,14 +163,9 @@ fn explain(wanted: &Restore, restored: &Restored) {
         revision,
         seen_revision,
         alarms,
-        is_from_state_file,
     } = restored;
-    if *is_from_state_file {
-        note(format_args!(
-            "Warning: this database file of a member ends at revision {data_revision}; if the \
-             member was running or had crashed, about the last 31 s of writes may be only in its \
-             log; `quorate recover` on its data directory keeps them"
-        ));
+    if let Source::Backup { path, .. } = &wanted.from {
+        warn_if_lagging(path);
     }
     for (kind, member) in alarms {
         if let Some(alarm) = kind.public_type() {

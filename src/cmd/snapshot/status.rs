@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use quorate_core::offline::etcd_files;
 
 use crate::cmd::support::{
-    backup::{failure, one_path, with_file},
+    backup::{failure, one_path, warn_if_lagging, with_file},
     error::CliError,
     output::{Output, Reply},
 };
@@ -22,6 +22,7 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
         let status = with_file(one_path("snapshot status", &self.args)?, |path| {
+            warn_if_lagging(&path);
             etcd_files::status(&path).map_err(failure)
         })
         .await?;

@@ -12,7 +12,7 @@ use quorate_backup::{Error, SavedKeys, Store, scratch_file};
 use quorate_client::gotext::parse_duration;
 use quorate_core::offline::{OfflineError, etcd_files};
 
-use super::error::{CliError, Kind};
+use super::error::{CliError, Kind, note};
 
 /// Returns the only argument, a file or directory.
 pub(crate) fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliError> {
@@ -91,6 +91,7 @@ fn check_variables(prefix: &str) -> Result<(), CliError> {
 /// Checks a snapshot file, and reads the keys with a prefix as of its last revision.
 pub(crate) fn read_keys(path: &Path, prefix: &[u8]) -> Result<SavedKeys, CliError> {
     etcd_files::status(path).map_err(failure)?;
+    warn_if_lagging(path);
     let mut keys = SavedKeys::new()?;
     let mut added = Ok(());
     let read = etcd_files::records(path, |record| {
@@ -100,6 +101,17 @@ pub(crate) fn read_keys(path: &Path, prefix: &[u8]) -> Result<SavedKeys, CliErro
     added?;
     read.map_err(failure)?;
     Ok(keys)
+}
+
+/// Warns if `path` is the state file of a member, and was read without that member's log.
+pub(crate) fn warn_if_lagging(path: &Path) {
+    if etcd_files::is_state_without_log(path) {
+        note(format_args!(
+            "Warning: this database file of a member was read without its raft log; if the member \
+             was running or had crashed, about the last 31 s of writes may be only in that log; \
+             `quorate recover` on its data directory keeps them"
+        ));
+    }
 }
 
 /// Makes new files readable only by this user. `object_store` has no setting for that.

@@ -105,12 +105,13 @@ impl Stamp {
 
     /// Returns whether all files are unchanged since 2 s before `unix_secs`. Two changes within one
     /// tick of the file system's clock get the same time, so files with a recent time must be read
-    /// again.
+    /// again. So must those on a file system that reports no times.
     fn is_settled(&self, unix_secs: i64) -> bool {
-        self.0
-            .iter()
-            .flatten()
-            .all(|file| file.changed.0.max(file.modified.0) + 2 <= unix_secs)
+        let is_old = |file: &FileStamp| {
+            let last_change = file.changed.0.max(file.modified.0);
+            (1..=unix_secs - 2).contains(&last_change)
+        };
+        self.0.iter().flatten().all(is_old)
     }
 }
 

@@ -11,11 +11,11 @@ use quorate_state::etcd::{import_member, is_unused};
 use quorate_storage::{
     backend::Durable,
     data_dir::{
-        DataDir,
+        DataDir, LogOwner,
         etcd_files::{bytes_to_copy, check_no_own_files, has_etcd_files, has_etcd_log_or_snapshot},
         paths::state_file,
     },
-    wal::EngineLog,
+    wal::{LogSettings, SegmentLog},
 };
 
 use super::{
@@ -67,8 +67,9 @@ pub fn convert(
     let dir = DataDir::begin_conversion(&paths.data_dir, paths.wal_dir.as_deref())?;
     let mut fill = || {
         let state = write_state(&etcd, &dir, quota_bytes, progress)?;
-        write_log(&etcd, &dir)?;
-        dir.set_identity(etcd.log.cluster_id, etcd.log.member_id, name)?;
+        let owner = LogOwner::new(etcd.log.cluster_id, etcd.log.member_id);
+        write_log(&etcd, &dir, owner)?;
+        dir.set_identity(owner, name)?;
         Ok::<_, OfflineError>(state)
     };
     // If the removal fails too, the next start repeats it.
@@ -104,8 +105,8 @@ fn write_state(
 }
 
 /// Writes our log, with the entries, the term and the vote of etcd's.
-fn write_log(etcd: &EtcdMember, dir: &DataDir) -> Result<(), OfflineError> {
-    let log = EngineLog::open(dir.log())?;
+fn write_log(etcd: &EtcdMember, dir: &DataDir, owner: LogOwner) -> Result<(), OfflineError> {
+    let log = SegmentLog::create(&dir.log(), owner, LogSettings::default())?;
     let start = etcd.log.start;
     let old = etcd.log.hard_state;
     log.write(&[LogWrite {

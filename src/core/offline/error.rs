@@ -109,8 +109,13 @@ pub enum OfflineError {
     Inside { path: String, from: String },
     #[error("{path} holds no state: nothing was ever applied or logged there")]
     Nothing { path: String },
-    #[error("{entries} entries were not applied, because they may depend on lost rows")]
-    Incomplete { entries: u64 },
+    #[error("they may depend on rows that the state lacks")]
+    Incomplete,
+    #[error(
+        "{path} has no state file, and its raft log does not have all entries since the first; put \
+         the file back, or restore a backup"
+    )]
+    NoState { path: String },
     #[error(
         "the directories belong to different clusters: {first} to {first_cluster:x}, {second} \
          to {second_cluster:x}"

@@ -4,17 +4,17 @@
 //! The database is imported into a new state file, and the rest of etcd's log is applied if there
 //! is one. `support/new_directory.rs` builds the directory around that file.
 
-use std::{fs::File, path::Path, sync::Arc};
+use std::{path::Path, sync::Arc};
 
 use quorate_raft::LogPoint;
 use quorate_state::{
     alarm::{AlarmKind, Alarms},
     etcd::{Extensions, Raise, begin_etcd_mode, import},
 };
-use quorate_storage::backend::{Backend, Durable, Lmdb, Table, is_state_file, table::meta};
+use quorate_storage::backend::{Backend, Durable, Lmdb, Table, table::meta};
 
 use super::{
-    error::{OfflineError, at, io_at},
+    error::{OfflineError, at},
     etcd_files::etcd_member::{EtcdMember, Source},
     new_cluster::NewCluster,
     support::{
@@ -52,8 +52,6 @@ pub struct Restored {
     pub seen_revision: Option<i64>,
     /// The alarms of the old members, which were removed, with the ids of these members.
     pub alarms: Vec<(AlarmKind, u64)>,
-    /// Whether the source is a state file of Quorate, which may be behind its member's log.
-    pub is_from_state_file: bool,
 }
 
 /// Creates the data directory. `progress` is called with the bytes that
@@ -73,9 +71,6 @@ pub fn restore(
     let extensions = Extensions::read(&etcd.database).map_err(at(wanted.from.path()))?;
     let raise = Raise::read(&etcd.database).map_err(at(wanted.from.path()))?;
     etcd.check_space(&wanted.to, 0)?;
-    let is_from_state_file = File::open(&etcd.path)
-        .and_then(|file| is_state_file(&file))
-        .map_err(io_at(&etcd.path))?;
 
     let write_data = |path: &Path| {
         let data = NewState::create(path)?;
@@ -95,7 +90,6 @@ pub fn restore(
             revision,
             seen_revision: raise.map(|raise| raise.seen),
             alarms: Alarms::load(data.state.read()?.as_ref())?.iter().collect(),
-            is_from_state_file,
         };
         let first = FirstState {
             data,

@@ -2,9 +2,10 @@
 //!
 //! 1. Copy the rows with a valid checksum to a temporary state.
 //! 2. Build the index again, from its leaves and from the records.
-//! 3. Apply the rest of the Raft log. This needs a complete index and complete small tables:
-//!    otherwise a command might have another result than it had. One that needs a lost record
-//!    fails.
+//!    If anything is lost and the log still has every entry, begin with an empty state instead.
+//! 3. Apply the rest of the Raft log, up to its first damage. This needs a complete index and
+//!    complete small tables: otherwise a command might have another result than it had. One that
+//!    needs a lost record fails.
 //! 4. Mend the records of deletes from the index, and name the keys whose values are lost.
 //! 5. Export the state.
 
@@ -12,9 +13,11 @@ use std::{fs, io::Write, path::Path, sync::Arc};
 
 use prost::Message;
 use quorate_proto::mvccpb::KeyValue;
+use quorate_raft::{LogPoint, recovered_state};
 use quorate_state::{
     apply::read_applied,
     etcd::{add_empty_record, export},
+    membership::Membership,
     mvcc::StoredRevisions,
 };
 use quorate_storage::{
@@ -25,8 +28,9 @@ use quorate_storage::{
         table, unpack_record,
     },
     bbolt::{digest::DigestWriter, measure, write},
-    data_dir::{notes, unchanged::DamagedDir},
+    data_dir::{DataDirError, notes, unchanged::DamagedDir},
     revision::Revision,
+    wal::LogScan,
 };
 
 use super::{
@@ -35,8 +39,9 @@ use super::{
         data_paths::DataPaths,
         disk_space,
         files::{create_file, folder_of, sync_folder},
+        own_files::{check_origin, scan_log},
         replay::Replay,
-        survivor::{open_log, refuse_inside},
+        survivor::refuse_inside,
     },
 };
 use crate::server::corruption::DIFFERS_FROM_PEERS;
@@ -56,7 +61,8 @@ pub struct Salvaged {
 /// Writes the backup to `path`. It gets its name when it is complete.
 ///
 /// # Errors
-/// If the directory is in use or has no state file, or the backup cannot be written.
+/// If the directory is in use, has neither a state file nor a complete log, or the backup cannot be
+/// written.
 pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, OfflineError> {
     let folder = folder_of(path);
     refuse_inside(from, folder)?;
@@ -65,30 +71,29 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, OfflineError> 
         .prefix("quorate-salvage-")
         .tempdir_in(folder)
         .map_err(io_at(folder))?;
-    let state = Arc::new(Lmdb::open_unsynced(&scratch.path().join("state.mdb"))?);
-    let mut rows = backend::salvage_rows(&dir.state, state.as_ref())?;
-    rebuild_index(&state, scratch.path(), &mut rows)?;
-    let mut losses = table_losses(&rows);
-    let replayed = replay(from, &state, losses.is_empty());
+    let log = scan_log(from, dir.identity.as_ref());
+    let mut base = Base::read(from, &dir, scratch.path())?;
+    if log.as_ref().is_ok_and(|log| base.is_worse_than(log)) {
+        base = Base::empty(&scratch.path().join("empty.mdb"))?;
+    } else if base.is_missing {
+        return Err(OfflineError::NoState {
+            path: from.data_dir.display().to_string(),
+        });
+    }
+
+    let known_index = log.as_ref().map_or(0, LogScan::known_index);
+    let replayed = log.and_then(|log| replay(log, &base));
+    let Base {
+        state,
+        rows,
+        mut losses,
+        ..
+    } = base;
     state.commit(&mut |batch| check_keys(state.read()?.as_ref(), batch, &rows, &mut losses))?;
-    let revision = StoredRevisions::read(state.read()?.as_ref())?.current;
-    state.commit(&mut |batch| make_restorable(state.read()?.as_ref(), batch, &mut losses))?;
     if let Err(error) = replayed {
-        // The remedy after the semicolon is this command.
-        let reason = error.to_string().split("; ").take(1).collect::<String>();
-        losses.push(format!(
-            "log: changes after revision {revision} may be missing: {reason}"
-        ));
+        losses.push(log_loss(state.read()?.as_ref(), known_index, &error)?);
     }
-    if rows.may_lack_last_commit {
-        losses.push(LAST_COMMIT.into());
-    }
-    if dir.is_guessed {
-        losses.push(format!(
-            "state: its file is missing, so {} was read, which may be an incomplete copy",
-            dir.state.display()
-        ));
-    }
+    state.commit(&mut |batch| make_restorable(state.read()?.as_ref(), batch, &mut losses))?;
     let damage = notes::damage(&from.data_dir).unwrap_or_default();
     if damage.is_some_and(|reason| reason.contains(DIFFERS_FROM_PEERS)) {
         losses.push(
@@ -115,10 +120,73 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, OfflineError> 
     })
 }
 
-/// The log replaces a lost commit, unless that commit was the last step of a copy.
-const LAST_COMMIT: &str = "\
-    state: its last commit may be unreadable; if that ended a defragmentation or a snapshot, \
-    users, roles and prefix quotas may be missing";
+/// The temporary state to which the log is applied.
+struct Base {
+    state: Arc<Lmdb>,
+    rows: RowLosses,
+    losses: Vec<String>,
+    /// Whether entries have the same result on it as they had on the member's state.
+    may_replay: bool,
+    is_missing: bool,
+    is_foreign: bool,
+}
+
+impl Base {
+    fn empty(path: &Path) -> Result<Self, OfflineError> {
+        Ok(Self {
+            state: Arc::new(Lmdb::open_unsynced(path)?),
+            rows: RowLosses::default(),
+            losses: Vec::new(),
+            may_replay: true,
+            is_missing: false,
+            is_foreign: false,
+        })
+    }
+
+    /// Copies what can be read in the state file, with temporary files in `scratch`.
+    fn read(from: &DataPaths, dir: &DamagedDir, scratch: &Path) -> Result<Self, OfflineError> {
+        let mut base = Self::empty(&scratch.join("state.mdb"))?;
+        let Some(file) = &dir.state else {
+            base.is_missing = true;
+            return Ok(base);
+        };
+        base.rows = backend::salvage_rows(file, base.state.as_ref())?;
+        rebuild_index(&base.state, scratch, &mut base.rows)?;
+        base.losses = table_losses(&base.rows);
+
+        let members = Membership::load(base.state.read()?.as_ref()).unwrap_or_default();
+        if let Err(error @ DataDirError::OtherOrigin { .. }) = check_origin(from, &members) {
+            base.is_foreign = true;
+            base.losses.push(format!(
+                "state: {}; if that is the second file, move it away and salvage again",
+                without_remedy(&error)
+            ));
+        }
+        base.may_replay = base.losses.is_empty();
+        if dir.is_guessed {
+            base.losses.push(format!(
+                "state: its file is missing, so {} was read, which may be an incomplete copy",
+                file.display()
+            ));
+        }
+        Ok(base)
+    }
+
+    /// Whether this state is in doubt, and `log` leads at least as far from an empty one.
+    fn is_worse_than(&self, log: &LogScan) -> bool {
+        let is_in_doubt =
+            self.is_missing || !self.losses.is_empty() || !self.rows.incomplete.is_empty();
+        let applied = self.state.read().and_then(|disk| read_applied(&*disk));
+        let reached = applied.ok().filter(|_| !self.is_foreign);
+        let least_index = reached.map_or(0, |applied| applied.index).max(1);
+        is_in_doubt && log.continues(LogPoint::default()) && log.state().last.index >= least_index
+    }
+}
+
+/// Returns the text of an error up to its remedy, which is this command.
+fn without_remedy(error: &impl ToString) -> String {
+    error.to_string().split("; ").take(1).collect()
+}
 
 /// Builds the index from its remaining leaves and from the records, with a file in `scratch`.
 fn rebuild_index(state: &Lmdb, scratch: &Path, rows: &mut RowLosses) -> backend::Result<()> {
@@ -259,17 +327,47 @@ fn table_losses(rows: &RowLosses) -> Vec<String> {
     losses
 }
 
-/// Applies the rest of the log. After an error, the state is that after some earlier entry.
-fn replay(from: &DataPaths, state: &Arc<Lmdb>, is_complete: bool) -> Result<(), OfflineError> {
-    let applied = read_applied(state.read()?.as_ref())?;
-    let scratch = tempfile::tempdir().map_err(OfflineError::Scratch)?;
-    let (log, to) = open_log(from, scratch.path(), &applied)?;
-    match to.last.index - applied.index {
-        0 => Ok(()),
-        entries if !is_complete => Err(OfflineError::Incomplete { entries }),
-        _ => Replay::begin(Arc::new(Backend::open(Arc::clone(state) as _)?))?
-            .apply_to_disk(log.as_ref(), &to),
+/// Applies the rest of the log, up to its first damage. After an error, the state is that after some
+/// earlier entry.
+fn replay(scan: LogScan, base: &Base) -> Result<(), OfflineError> {
+    let applied = read_applied(base.state.read()?.as_ref())?;
+    let checked = scan.check(applied.point());
+    let log = match checked {
+        Ok(()) => scan.open(applied.point())?,
+        // The state has every entry that the log had.
+        Err(_) if scan.known_index() == applied.index => return Ok(()),
+        Err(_) => scan.salvage(applied.point()),
+    };
+    let to = recovered_state(&log, &applied)?;
+    if to.last.index > applied.index {
+        if !base.may_replay {
+            return Err(OfflineError::Incomplete);
+        }
+        let backend = Backend::open(Arc::clone(&base.state) as _)?;
+        Replay::begin(Arc::new(backend))?.apply_to_disk(&log, &to)?;
     }
+    Ok(checked?)
+}
+
+/// Describes what the state lacks, because `error` has ended the replay before `known_index`.
+fn log_loss(
+    disk: &dyn DurableRead,
+    known_index: u64,
+    error: &OfflineError,
+) -> backend::Result<String> {
+    let revision = StoredRevisions::read(disk)?.current;
+    let reason = without_remedy(error);
+    let applied = read_applied(disk).map_or(u64::MAX, |applied| applied.index);
+    Ok(match known_index.saturating_sub(applied) {
+        0 => format!("log: changes after revision {revision} may be missing: {reason}"),
+        // An entry makes one revision or none.
+        entries => format!(
+            "log: revisions {} to at most {} are missing, because {entries} entries were not \
+             applied: {reason}",
+            revision + 1,
+            revision.saturating_add_unsigned(entries)
+        ),
+    })
 }
 
 /// Compares the index with the records. Adds the missing records of deletes, and reports the

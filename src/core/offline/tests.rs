@@ -17,8 +17,8 @@ use quorate_state::{
 use quorate_storage::{
     backend::{Backend, Durable},
     data_dir::{DataDir, DataDirError},
-    wal::EngineLog,
 };
+use quorate_testing::log_files::reopen_log;
 use serde_json::Value;
 
 use super::{
@@ -90,7 +90,7 @@ fn members_of_a_restored_cluster_begin_alike() {
         );
         clusters.push(identity.cluster_id);
         let state = dir.open_state().unwrap();
-        let log = EngineLog::open(dir.log()).unwrap().state().unwrap();
+        let log = reopen_log(&dir.log()).state().unwrap();
         assert_eq!(
             (log.last, log.hard_state),
             (

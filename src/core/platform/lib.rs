@@ -5,8 +5,8 @@
 //! # Syncs
 //! On macOS, `fsync` and `O_DSYNC` leave the data in the cache of the drive. Only `F_FULLFSYNC`
 //! makes it durable. Rust's `File::sync_all` and `File::sync_data` use that call, so our own code
-//! needs nothing else. raft-engine never uses it for its files, and LMDB not for its meta page.
-//! Their callers check [`FSYNC_IS_DURABLE`].
+//! needs nothing else. LMDB does not use it for its meta page, so its caller checks
+//! [`FSYNC_IS_DURABLE`].
 
 #[cfg(target_os = "linux")]
 mod linux;

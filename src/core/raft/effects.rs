@@ -20,8 +20,9 @@ pub struct Effects {
     /// Committed entries to apply, in order. They may not be durable on this member yet. So the
     /// caller must ask [`super::is_logged`] before it makes their effects durable.
     pub committed: Vec<Committed>,
-    /// The position of a received snapshot. The caller applies all earlier committed entries,
-    /// replaces the state machine by the snapshot, and calls [`super::Node::snapshot_installed`].
+    /// The position of a received snapshot. The caller applies all earlier committed entries, and
+    /// calls [`super::announce_snapshot`]. Then it replaces the state machine by the snapshot, and
+    /// calls [`super::Node::snapshot_installed`].
     pub install_snapshot: Option<LogPoint>,
     /// Finished read-index rounds. A read may start once its index is applied.
     pub reads: Vec<ReadReady>,

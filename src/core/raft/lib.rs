@@ -58,7 +58,10 @@ pub use effects::{
 pub use log_store::{
     HardState, LogEntry, LogFault, LogKind, LogPoint, LogState, LogStore, LogWrite,
 };
-pub use message_checks::{OLDER_COPY, term_max};
+pub use message_checks::{DIVERGED, OLDER_COPY, term_max};
 pub use messages::APPEND_BYTES_MAX;
 pub use node::{Node, NodeOptions};
-pub use recover::{bootstrap, change_entry, is_logged, recover, start_after_repair};
+pub use recover::{
+    announce_snapshot, bootstrap, change_entry, is_logged, recover, recovered_state,
+    start_after_repair,
+};

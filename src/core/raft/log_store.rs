@@ -90,6 +90,8 @@ pub struct LogWrite {
     pub hard_state: Option<HardState>,
     /// Removes entries up to and including this position.
     pub cut: Option<LogPoint>,
+    /// Raises [`LogState::snapshot_index`] to this index.
+    pub snapshot_index: u64,
 }
 
 impl LogWrite {
@@ -112,6 +114,7 @@ impl LogWrite {
         }
         self.hard_state = later.hard_state.or(self.hard_state);
         self.cut = later.cut.or(self.cut);
+        self.snapshot_index = self.snapshot_index.max(later.snapshot_index);
     }
 }
 
@@ -123,12 +126,48 @@ pub struct LogState {
     /// The last entry, or `start` if there is none.
     pub last: LogPoint,
     pub hard_state: HardState,
+    /// The highest index of a snapshot that was [announced](super::announce_snapshot), or to which
+    /// the log was reset. Only up to there may the state file be ahead of the log.
+    pub snapshot_index: u64,
 }
 
 impl LogState {
     /// Whether nothing was ever written to this log.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// Returns the state after a write.
+    ///
+    /// # Panics
+    /// If the write leaves a gap, replaces entries that were cut, or cuts entries that do not exist.
+    #[must_use]
+    pub fn after(mut self, write: &LogWrite) -> Self {
+        if let Some(point) = write.reset {
+            self.start = point;
+            self.last = point;
+            self.snapshot_index = self.snapshot_index.max(point.index);
+        }
+        if let (Some(first), Some(last)) = (write.entries.first(), write.entries.last()) {
+            assert!(
+                first.index > self.start.index && first.index <= self.last.index + 1,
+                "entries follow what the log has"
+            );
+            self.last = LogPoint {
+                index: last.index,
+                term: last.term,
+            };
+        }
+        self.hard_state = write.hard_state.unwrap_or(self.hard_state);
+        if let Some(point) = write.cut.filter(|point| point.index > self.start.index) {
+            assert!(
+                point.index <= self.last.index,
+                "only what is there can be cut"
+            );
+            self.start = point;
+        }
+        self.snapshot_index = self.snapshot_index.max(write.snapshot_index);
+        self
     }
 }
 
@@ -161,20 +200,52 @@ pub enum LogFault {
         first: u64,
         applied: u64,
     },
+    /// The log lacks the last entry of the state in the backend, and no snapshot explains that.
+    #[error(
+        "raft log {place} lacks entry {} of term {}, which the state in the data directory has \
+         applied; it ends at index {last}. The log may be an older copy, or the state file that \
+         of another member; {REMEDY}",
+        .applied.index,
+        .applied.term
+    )]
+    Behind {
+        place: String,
+        last: u64,
+        applied: LogPoint,
+    },
+    /// A file of the log was not written for this data directory. It must not be changed.
+    #[error(
+        "{place} is no part of this member's raft log: {detail}; nothing was changed. Set \
+         --wal-dir to the member's own log, or put its own files back. If they are lost, move the \
+         foreign ones away, and {REMEDY}"
+    )]
+    Foreign { place: String, detail: String },
     /// The file system failed a read, write or sync.
     #[error("raft log {place}: {detail}")]
     Io { place: String, detail: String },
-    /// An earlier write or sync failed, so the contents of the disk are unknown.
-    #[error("raft log {place} failed before: {detail}")]
+    /// Writes are refused, for example because an earlier one has failed.
+    #[error("raft log {place} accepts no writes: {detail}")]
     Failed { place: String, detail: String },
+}
+
+impl LogFault {
+    /// Returns whether the member's own files have lost data, so that a repair can help.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Corrupt { .. }
+            | Self::Missing { .. }
+            | Self::Gap { .. }
+            | Self::Behind { .. } => true,
+            Self::Foreign { .. } | Self::Io { .. } | Self::Failed { .. } => false,
+        }
+    }
 }
 
 /// What an operator can do about an unusable log.
 const REMEDY: &str = "remove this member and add it again (`quorate member replace`); if no \
     other member has the data, restore a backup, or save the data with `quorate recover salvage`";
 
-/// Stores the Raft log. Reads and writes may come from different threads; writes come from one
-/// thread at a time.
+/// Stores the Raft log. Reads and writes may come from different threads.
 pub trait LogStore: Send + Sync + 'static {
     /// The location of the log, for messages to operators.
     fn place(&self) -> String;

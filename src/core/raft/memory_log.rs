@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-use crate::{HardState, LogEntry, LogFault, LogPoint, LogState, LogStore, LogWrite};
+use crate::{LogEntry, LogFault, LogState, LogStore, LogWrite};
 
 /// The log. To simulate a crash, drop the node with its unfinished writes and start a new node on
 /// the same log.
@@ -16,9 +16,8 @@ pub struct MemoryLog {
 
 #[derive(Debug, Default)]
 struct Stored {
-    start: LogPoint,
+    state: LogState,
     entries: BTreeMap<u64, LogEntry>,
-    hard_state: HardState,
     fail_writes: bool,
 }
 
@@ -35,48 +34,19 @@ impl MemoryLog {
 }
 
 impl Stored {
-    fn last(&self) -> LogPoint {
-        self.entries
-            .last_key_value()
-            .map_or(self.start, |(&index, entry)| LogPoint {
-                index,
-                term: entry.term,
-            })
-    }
-
     /// Applies a write. Panics if it leaves a gap, rewrites discarded entries or lowers the term.
     fn take(&mut self, write: &LogWrite) {
-        if let Some(point) = write.reset {
-            self.start = point;
-            self.entries.clear();
-        }
-        if let Some(first) = write.entries.first() {
-            let last = self.last();
-            assert!(
-                first.index > self.start.index && first.index <= last.index + 1,
-                "no hole and no rewriting of the forgotten"
-            );
-            self.entries.split_off(&first.index);
-            self.entries.extend(
-                write
-                    .entries
-                    .iter()
-                    .map(|entry| (entry.index, entry.clone())),
-            );
-        }
-        if let Some(hard_state) = write.hard_state {
-            assert!(
-                hard_state.term >= self.hard_state.term,
-                "terms never go back"
-            );
-            self.hard_state = hard_state;
-        }
-        if let Some(point) = write.cut
-            && point.index > self.start.index
-        {
-            self.start = point;
-            self.entries = self.entries.split_off(&(point.index + 1));
-        }
+        let next = self.state.after(write);
+        assert!(
+            next.hard_state.term >= self.state.hard_state.term,
+            "terms never go back"
+        );
+        self.state = next;
+        let entries = write.entries.iter();
+        self.entries
+            .extend(entries.map(|entry| (entry.index, entry.clone())));
+        self.entries.split_off(&(next.last.index + 1));
+        self.entries = self.entries.split_off(&(next.start.index + 1));
     }
 }
 
@@ -86,24 +56,19 @@ impl LogStore for MemoryLog {
     }
 
     fn state(&self) -> Result<LogState, LogFault> {
-        let stored = self.stored.lock();
-        Ok(LogState {
-            start: stored.start,
-            last: stored.last(),
-            hard_state: stored.hard_state,
-        })
+        Ok(self.stored.lock().state)
     }
 
     fn entries(&self, low: u64, high: u64, bytes_max: u64) -> Result<Vec<LogEntry>, LogFault> {
         let stored = self.stored.lock();
-        let last = stored.last().index;
-        if low <= stored.start.index || high > last + 1 {
+        let LogState { start, last, .. } = stored.state;
+        if low <= start.index || high > last.index + 1 {
             return Err(LogFault::Missing {
                 place: self.place(),
                 low,
                 high,
-                start: stored.start.index,
-                last,
+                start: start.index,
+                last: last.index,
             });
         }
         let mut bytes = 0;

@@ -10,6 +10,8 @@ use crate::{LogKind, messages::InvalidMessage};
 
 /// A part of the fault of a member whose log lacks entries that it has acknowledged.
 pub const OLDER_COPY: &str = "an older copy of its data directory may have been put back";
+/// A part of the fault of a member that has committed entries which its leader lacks.
+pub const DIVERGED: &str = "its leader lacks entries that this member has committed";
 
 /// The lowest value of [`term_max`]. It applies on a machine whose clock is not set.
 const TERM_MAX_WITHOUT_CLOCK: u64 = 1 << 40;
@@ -92,21 +94,54 @@ fn is_bound_proposal(message: &wire::Message) -> bool {
         && message.entries.iter().all(is_proposal)
 }
 
-/// Checks that the leader's log has the entry that this member began with. `committed` is the index
-/// and the term of the last committed entry. Only entries from before the first election have
-/// term 1.
+/// Returns the heartbeat with which a leader tells a follower that it lacks an entry which that
+/// follower has acknowledged. `None` for all other messages. etcd takes it for an ordinary heartbeat.
+pub(super) fn report_of_missing_entry(
+    message: &wire::Message,
+    own_term: u64,
+    last_index: u64,
+) -> Option<wire::Message> {
+    let is_acknowledgment =
+        message.r#type == MessageType::MsgAppendResponse as i32 && !message.reject;
+    let is_missing = is_acknowledgment && message.term == own_term && message.index > last_index;
+    is_missing.then(|| wire::Message {
+        r#type: MessageType::MsgHeartbeat as i32,
+        from: message.to,
+        to: message.from,
+        term: own_term,
+        index: message.index,
+        reject: true,
+        ..wire::Message::default()
+    })
+}
+
+/// Checks that the leader has the last entry that this member has committed. `committed` is the
+/// index and the term of that entry. Every leader has it, unless members have lost their logs (Raft
+/// paper, section 5.4).
 ///
 /// # Panics
-/// If the logs began differently. No append could ever succeed.
-pub(super) fn assert_same_beginning(message: &wire::Message, own_term: u64, committed: (u64, u64)) {
-    let is_append = message.r#type == MessageType::MsgAppend as i32 && message.term >= own_term;
+/// If it lacks the entry. No append could ever succeed.
+pub(super) fn assert_leader_has(message: &wire::Message, own_term: u64, committed: (u64, u64)) {
     let (commit_index, commit_term) = committed;
-    let follows_initial_entry = is_append && message.index == commit_index && commit_term == 1;
+    if message.term < own_term || message.index != commit_index {
+        return;
+    }
+    let has_other_entry =
+        message.r#type == MessageType::MsgAppend as i32 && message.log_term != commit_term;
+    // Only entries from before the first election have term 1.
     assert!(
-        !follows_initial_entry || message.log_term == 1,
+        !has_other_entry || commit_term != 1,
         "this member was restored from a backup, but its leader began empty or was restored by \
          another program; stop the cluster, and restore every member from the same file with the \
          same program"
+    );
+    let has_no_entry = message.r#type == MessageType::MsgHeartbeat as i32 && message.reject;
+    assert!(
+        !has_other_entry && !has_no_entry,
+        "this member cannot follow, because {DIVERGED}, such as entry {commit_index}. Other \
+         members were probably started on older copies of their data, so keep this data \
+         directory. To continue with its data, stop the others and run `quorate recover` on it. \
+         To continue with theirs, replace this member (`quorate member replace`)"
     );
 }
 

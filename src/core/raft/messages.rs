@@ -45,7 +45,7 @@ pub(super) enum InvalidMessage {
     Context(usize),
     #[error("term {term} is implausible; this member's term is {own}")]
     Term { term: u64, own: u64 },
-    #[error("index {0} is higher than any log reaches")]
+    #[error("index {0} is beyond the end of the log")]
     Index(u64),
 }
 

@@ -76,16 +76,45 @@ pub fn change_entry(index: u64, term: u64, change: MembershipChange, context: By
     }
 }
 
+/// Records in the log that the snapshot of this index is about to replace the state file. Call it
+/// before that happens, or [`recover`] takes the log for an older copy.
+pub fn announce_snapshot(log: &dyn LogStore, index: u64) -> Result<(), LogFault> {
+    log.write(&[LogWrite {
+        snapshot_index: index,
+        ..LogWrite::default()
+    }])
+}
+
 /// Makes the log consistent with the backend's state, and returns its extent.
 ///
-/// A member can crash after it has installed a snapshot and before it has reset the log. Then the
-/// log lacks the applied position, or has another term there. All its entries are obsolete, and it
-/// starts again after the applied position.
+/// # Errors
+/// Those of [`recovered_state`], and a failed write.
+pub fn recover(log: &dyn LogStore, applied: &AppliedState) -> Result<LogState, LogFault> {
+    let found = log.state()?;
+    let state = recovered_state(log, applied)?;
+    if state.start != found.start {
+        log.write(&[LogWrite {
+            reset: Some(state.start),
+            hard_state: Some(state.hard_state),
+            ..LogWrite::default()
+        }])?;
+    }
+    Ok(state)
+}
+
+/// Returns the extent that [`recover`] would return, and changes nothing.
+///
+/// A flush never puts an entry into the state that the log has not synced. But a member can crash
+/// after it has installed a snapshot and before it has reset the log. Then the log lacks the applied
+/// position, or has another term there. All its entries are obsolete, and it starts again after the
+/// applied position.
 ///
 /// # Errors
-/// [`LogFault::Gap`] if entries after the applied position are missing.
-pub fn recover(log: &dyn LogStore, applied: &AppliedState) -> Result<LogState, LogFault> {
-    let state = log.state()?;
+/// [`LogFault::Gap`] if entries after the applied position are missing. [`LogFault::Behind`] if the
+/// log lacks that position without such a snapshot. It may then also lack entries and votes on which
+/// other members rely.
+pub fn recovered_state(log: &dyn LogStore, applied: &AppliedState) -> Result<LogState, LogFault> {
+    let mut state = log.state()?;
     if applied.index < state.start.index {
         return Err(LogFault::Gap {
             place: log.place(),
@@ -93,29 +122,24 @@ pub fn recover(log: &dyn LogStore, applied: &AppliedState) -> Result<LogState, L
             applied: applied.index,
         });
     }
-    let mut hard_state = state.hard_state;
-    hard_state.term = hard_state.term.max(applied.term).max(state.last.term);
-    if term_at(log, &state, applied.index)? == Some(applied.term) {
-        // The commit index is written with other records, so it may lag. It must lie within the
-        // log.
-        hard_state.commit = hard_state.commit.clamp(applied.index, state.last.index);
-        return Ok(LogState {
-            hard_state,
-            ..state
-        });
+    state.hard_state.term = state.hard_state.term.max(applied.term).max(state.last.term);
+    if term_at(log, &state, applied.index)? != Some(applied.term) {
+        let is_snapshot =
+            state.start.index < applied.index && applied.index <= state.snapshot_index;
+        if !is_snapshot {
+            return Err(LogFault::Behind {
+                place: log.place(),
+                last: state.last.index,
+                applied: applied.point(),
+            });
+        }
+        state.start = applied.point();
+        state.last = applied.point();
     }
-    let point = applied.point();
-    hard_state.commit = point.index;
-    log.write(&[LogWrite {
-        reset: Some(point),
-        hard_state: Some(hard_state),
-        ..LogWrite::default()
-    }])?;
-    Ok(LogState {
-        start: point,
-        last: point,
-        hard_state,
-    })
+    // The commit index is written with other records, so it may lag. It must lie within the log.
+    let commit = state.hard_state.commit;
+    state.hard_state.commit = commit.clamp(applied.index, state.last.index);
+    Ok(state)
 }
 
 /// Whether the log is durable up to the committed entry at `point`.
@@ -220,6 +244,7 @@ mod tests {
     #[test]
     fn a_log_that_ends_before_the_installed_state_begins_anew_and_the_vote_is_kept() {
         let log = log(&[1, 1], LogPoint { index: 0, term: 0 });
+        announce_snapshot(&log, 9).unwrap();
         let state = recover(&log, &applied(9, 5)).unwrap();
         assert_eq!(state.start, LogPoint { index: 9, term: 5 });
         assert_eq!(
@@ -236,10 +261,25 @@ mod tests {
     #[test]
     fn a_log_with_another_term_at_the_installed_state_begins_anew() {
         let log = log(&[1, 1, 2, 2], LogPoint { index: 0, term: 0 });
+        announce_snapshot(&log, 3).unwrap();
         assert_eq!(
             recover(&log, &applied(3, 4)).unwrap().last,
             LogPoint { index: 3, term: 4 }
         );
+    }
+
+    /// Regression: an older copy of a log was emptied, and its member then voted for a leader that
+    /// lacked confirmed writes.
+    #[test]
+    fn a_log_that_lacks_the_state_without_a_snapshot_is_damaged_and_stays_unchanged() {
+        let log = log(&[1, 1, 2, 2], LogPoint { index: 5, term: 1 });
+        announce_snapshot(&log, 7).unwrap();
+        let before = log.state().unwrap();
+        for (index, term) in [(10, 2), (9, 3), (5, 2)] {
+            let fault = recover(&log, &applied(index, term)).unwrap_err();
+            assert!(matches!(fault, LogFault::Behind { .. }), "{fault}");
+            assert_eq!(log.state().unwrap(), before);
+        }
     }
 
     #[test]

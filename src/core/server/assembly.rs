@@ -11,7 +11,7 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
-use quorate_raft::{LogFault, LogStore, is_logged};
+use quorate_raft::{LogFault, LogStore, announce_snapshot, is_logged};
 use quorate_state::{
     apply::{Applier, SharedState},
     membership::Membership,
@@ -22,7 +22,10 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::{
     admission::{memory::MemoryBudget, write_queue::WriteQueue},
-    apply::{apply_loop::ApplyLoop, apply_progress::ApplyProgress},
+    apply::{
+        apply_loop::{ApplyLoop, InstallReceived},
+        apply_progress::ApplyProgress,
+    },
     commit_check::announce_overdue,
     consensus::{
         group_writer::StartWriter,
@@ -237,7 +240,7 @@ impl Assembly {
             watch: watch.clone(),
             compact_hashes,
             metrics: Arc::clone(&metrics),
-            install_received: Box::new(move |index| received.install(index)),
+            install_received: install_received(Arc::clone(&log), received),
             member_id: identity.member_id,
             members: Arc::clone(&state.members),
             on_members_changed: update_peers(
@@ -276,6 +279,14 @@ impl Assembly {
             hash_jobs,
         })
     }
+}
+
+/// Returns a function that announces a received snapshot in the log, and then installs it.
+fn install_received(log: Arc<dyn LogStore>, received: Arc<ReceivedSnapshots>) -> InstallReceived {
+    Box::new(move |index| {
+        announce_snapshot(&*log, index).map_err(|fault| fault.to_string())?;
+        received.install(index)
+    })
 }
 
 /// Returns a function that queues a task for the apply thread.

@@ -1,29 +1,33 @@
 //! Opens the data directory of a member, or creates a new one.
 //!
-//! Opening takes the lock and reads identity, state and log, in this order: the log can be checked
-//! only with the state's applied index. Creating writes state, first log entries and identity, in
-//! this order. So a directory with an identity but without state or log has lost them. One without
-//! an identity has lost it, unless it has only those first entries. A member that joins a running
-//! cluster starts with an empty log.
+//! Opening takes the lock and reads identity, log and state. The log is changed only when all three
+//! fit together. Creating writes state, first log entries and identity, in this order. So a
+//! directory with an identity but without state or log has lost them. One without an identity has
+//! lost it, unless it has only those first entries. A member that joins a running cluster starts
+//! with an empty log.
 
 use std::sync::Arc;
 
-use quorate_raft::{HardState, LogStore, LogWrite, bootstrap};
+use quorate_raft::{HardState, LogFault, LogState, LogStore, LogWrite, bootstrap, recovered_state};
 use quorate_state::{
-    apply::{Applier, EtcdSettings, SharedState},
+    apply::{Applier, EtcdSettings, SharedState, decode_applied, read_applied},
     membership::{Member, Membership},
 };
 use quorate_storage::{
-    backend::Backend,
+    backend::{Backend, BackendError, Durable, IntactCommit, Lmdb},
     data_dir::{
-        DataDir, DataDirError, StoredIdentity,
+        DataDir, DataDirError, LogOwner, StoredIdentity,
         paths::{log_dir, log_files, state_file},
     },
-    wal::{EngineLog, FileSizes},
+    wal::{LogScan, LogSettings, SegmentLog},
 };
 
-use super::{error::ServeError, new_member::NewMember};
-use crate::{config::ServerConfig, offline::recovery::force_new_cluster, server::Identity};
+use super::{conversion::paths_of, error::ServeError, new_member::NewMember};
+use crate::{
+    config::ServerConfig,
+    offline::{OfflineError, check_origin, log_lost, recovery::force_new_cluster, scan_log},
+    server::Identity,
+};
 
 /// Term of the first log entries.
 const FIRST_TERM: u64 = 1;
@@ -37,7 +41,7 @@ pub struct OpenedMember {
     pub backend: Arc<Backend>,
     pub state: SharedState,
     pub applier: Applier,
-    pub log: Arc<EngineLog>,
+    pub log: Arc<SegmentLog>,
     pub identity: Identity,
     /// The other members' ids and peer URLs, known from joining.
     pub seeds: Seeds,
@@ -50,100 +54,150 @@ pub struct OpenedMember {
 /// If the directory is unusable, damaged, or belongs to another member.
 pub fn open_member(
     config: &ServerConfig,
-    log_files: FileSizes,
+    settings: LogSettings,
 ) -> Result<OpenedMember, ServeError> {
-    open_or_create(config, log_files, || Ok(NewMember::from_flags(config)?))
+    open_or_create(config, settings, || Ok(NewMember::from_flags(config)?))
 }
 
 /// Opens the data directory of `config`, or creates a new one for the member that `new_member`
 /// returns.
 pub(crate) fn open_or_create(
     config: &ServerConfig,
-    log_files: FileSizes,
+    settings: LogSettings,
     new_member: impl FnOnce() -> Result<NewMember, ServeError>,
 ) -> Result<OpenedMember, ServeError> {
     let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);
-    let stored = dir.identity()?;
-    let backend = Arc::new(Backend::open(dir.open_state()?)?);
+    let member = match dir.identity()? {
+        Some(stored) => open_used(config, settings, dir, &stored)?,
+        None => create(config, settings, dir, new_member)?,
+    };
+    let Identity {
+        cluster_id,
+        member_id,
+    } = member.identity;
+    // A member that joins has an empty log, so there are no members to remove.
+    if config.force_new_cluster && member.log.state()?.last.index > 0 {
+        let durable = Arc::clone(&member.backend.state().durable);
+        force_new_cluster(durable, member.log.as_ref(), member_id)?;
+    }
+    tracing::info!(
+        cluster_id = %format!("{cluster_id:x}"),
+        member_id = %format!("{member_id:x}"),
+        applied_index = member.applier.applied().index,
+        revision = member.state.store.current_revision(),
+        "opened data directory"
+    );
+    Ok(member)
+}
+
+/// Opens a directory that has an identity.
+fn open_used(
+    config: &ServerConfig,
+    settings: LogSettings,
+    dir: Arc<DataDir>,
+    stored: &StoredIdentity,
+) -> Result<OpenedMember, ServeError> {
+    let paths = paths_of(config);
+    let scan = match scan_log(&paths, Some(stored)) {
+        Ok(scan) => scan,
+        Err(OfflineError::Log(foreign @ LogFault::Foreign { .. })) => {
+            adopt_restored_log(config, &dir, stored)?.ok_or(foreign)?
+        }
+        Err(OfflineError::Log(fault)) => return Err(fault.into()),
+        Err(OfflineError::DataDir(error)) => return Err(error.into()),
+        Err(other) => return Err(other.into()),
+    };
+    let (backend, state, applier) = load(config, open_state(config, &dir, &scan)?)?;
+    check_origin(&paths, &state.members.read())?;
+    check_same_member(config, stored, &state.members.read())?;
+
+    let applied = applier.applied();
+    let log = scan.open(applied.point())?;
+    if log.state()?.is_empty() && applied.index > 0 {
+        return Err(log_lost(&paths).into());
+    }
+    recovered_state(&log, applied)?;
+    Ok(OpenedMember {
+        dir,
+        backend,
+        state,
+        applier,
+        log: Arc::new(log.writable(settings)?),
+        identity: Identity {
+            cluster_id: stored.cluster_id,
+            member_id: stored.member_id,
+        },
+        seeds: Vec::new(),
+    })
+}
+
+/// Accepts a log with another id than the identity has, if it and the state are both fresh from a
+/// restore of the same member. Runbooks for etcd replace only `snap` and `wal`.
+fn adopt_restored_log(
+    config: &ServerConfig,
+    dir: &DataDir,
+    stored: &StoredIdentity,
+) -> Result<Option<LogScan>, ServeError> {
+    let Ok(scan) = LogScan::read(&dir.log(), None) else {
+        return Ok(None);
+    };
+    let LogState { start, last, .. } = scan.state();
+    if start != last || last.term != FIRST_TERM {
+        return Ok(None);
+    }
+    if read_applied(&*dir.open_state()?.read()?)?.point() != start {
+        return Ok(None);
+    }
+    let owner = scan.owner();
+    if (owner.cluster_id, owner.member_id) != (stored.cluster_id, stored.member_id) {
+        let path = config.data_dir.display().to_string();
+        return Err(DataDirError::OtherState { path }.into());
+    }
+    dir.set_identity(owner, &stored.name)?;
+    Ok(Some(scan))
+}
+
+/// Opens the state. A damaged file returns to an intact commit, if the log has all entries since.
+fn open_state(
+    config: &ServerConfig,
+    dir: &DataDir,
+    log: &LogScan,
+) -> Result<Arc<Lmdb>, ServeError> {
+    let (detail, damage) = match dir.open_state() {
+        Err(DataDirError::Backend(BackendError::DamagedFile { path, detail })) => {
+            (detail.clone(), BackendError::DamagedFile { path, detail })
+        }
+        opened => return Ok(opened?),
+    };
+    let is_continued = |commit: &IntactCommit| {
+        decode_applied(commit.applied.as_deref()).is_ok_and(|it| log.continues(it.point()))
+    };
+    let commits = IntactCommit::find(&state_file(&config.data_dir));
+    commits
+        .into_iter()
+        .find(is_continued)
+        .ok_or(damage)?
+        .restore()?;
+    tracing::warn!(
+        detail,
+        "the state file was damaged, and is repaired from an intact commit and the raft log; \
+         nothing is lost, but check the disk"
+    );
+    Ok(dir.open_state()?)
+}
+
+fn load(
+    config: &ServerConfig,
+    file: Arc<Lmdb>,
+) -> Result<(Arc<Backend>, SharedState, Applier), ServeError> {
+    let backend = Arc::new(Backend::open(file)?);
     let state = SharedState::load(Arc::clone(&backend))?;
     let mut applier = Applier::open(state.clone())?;
     applier.etcd_settings = EtcdSettings {
         lease_ttl_secs_min: config.lease_ttl_secs_min(),
         learners_max: config.max_learners as u64,
     };
-
-    let log_lost = || DataDirError::LogLost {
-        log: dir.log().display().to_string(),
-        data_dir: config.data_dir.display().to_string(),
-    };
-    // An empty log must not be created beside the real one, in case `--wal-dir` is wrong.
-    if stored.is_some() && !dir.has_log()? {
-        return Err(log_lost().into());
-    }
-    let mut log = Arc::new(EngineLog::open_sized(dir.log(), log_files)?);
-    let found = log.state()?;
-    if found.is_empty() && applier.applied().index > 0 {
-        return Err(log_lost().into());
-    }
-    if stored.is_none() && !found.is_empty() {
-        let last_term = found.last.term.max(found.hard_state.term);
-        let has_run =
-            applier.applied().index > 0 || found.start.index > 0 || last_term > FIRST_TERM;
-        if has_run {
-            return Err(dir.identity_lost().into());
-        }
-        // The first start was interrupted, and may have had other flags.
-        drop(log);
-        drop(EngineLog::recreate(dir.log())?);
-        log = Arc::new(EngineLog::open_sized(dir.log(), log_files)?);
-    }
-
-    let (identity, seeds) = match stored {
-        Some(stored) => {
-            check_same_member(config, &stored, &state.members.read())?;
-            // Only `snap` and `wal` were replaced, by those of a restore with other ids.
-            let is_just_restored = found.start == found.last && found.last.term == FIRST_TERM;
-            let is_listed = state.members.read().get(stored.member_id).is_some();
-            if is_just_restored && !is_listed {
-                return Err(DataDirError::OtherState {
-                    path: config.data_dir.display().to_string(),
-                }
-                .into());
-            }
-            (
-                Identity {
-                    cluster_id: stored.cluster_id,
-                    member_id: stored.member_id,
-                },
-                Vec::new(),
-            )
-        }
-        None => create(config, &dir, log.as_ref(), new_member()?)?,
-    };
-    // A member that joins has an empty log, so there are no members to remove.
-    if config.force_new_cluster && log.state()?.last.index > 0 {
-        force_new_cluster(
-            Arc::clone(&backend.state().durable),
-            log.as_ref(),
-            identity.member_id,
-        )?;
-    }
-    tracing::info!(
-        cluster_id = %format!("{:x}", identity.cluster_id),
-        member_id = %format!("{:x}", identity.member_id),
-        applied_index = applier.applied().index,
-        revision = state.store.current_revision(),
-        "opened data directory"
-    );
-    Ok(OpenedMember {
-        dir,
-        backend,
-        state,
-        applier,
-        log,
-        identity,
-        seeds,
-    })
+    Ok((backend, state, applier))
 }
 
 /// Returns why a member without an identity cannot join. If it has data, or its files cannot be
@@ -163,35 +217,49 @@ pub(super) fn check_unused(config: &ServerConfig) -> Result<(), ServeError> {
     // Opening asks for the new member only if the files are not at fault.
     let data_dir = config.data_dir.display().to_string();
     let no_member = || Err(ServeError::IdentityGone { data_dir });
-    match open_or_create(config, FileSizes::default(), no_member) {
+    match open_or_create(config, LogSettings::default(), no_member) {
         Ok(_) | Err(ServeError::IdentityGone { .. }) => Ok(()),
         Err(error) => Err(error),
     }
 }
 
-/// Fills a new data directory: the first log entries if there are any, then the identity.
+/// Fills a directory without an identity: the first log entries if there are any, then the identity.
+/// It replaces the log of an interrupted first start, which may have had other flags.
 fn create(
     config: &ServerConfig,
-    dir: &DataDir,
-    log: &dyn LogStore,
-    member: NewMember,
-) -> Result<(Identity, Seeds), ServeError> {
+    settings: LogSettings,
+    dir: Arc<DataDir>,
+    new_member: impl FnOnce() -> Result<NewMember, ServeError>,
+) -> Result<OpenedMember, ServeError> {
+    let (backend, state, applier) = load(config, dir.open_state()?)?;
+    let has_applied = applier.applied().index > 0;
+    if dir.has_log()? {
+        let scan = LogScan::read(&dir.log(), None)?;
+        let found = scan.state();
+        let last_term = found.last.term.max(found.hard_state.term);
+        if has_applied || found.start.index > 0 || last_term > FIRST_TERM {
+            return Err(dir.identity_lost().into());
+        }
+        scan.check(found.start)?;
+    } else if has_applied {
+        return Err(log_lost(&paths_of(config)).into());
+    }
+
     let NewMember {
         identity,
         members,
         peers,
         term,
-    } = member;
+    } = new_member()?;
+    let owner = LogOwner::new(identity.cluster_id, identity.member_id);
+    let log = SegmentLog::create(&dir.log(), owner, settings)?;
     if !members.is_empty() {
-        bootstrap(
-            log,
-            members
-                .iter()
-                .map(|member| (member.id, member.encode().into()))
-                .collect(),
-        )?;
+        let first_entries = members
+            .iter()
+            .map(|member| (member.id, member.encode().into()));
+        bootstrap(&log, first_entries.collect())?;
     }
-    dir.set_identity(identity.cluster_id, identity.member_id, &config.name)?;
+    dir.set_identity(owner, &config.name)?;
     if members.is_empty() && term > 0 {
         // A term near its own is always plausible to a member, even if its clock is set back. See
         // `raft/message_checks.rs`.
@@ -203,7 +271,15 @@ fn create(
             ..LogWrite::default()
         }])?;
     }
-    Ok((identity, peers))
+    Ok(OpenedMember {
+        dir,
+        backend,
+        state,
+        applier,
+        log: Arc::new(log),
+        identity,
+        seeds: peers,
+    })
 }
 
 /// Refuses the data directory of another member of the same cluster.
@@ -283,6 +359,7 @@ mod tests {
             cluster_id: 5,
             member_id,
             name: "a".into(),
+            log_id: 1,
         };
         check_same_member(&config, &stored, &members).map_err(|error| error.to_string())
     }
@@ -310,7 +387,7 @@ mod tests {
             })
         };
         for _ in 0..2 {
-            let opened = open_or_create(&config, FileSizes::default(), joins).unwrap();
+            let opened = open_or_create(&config, LogSettings::default(), joins).unwrap();
             let stored = opened.log.state().unwrap();
             assert_eq!((stored.hard_state.term, stored.last.index), (9, 0));
         }

@@ -21,8 +21,8 @@ use quorate_raft::{LogFault, start_after_repair};
 use quorate_state::apply::read_applied;
 use quorate_storage::{
     backend::{DAMAGE_REMEDY, Durable, Table},
-    data_dir::{DataDir, notes, notes::LastRun},
-    wal::EngineLog,
+    data_dir::{DataDir, LogOwner, notes, notes::LastRun},
+    wal::{LogScan, LogSettings, SegmentLog},
 };
 
 use super::{directories::open_directories, error::ServeError, tls_files::MemberTls};
@@ -42,7 +42,7 @@ const FAILING_MAX: Duration = Duration::from_secs(15);
 pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> ServeError {
     let reason = error.to_string();
     let is_damage = reason.contains(DAMAGE_REMEDY)
-        || matches!(error, ServeError::Log(LogFault::Corrupt { .. }));
+        || matches!(&error, ServeError::Log(fault) if fault.is_damage());
     let is_marked = matches!(
         error,
         ServeError::NotRepaired { .. } | ServeError::DamagedInEtcdMode { .. }
@@ -56,6 +56,22 @@ pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> Serve
             tracing::error!(%failure, "the data directory was not marked as damaged");
             error
         }
+    }
+}
+
+/// Refuses a directory that is marked as damaged if its log is a foreign one. A repair would replace
+/// that log, and a member with `--join` would move it away.
+pub(crate) fn protect_foreign_log(config: &ServerConfig) -> Result<(), ServeError> {
+    if notes::damage(&config.data_dir)?.is_none() {
+        return Ok(());
+    }
+    let dir = DataDir::open(&config.data_dir, config.wal_dir.as_deref())?;
+    let Ok(Some(identity)) = dir.identity() else {
+        return Ok(());
+    };
+    match LogScan::read(&dir.log(), Some(identity.log_owner())) {
+        Err(foreign @ LogFault::Foreign { .. }) => Err(foreign.into()),
+        _ => Ok(()),
     }
 }
 
@@ -97,7 +113,7 @@ pub(crate) async fn repair_if_damaged(
 
     let mut repair = Repair {
         dir,
-        own: ids.member_id,
+        owner: identity.log_owner(),
         is_allowed: config.auto_repair,
     };
     let mut answered = now();
@@ -129,7 +145,7 @@ pub(crate) async fn repair_if_damaged(
 
 struct Repair {
     dir: Arc<DataDir>,
-    own: u64,
+    owner: LogOwner,
     /// Whether `--auto-repair` is set, or an operator has requested the repair.
     is_allowed: bool,
 }
@@ -149,7 +165,7 @@ impl Repair {
             state,
             file,
             dir: Arc::clone(&self.dir),
-            own: self.own,
+            owner: self.owner,
         };
         let index = peer.fetch(Box::new(sink)).await?;
         peer.report_repaired().await?;
@@ -163,7 +179,7 @@ struct RepairSink {
     state: Arc<dyn Durable>,
     file: NewStateFile,
     dir: Arc<DataDir>,
-    own: u64,
+    owner: LogOwner,
 }
 
 impl SnapshotSink for RepairSink {
@@ -177,7 +193,7 @@ impl SnapshotSink for RepairSink {
     }
 
     fn finish(self: Box<Self>) -> Result<u64, String> {
-        replace_state_and_log(&self.dir, self.file, &*self.state, self.own).map_err(text)
+        replace_state_and_log(&self.dir, self.file, &*self.state, self.owner).map_err(text)
     }
 }
 
@@ -186,12 +202,13 @@ pub fn replace_state_and_log(
     dir: &DataDir,
     file: NewStateFile,
     state: &dyn Durable,
-    member: u64,
+    owner: LogOwner,
 ) -> Result<u64, ServeError> {
     quorate_storage::backend::index::check_all(&*state.read()?)?;
     let applied = read_applied(&*state.read()?)?;
     file.install()?;
-    start_after_repair(&EngineLog::recreate(dir.log())?, &applied, member)?;
+    let log = SegmentLog::create(&dir.log(), owner, LogSettings::default())?;
+    start_after_repair(&log, &applied, owner.member_id)?;
     Ok(applied.index)
 }
 

@@ -13,7 +13,7 @@ use std::{
 use parking_lot::Mutex;
 use quorate_proto::peer as wire;
 use quorate_raft::{APPEND_BYTES_MAX, LogStore, NodeOptions};
-use quorate_storage::{data_dir::DataDir, disk_space::DiskSpace, wal::FileSizes};
+use quorate_storage::{data_dir::DataDir, disk_space::DiskSpace, wal::LogSettings};
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
@@ -45,6 +45,8 @@ use crate::{
 
 /// The log is truncated in steps of at least this number of entries.
 const CUT_ENTRIES_MIN: u64 = 256;
+/// Beyond the size of this many segments, flushed entries are kept only for lagging followers.
+const KEPT_SEGMENTS: u64 = 2;
 /// The request timeout is this plus two election timeouts. Source: etcd 3.7,
 /// `server/config/config.go`.
 const REQUEST_TIMEOUT_BASE: Duration = Duration::from_secs(5);
@@ -170,7 +172,7 @@ impl RunningMember {
             log,
             identity,
             seeds,
-        } = open_or_create(config, log_files(config), new_member)?;
+        } = open_or_create(config, log_settings(config), new_member)?;
         let log: Arc<dyn LogStore> = Arc::new(MeasuredLog::new(log, Arc::clone(metrics)));
         // A removed member still starts, because the others may need its vote to commit the
         // removal. See `server/members/removal.rs`.
@@ -403,13 +405,13 @@ fn stop_when_removed(
     })
 }
 
-/// Chooses the sizes of the log files by the size of their disk.
-fn log_files(config: &ServerConfig) -> FileSizes {
+/// Chooses the size of the log's segments by the size of their disk.
+fn log_settings(config: &ServerConfig) -> LogSettings {
     // The directory may not exist yet.
     let path = Path::new(".").join(config.wal_dir.as_ref().unwrap_or(&config.data_dir));
     path.ancestors()
         .find_map(DiskSpace::of)
-        .map_or_else(FileSizes::default, FileSizes::for_disk)
+        .map_or_else(LogSettings::default, LogSettings::for_disk)
 }
 
 /// Starts a thread whose panic stops the member.
@@ -459,7 +461,7 @@ fn loop_options(
             start_nonce: first_proposal_id(identity.member_id, unix_millis()),
             window_bytes_max: limits::recent_bytes_max(client_memory_bytes()),
             cut_entries_min: CUT_ENTRIES_MIN,
-            kept_bytes_max: log_files(config).purge_above_bytes,
+            kept_bytes_max: KEPT_SEGMENTS * log_settings(config).segment_bytes,
             append_bytes_max: APPEND_BYTES_MAX,
         },
         tick: config.heartbeat_interval,

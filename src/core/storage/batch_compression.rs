@@ -37,7 +37,11 @@ pub struct BatchCompressor {
 impl BatchCompressor {
     /// Compresses a batch of about `bytes`, which `content` returns. Returns `None` unless that
     /// saves a third.
-    pub fn compress(&mut self, bytes: usize, content: impl FnOnce() -> Vec<u8>) -> Option<Vec<u8>> {
+    pub fn compress<T: AsRef<[u8]>>(
+        &mut self,
+        bytes: usize,
+        content: impl FnOnce() -> T,
+    ) -> Option<Vec<u8>> {
         if bytes < BATCH_BYTES_MIN {
             return None;
         }
@@ -46,11 +50,12 @@ impl BatchCompressor {
             return None;
         }
         let content = content();
+        let content = content.as_ref();
         let mut compressed = Vec::with_capacity(content.len() / 3 * 2);
         // zstd fails if the result exceeds the capacity.
         let pays = content.len() <= BATCH_BYTES_MAX
             && COMPRESSOR
-                .with_borrow_mut(|zstd| zstd.compress_to_buffer(&content, &mut compressed).is_ok());
+                .with_borrow_mut(|zstd| zstd.compress_to_buffer(content, &mut compressed).is_ok());
         if pays {
             self.penalty = 0;
         } else {

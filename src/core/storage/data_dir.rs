@@ -4,11 +4,12 @@
 //!
 //! ```text
 //! LOCK          locked by the process that uses the directory
-//! identity      ids and name of this member, as JSON; written once
+//! identity      ids and name of this member, and the id of its log, as JSON
 //! directories   random ids of the data directories of all members, as JSON
 //! snap/db       the state; replaced atomically by renaming
 //! snap/*.mdb    new state files that are being written; removed on start
 //! wal/          the Raft log; empty if `--wal-dir` is set
+//! synced        how far that log was synced
 //! last-run      peers and etcd mode of the last run, as JSON
 //! damaged       exists from the detection of damage until the repair; contains the reason
 //! unfinished    exists while a recovery or restore fills the directory;
@@ -37,11 +38,13 @@ pub mod unchanged;
 use std::path::Path;
 
 pub use self::{
+    directories::read_directories,
     error::DataDirError,
-    identity::{StoredIdentity, check_layout, check_owner, is_unfinished, is_used},
+    identity::{LogOwner, StoredIdentity, check_layout, check_owner, is_unfinished, is_used},
     locked::DataDir,
 };
 use self::{error::Result, etcd_files::has_etcd_files};
+pub(crate) use self::{files::private_file, moves::remove_log};
 
 impl DataDir {
     /// Creates the directory if needed, accessible only for its owner, and locks it. Then it moves

@@ -1,12 +1,59 @@
 //! Free space of a file system, and the part of it that writes of clients must leave free.
 
-use std::path::Path;
+use std::{
+    io::Write,
+    path::{Path, PathBuf},
+};
+
+use rustix::fs::{StatVfs, statvfs};
 
 /// The reserve is the size of the disk divided by this number, up to [`RESERVE_BYTES_MAX`].
 const RESERVE_PART: u64 = 6;
 const RESERVE_BYTES_MAX: u64 = 256 << 20;
 /// With fewer free inodes a disk counts as full, because the log needs new files.
 const INODES_MIN: u64 = 8;
+/// A disk that takes a new file of this size is not full, whatever it reports.
+const PROBE_BYTES: usize = 64 << 10;
+
+/// The file system of a folder, whose numbers decide whether writes are refused.
+///
+/// Some file systems leave the numbers of free blocks or inodes at 0. So a 0 that is there from the
+/// beginning counts only if a write fails too.
+pub struct Disk {
+    folder: PathBuf,
+    zero_is_unset: bool,
+}
+
+impl Disk {
+    /// Finds out what the file system reports. It writes a temporary file only if that seems full.
+    pub fn examine(folder: &Path) -> Self {
+        let seems_full = DiskSpace::of(folder).is_some_and(|space| space.free == 0);
+        let probe = || tempfile::NamedTempFile::new_in(folder)?.write_all(&vec![0; PROBE_BYTES]);
+        let has_zero = |disk: StatVfs| disk.f_bavail == 0 || disk.f_favail == 0;
+        Self {
+            folder: folder.to_owned(),
+            zero_is_unset: seems_full && statvfs(folder).is_ok_and(has_zero) && probe().is_ok(),
+        }
+    }
+
+    /// Measures the space. `None` if the file system does not report it.
+    pub fn space(&self) -> Option<DiskSpace> {
+        // No file can be created in a folder that was removed.
+        if !self.folder.exists() {
+            return Some(DiskSpace { free: 0, total: 0 });
+        }
+        let mut disk = statvfs(&self.folder).ok()?;
+        if self.zero_is_unset {
+            disk.f_bavail = [disk.f_bavail, disk.f_bfree]
+                .into_iter()
+                .find(|it| *it > 0)?;
+            if disk.f_favail == 0 {
+                disk.f_files = 0;
+            }
+        }
+        DiskSpace::from_numbers(&disk)
+    }
+}
 
 /// The free and the total size of a file system, in bytes.
 #[derive(Clone, Copy, Debug)]
@@ -16,21 +63,21 @@ pub struct DiskSpace {
 }
 
 impl DiskSpace {
-    /// Measures the file system that holds `path`. `None` if it does not report its size.
+    /// Returns what the file system that holds `path` reports. `None` if that lacks its size. Use
+    /// [`Disk`] before anything is refused.
     pub fn of(path: &Path) -> Option<Self> {
-        let disk = rustix::fs::statvfs(path)
-            .ok()
-            .filter(|disk| disk.f_blocks > 0)?;
+        Self::from_numbers(&statvfs(path).ok()?)
+    }
+
+    fn from_numbers(disk: &StatVfs) -> Option<Self> {
         let has_inodes = disk.f_files == 0 || disk.f_favail >= INODES_MIN;
         let free = if has_inodes {
             disk.f_bavail.saturating_mul(disk.f_frsize)
         } else {
             0
         };
-        Some(Self {
-            free,
-            total: disk.f_blocks.saturating_mul(disk.f_frsize),
-        })
+        let total = disk.f_blocks.saturating_mul(disk.f_frsize);
+        (total > 0).then_some(Self { free, total })
     }
 
     /// Returns the bytes that new data may take, with `reusable` bytes of unused pages in the state

@@ -2,7 +2,7 @@
 //!
 //! - [`backend`]: the applied state. A [`backend::Backend`] keeps recent changes in a
 //!   [`backend::Generation`] in memory, above the [`backend::Durable`] tables in [`backend::Lmdb`].
-//! - [`wal`]: the Raft log, [`wal::EngineLog`], and the thread that writes it, [`wal::LogWriter`].
+//! - [`wal`]: the Raft log, [`wal::SegmentLog`], and the thread that writes it, [`wal::LogWriter`].
 //! - [`batch_compression`]: compresses entries for that log, and for the links between members.
 //! - [`data_dir`]: [`data_dir::DataDir`] holds the state, the Raft log and the member's identity.
 //! - [`bbolt`]: etcd's file format, for backups: [`bbolt::Database`] and [`bbolt::write()`].

@@ -15,9 +15,9 @@ use quorate_state::{
 };
 use quorate_storage::{
     backend::{Durable, Table, table::meta},
-    data_dir::DataDir,
-    wal::EngineLog,
+    data_dir::{DataDir, LogOwner},
 };
+use quorate_testing::log_files::{create_log, reopen_log};
 
 use crate::common::{
     Clients, Cluster, Member, ServerCommand, auth,
@@ -198,7 +198,7 @@ async fn export_leaves_no_entry_to_an_etcd_that_misreads_it() {
             .unwrap()
             .commit(&mut |batch| batch.put(Table::Meta, meta::CLUSTER_VERSION, version.as_bytes()))
             .unwrap();
-        let log = EngineLog::open(dir.log()).unwrap();
+        let log = reopen_log(&dir.log());
         let last = log.state().unwrap().last;
         let data = Proposal {
             id: 1,
@@ -381,7 +381,7 @@ async fn interrupted_first_start_begins_anew_with_other_flags() {
     let dir = DataDir::open(&cluster.members[0].data_dir, None).unwrap();
     drop(dir.open_state().unwrap());
     quorate_raft::bootstrap(
-        &EngineLog::open(dir.log()).unwrap(),
+        &create_log(&dir.log(), LogOwner::new(1, 7)),
         vec![(7, "other".into())],
     )
     .unwrap();

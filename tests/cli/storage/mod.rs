@@ -3,6 +3,7 @@
 
 mod compression;
 mod downgrade;
+mod files;
 mod prefixes;
 mod quota;
 mod repair;

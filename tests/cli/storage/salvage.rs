@@ -19,7 +19,9 @@ use quorate_proto::{
     },
     mvccpb::KeyValue,
 };
-use quorate_raft::{Committed, EntryKind, HardState, LogEntry, LogKind, LogStore, LogWrite};
+use quorate_raft::{
+    Committed, EntryKind, HardState, LogEntry, LogKind, LogPoint, LogStore, LogWrite,
+};
 use quorate_state::{
     apply::{Applier, Command, Proposal, Reads, SharedState},
     auth::{AuthCommand, Author},
@@ -28,17 +30,18 @@ use quorate_state::{
 use quorate_storage::{
     backend::{Backend, Compressor, Durable, Table},
     bbolt::Database,
-    data_dir::{DataDir, notes},
+    data_dir::{DataDir, LogOwner, notes},
     revision::Revision,
-    wal::EngineLog,
 };
+use quorate_testing::log_files::create_log;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use tempfile::TempDir;
 
-use crate::common::{Cluster, put_all, wait_for};
+use crate::common::{Cluster, put, put_all, storage::compact_all, wait_for};
 
 /// The last 50 of the entries are only in the log.
 const ENTRIES: u64 = 2450;
+const LOG_START: u64 = 2200;
 const LEASE: i64 = 7;
 
 /// The directory of a stopped member, and what was written to it.
@@ -110,7 +113,8 @@ impl Written {
         let data = root.path().join("data");
         let dir = DataDir::open(&data, None).unwrap();
         let lmdb = dir.open_state().unwrap();
-        let log = EngineLog::open(dir.log()).unwrap();
+        let owner = LogOwner::new(1, 1);
+        let log = create_log(&dir.log(), owner);
         let backend = Arc::new(Backend::open(lmdb.clone()).unwrap());
         let state = SharedState::load(backend.clone()).unwrap();
         let mut applier = Applier::open(state.clone()).unwrap();
@@ -188,13 +192,18 @@ impl Written {
             vote: 1,
             commit: ENTRIES,
         });
+        // A log with all entries would replace the state file.
         log.write(&[LogWrite {
-            entries,
+            reset: Some(LogPoint {
+                index: LOG_START,
+                term: 1,
+            }),
+            entries: entries.split_off(LOG_START as usize),
             hard_state,
             ..LogWrite::default()
         }])
         .unwrap();
-        dir.set_identity(1, 1, "m").unwrap();
+        dir.set_identity(owner, "m").unwrap();
         let hash = hash_kv(&state.store, 0).unwrap().unwrap().hash;
         let state = fs::read(data.join("member/snap/db")).unwrap();
         Self {
@@ -358,15 +367,12 @@ fn damaged_structure_loses_nothing() {
             written.without(index().chain(branches())),
         ),
         ("free pages", written.without([free])),
+        // The commit before the last one and the log have everything.
+        ("first meta page", written.without([0])),
+        ("second meta page", written.without([1])),
+        ("tables", written.without([tables])),
     ] {
         assert_eq!(written.salvage(&state, case), [""; 0], "{case}");
-    }
-    for page in [0, 1, tables] {
-        let losses = written.salvage(&written.without([page]), &format!("page {page}"));
-        assert!(
-            matches!(&losses[..], [loss] if loss.starts_with("state: its last commit")),
-            "{losses:?}"
-        );
     }
 }
 
@@ -463,7 +469,8 @@ fn table_whose_description_is_zeroed_is_not_taken_for_empty() {
         .position(|window| window == b"lease")
         .unwrap();
     state[start + name + 5..][..48].fill(0);
-    assert!(!written.salvage(&state, "description").is_empty());
+    // The commit before the last one has the lease.
+    assert_eq!(written.salvage(&state, "description"), [""; 0]);
 }
 
 #[test]
@@ -567,6 +574,11 @@ async fn refused_directory_is_salvaged_and_restored() {
         (0..500).map(|number| (format!("key-{number}"), format!("value-{number}."))),
     )
     .await;
+    // After two flushes, no earlier commit is free of the damage.
+    for _ in 0..2 {
+        put(&mut clients, "flushed", "").await;
+        compact_all(&mut clients).await;
+    }
     let hash = clients.hash_kv(0).await.unwrap().hash;
     let file = cluster.dir().join("salvaged.db").display().to_string();
     let member = &mut cluster.members[0];
@@ -604,11 +616,20 @@ async fn refused_directory_is_salvaged_and_restored() {
     for at in (0..state.len()).filter(|at| state[*at..].starts_with(b"value-77.")) {
         worse[at] ^= 1;
     }
-    for (state, code, text) in [
-        (worse, 3, "key \"key-77\": its value"),
-        (state, 0, "Nothing is lost"),
+    // A log with all entries makes up for any loss in the state file.
+    let log = member.data_dir.join("member/wal");
+    let away = log.with_file_name("away");
+    for (state, has_log, code, text) in [
+        (&worse, false, 3, "key \"key-77\": its value"),
+        (&worse, true, 0, "Nothing is lost"),
+        (&state, true, 0, "Nothing is lost"),
     ] {
         fs::write(&path, state).unwrap();
+        if !has_log {
+            fs::rename(&log, &away).unwrap();
+        } else if away.exists() {
+            fs::rename(&away, &log).unwrap();
+        }
         let output = quorate(&salvage);
         assert!(
             output.status.code() == Some(code) && has(&output.stdout, text.as_bytes()),
@@ -672,6 +693,8 @@ async fn value_that_looks_like_a_row_does_not_replace_another_key() {
         }
     }
     fs::write(&path, state).unwrap();
+    // The log would replace the state file.
+    fs::remove_dir_all(member.data_dir.join("member/wal")).unwrap();
 
     let losses = salvage::salvage(&DataPaths::of(&member.data_dir), &file)
         .unwrap()

@@ -4,7 +4,7 @@
 //! site. A line is built in a buffer of its thread and written immediately, so that a crash loses
 //! none. An output that fails or blocks loses lines and counts them, but never stops the
 //! server. Other crates are logged from level error upwards, or from level warn if they use the
-//! crate `log`, as raft-engine does.
+//! crate `log`.
 
 mod config;
 mod line;
@@ -41,11 +41,6 @@ const OWN_TARGETS: &[&str] = &[
     "quorate_storage",
     "raft",
 ];
-
-/// The module of raft-engine that warns of "corruption" when it finds preallocated zeros or an
-/// unfinished last record. Both are normal after a crash. `quorate_storage::wal` has checked the
-/// end of the log before and reports real damage.
-const ENGINE_RECOVERY: &str = "raft_engine::file_pipe_log::pipe_builder";
 
 /// Installs the logger for the whole process. Can be called once. Returns a function that changes
 /// its level.
@@ -101,7 +96,7 @@ impl LogLayer {
         // client could fill the disk with them.
         let is_own = OWN_TARGETS.iter().any(|own| is_below(own));
         let is_from_log_crate = metadata.fields().field(LOG_TARGET).is_some();
-        let is_wanted = is_own || (is_from_log_crate && target != ENGINE_RECOVERY);
+        let is_wanted = is_own || is_from_log_crate;
         if !is_wanted && *metadata.level() != tracing::Level::ERROR {
             return false;
         }
@@ -188,12 +183,11 @@ mod tests {
         LogTracer::init_with_filter(log::LevelFilter::Warn).unwrap();
         let text = logged(Level::Debug, LogFormat::Console, || {
             log::info!("chatter");
-            log::warn!(target: ENGINE_RECOVERY, "Truncating log file: Corruption");
-            log::warn!(target: "raft_engine::engine", "a {} tail", "torn");
+            log::warn!(target: "library::part", "a {} tail", "torn");
         });
         assert_eq!(text.lines().count(), 1, "{text}");
         assert!(
-            text.contains("a torn tail\t{\"module\": \"raft_engine::engine\"}"),
+            text.contains("a torn tail\t{\"module\": \"library::part\"}"),
             "{text}"
         );
         assert!(text.contains("logging/mod.rs:"), "{text}");

@@ -7,14 +7,16 @@ use std::{
     fs::{self, File, OpenOptions},
     io::{self, Write},
     path::{Path, PathBuf},
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
-use jiff::{Timestamp, tz::TimeZone};
+use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 
 use super::config::{LogOutput, Rotation};
 
 const SECS_PER_DAY: u64 = 24 * 60 * 60;
+/// The time in the name of an old log file, without its milliseconds.
+const STAMP: &str = "%Y-%m-%dT%H-%M-%S";
 
 pub(crate) struct Sink {
     outputs: Vec<Writer>,
@@ -146,7 +148,7 @@ impl LogFile {
         fs::rename(&self.path, self.backup_path(&zone))?;
         let fresh = Self::open(&self.path, Some(rotation.clone()))?;
         *self = fresh;
-        self.prune(&rotation)
+        self.prune(&rotation, &zone)
     }
 
     /// `name-2006-01-02T15-04-05.000.ext`. If that name is taken, `_01` and so on are added, so
@@ -158,7 +160,7 @@ impl LogFile {
     fn backup_path(&self, zone: &TimeZone) -> PathBuf {
         let time = zone.to_datetime(Timestamp::now());
         let (stem, extension) = self.name_parts();
-        let stamp = time.strftime("%Y-%m-%dT%H-%M-%S");
+        let stamp = time.strftime(STAMP);
         let millis = time.subsec_nanosecond() / 1_000_000;
         let name = |number: u32| {
             let more = if number == 0 {
@@ -180,7 +182,7 @@ impl LogFile {
         clippy::disallowed_methods,
         reason = "the age of a file is told by the wall clock"
     )]
-    fn prune(&self, rotation: &Rotation) -> io::Result<()> {
+    fn prune(&self, rotation: &Rotation, zone: &TimeZone) -> io::Result<()> {
         let (stem, extension) = self.name_parts();
         let folder = match self.path.parent() {
             Some(folder) if !folder.as_os_str().is_empty() => folder,
@@ -193,18 +195,19 @@ impl LogFile {
             let middle = name
                 .strip_prefix(&format!("{stem}-"))
                 .and_then(|rest| rest.strip_suffix(&extension));
-            if middle.is_some_and(is_stamp) {
-                backups.push((name, entry.path()));
+            if let Some(stamp) = middle.filter(|middle| is_stamp(middle)) {
+                backups.push((stamp.to_owned(), entry.path()));
             }
         }
         backups.sort_unstable_by(|left, right| right.cmp(left));
-        let now = SystemTime::now();
+        let now = zone.to_datetime(Timestamp::now());
         let age_max = Duration::from_secs(rotation.age_days_max.saturating_mul(SECS_PER_DAY));
-        for (position, (_, path)) in backups.iter().enumerate() {
+        for (position, (stamp, path)) in backups.iter().enumerate() {
             let is_surplus = rotation.backups_max > 0 && position >= rotation.backups_max;
-            let age = now
-                .duration_since(fs::metadata(path)?.modified()?)
-                .unwrap_or_default();
+            // The name tells the age, as in etcd. Some file systems report no times.
+            let seconds = stamp.split('.').next().unwrap_or_default();
+            let rotated = DateTime::strptime(STAMP, seconds).unwrap_or(now);
+            let age = Duration::try_from(now.duration_since(rotated)).unwrap_or_default();
             let is_too_old = rotation.age_days_max > 0 && age > age_max;
             if is_surplus || is_too_old {
                 fs::remove_file(path)?;
@@ -282,6 +285,25 @@ mod tests {
             .collect();
         whole += &fs::read_to_string(dir.path().join("q.log")).unwrap();
         assert_eq!(whole, "1234\n5678\nabcd\nlonger than a whole file\nx\n");
+    }
+
+    /// Regression: on a file system that reports no times, every old file seemed too old.
+    #[test]
+    fn age_of_a_backup_is_that_in_its_name() {
+        let dir = tempfile::tempdir().unwrap();
+        let [old, new] = ["2020", "2999"].map(|year| format!("q-{year}-01-01T00-00-00.000.log"));
+        fs::write(dir.path().join(&old), "").unwrap();
+        let without_time = File::create(dir.path().join(&new)).unwrap();
+        without_time.set_modified(std::time::UNIX_EPOCH).unwrap();
+        let by_age = Rotation {
+            age_days_max: 30,
+            ..rotation(0)
+        };
+        let mut file = LogFile::open(&dir.path().join("q.log"), Some(by_age)).unwrap();
+        file.write(b"123456789\n").unwrap();
+        file.write(b"1\n").unwrap();
+        let names = names(dir.path());
+        assert!(!names.contains(&old) && names.contains(&new), "{names:?}");
     }
 
     #[test]

@@ -2,8 +2,8 @@
 
 use std::{
     fs::File,
-    io::{BufWriter, Write},
-    path::Path,
+    io::{self, BufWriter, Write},
+    path::{Path, PathBuf},
 };
 
 use quorate_state::etcd::{
@@ -21,7 +21,7 @@ use rustix::{
 
 use crate::offline::{
     error::{OfflineError, at, io_at},
-    support::disk_space,
+    support::{data_paths::DataPaths, disk_space, survivor::Survivor},
 };
 
 /// Reads a whole file and returns what `snapshot status` prints.
@@ -71,17 +71,49 @@ pub(crate) fn open(path: &Path, check_digest: bool) -> Result<Database<File>, Of
     Ok(database)
 }
 
+/// Returns whether `path` is a state file of ours that the functions of this module read without its
+/// log. It may then lack the writes of the last 31 s before its member ended.
+pub fn is_state_without_log(path: &Path) -> bool {
+    let is_state = File::open(path).is_ok_and(|file| is_state_file(&file).unwrap_or(false));
+    is_state && member_of(path).is_none()
+}
+
+/// Returns the data directory of which `path` is the state file.
+fn data_dir_of(path: &Path) -> Option<PathBuf> {
+    let real = path.canonicalize().ok()?;
+    let root = real.ancestors().find(|root| state_file(root) == real)?;
+    Some(root.to_owned())
+}
+
+/// Opens the stopped member whose state file is at `path`, if its log is there and can be used.
+fn member_of(path: &Path) -> Option<Survivor> {
+    Survivor::open(&DataPaths::of(&data_dir_of(path)?)).ok()
+}
+
 /// Returns a temporary file in etcd's format, with the data of our `member/snap/db` or of a copy of
-/// it.
+/// it. The rest of the log is applied if that is beside the file.
 fn export_state_file(path: &Path) -> Result<File, OfflineError> {
-    let real = path.canonicalize().map_err(io_at(path))?;
-    // A running member would change the file while it is read.
-    let data_dir = real.ancestors().find(|root| state_file(root) == real);
-    let _lock = data_dir.map(lock_unchanged).transpose()?;
-    let state = Lmdb::open_read_only(path)?;
+    let Some(member) = member_of(path) else {
+        // A running member would change the file while it is read.
+        let _lock = data_dir_of(path)
+            .map(|root| lock_unchanged(&root))
+            .transpose()?;
+        return export_state(&Lmdb::open_read_only(path)?, path);
+    };
+    if member.log_state.last == member.applied.point() {
+        return export_state(&member.state, path);
+    }
+    let bytes = member.state.sizes()?.in_use;
+    let scratch = near(path, bytes, tempfile::tempdir_in).map_err(OfflineError::Scratch)?;
+    let state = member.copy_state(&scratch.path().join("state.mdb"))?;
+    export_state(&state, path)
+}
+
+/// Writes a state in etcd's format to a temporary file. `path` is the file that it is from.
+fn export_state(state: &Lmdb, path: &Path) -> Result<File, OfflineError> {
     let disk = state.read()?;
     let bytes = measure(|file| export(disk.as_ref(), file)).map_err(at(path))?;
-    let file = temporary_file_near(&real, bytes).map_err(OfflineError::Scratch)?;
+    let file = near(path, bytes, tempfile::tempfile_in).map_err(OfflineError::Scratch)?;
     let mut writer = BufWriter::new(&file);
     write(&mut writer, bytes, |file| export(disk.as_ref(), file))
         .and_then(|()| Ok(writer.flush()?))
@@ -90,15 +122,16 @@ fn export_state_file(path: &Path) -> Result<File, OfflineError> {
     Ok(file)
 }
 
-/// Creates a file without a name. It is beside `path` if that folder can take `bytes` more,
-/// because the system's folder for temporary files may be small.
-fn temporary_file_near(path: &Path, bytes: u64) -> std::io::Result<File> {
-    if let Some(folder) = path.parent()
-        && disk_space::check_file(folder, bytes).is_ok()
+/// Creates something temporary. It is beside `path` if that folder can take `bytes` more, because
+/// the system's folder for temporary files may be small.
+fn near<T>(path: &Path, bytes: u64, create: fn(PathBuf) -> io::Result<T>) -> io::Result<T> {
+    let folder = path.canonicalize()?.with_file_name("");
+    if disk_space::check_file(&folder, bytes).is_ok()
+        && let Ok(created) = create(folder)
     {
-        return tempfile::tempfile_in(folder).or_else(|_| tempfile::tempfile());
+        return Ok(created);
     }
-    tempfile::tempfile()
+    create(tempfile::env::temp_dir())
 }
 
 /// Opens a backup and checks its SHA-256, or opens the database of a member, which has none.

@@ -18,7 +18,7 @@ mod storage_version;
 
 pub use contents::records;
 pub use etcd_member::{EtcdMember, Source};
-pub use file::{hash_kv, status};
+pub use file::{hash_kv, is_state_without_log, status};
 pub use quorate_state::etcd::{FileHash, FileStatus};
 pub use save::IncomingBackup;
 pub use storage_version::{VersionChange, set_storage_version};

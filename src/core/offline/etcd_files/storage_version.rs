@@ -76,7 +76,11 @@ pub fn set_storage_version(
             .prefix("db.tmp.")
             .tempfile_in(&folder)?;
         let owner = path.metadata()?;
-        fchown(new.as_file(), Some(owner.uid()), Some(owner.gid()))?;
+        let created = new.as_file().metadata()?;
+        // A file system without owners may refuse the call.
+        if (created.uid(), created.gid()) != (owner.uid(), owner.gid()) {
+            fchown(new.as_file(), Some(owner.uid()), Some(owner.gid()))?;
+        }
         let mut out = BufWriter::new(new.reopen()?);
         write(&mut out, bytes, |to| copy(&database, &meta, to))?;
         out.flush()?;

@@ -51,7 +51,7 @@ impl Facts {
         let backend = Arc::new(Backend::open(Arc::clone(&survivor.state) as _)?);
         let mut replay = Replay::begin(backend)?;
         let is_complete =
-            replay.apply_in_memory(survivor.log.as_ref(), &survivor.log_state, REPLAY_BYTES_MAX)?;
+            replay.apply_in_memory(&survivor.log, &survivor.log_state, REPLAY_BYTES_MAX)?;
         let state = &replay.state;
         Ok(Self {
             identity: survivor.identity().clone(),

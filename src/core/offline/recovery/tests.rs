@@ -25,9 +25,10 @@ use quorate_state::{
 };
 use quorate_storage::{
     backend::Backend,
-    data_dir::DataDir,
-    wal::{EngineLog, FileSizes},
+    data_dir::{DataDir, LogOwner},
+    wal::LogSettings,
 };
+use quorate_testing::log_files::{create_log, reopen_log};
 use tempfile::TempDir;
 
 use super::{force::TERMS_AHEAD, rebuild::rebuild_in_steps, *};
@@ -80,10 +81,11 @@ fn command(index: u64) -> Command {
     }
 }
 
-fn craft(root: &Path, of: &Crafted) {
+fn craft(root: &Path, cluster: u64, of: &Crafted) {
     let dir = DataDir::open(root, None).unwrap();
     let state = dir.open_state().unwrap();
-    let log = EngineLog::open(dir.log()).unwrap();
+    let owner = LogOwner::new(cluster, of.id);
+    let log = create_log(&dir.log(), owner);
     let member = |id| Member {
         id,
         name: format!("m{id}"),
@@ -139,8 +141,7 @@ fn craft(root: &Path, of: &Crafted) {
         };
         replay.apply_to_disk(&log, &to).unwrap();
     }
-    dir.set_identity(CLUSTER, of.id, &format!("m{}", of.id))
-        .unwrap();
+    dir.set_identity(owner, &format!("m{}", of.id)).unwrap();
 }
 
 /// Returns names, contents, modification times and types of all files.
@@ -184,7 +185,7 @@ fn survivors(all: &[Crafted]) -> (TempDir, Vec<DataPaths>) {
         .collect();
     all.iter()
         .zip(&places)
-        .for_each(|(of, place)| craft(&place.data_dir, of));
+        .for_each(|(of, place)| craft(&place.data_dir, CLUSTER, of));
     (root, places)
 }
 
@@ -216,7 +217,7 @@ fn opened(wanted: &Rebuild, rebuilt: &Rebuilt) -> (Vec<String>, i64, i64, usize,
         initial_cluster_token: rebuilt.token.clone(),
         ..ServerConfig::default()
     };
-    let member = open_member(&config, FileSizes::default()).unwrap();
+    let member = open_member(&config, LogSettings::default()).unwrap();
     assert_eq!(
         (member.identity.cluster_id, member.identity.member_id),
         (rebuilt.cluster_id, rebuilt.member_id)
@@ -315,7 +316,7 @@ fn copies_of_one_member_do_not_form_a_quorum() {
     let (root, mut places) = survivors(&[one()]);
     assert!(plan(&places).unwrap().quorum.unwrap().is_lost());
     places.push(DataPaths::of(&root.path().join("copy")));
-    craft(&places[1].data_dir, &one());
+    craft(&places[1].data_dir, CLUSTER, &one());
     assert!(plan(&places).unwrap().quorum.unwrap().is_lost());
     places[1] = DataPaths::of(&root.path().join(".").join("m1"));
     assert!(matches!(plan(&places), Err(OfflineError::Twice { .. })));
@@ -332,6 +333,7 @@ fn directories_of_different_clusters_are_refused() {
     let other = root.path().join("other");
     craft(
         &other,
+        0xc2,
         &Crafted {
             id: 2,
             terms: vec![1],
@@ -339,10 +341,6 @@ fn directories_of_different_clusters_are_refused() {
             applied: 4,
         },
     );
-    DataDir::open(&other, None)
-        .unwrap()
-        .set_identity(0xc2, 2, "m2")
-        .unwrap();
     places.push(DataPaths::of(&other));
     let Err(error) = plan(&places) else {
         panic!("two clusters were mixed")
@@ -410,7 +408,7 @@ fn a_torn_last_record_is_not_repaired_on_disk() {
     }]);
     let dir = &places[0].data_dir;
     {
-        let log = EngineLog::open(&dir.join("member/wal")).unwrap();
+        let log = reopen_log(&DataDir::open(dir, None).unwrap().log());
         let data = Proposal {
             id: 9,
             author: Default::default(),
@@ -431,15 +429,13 @@ fn a_torn_last_record_is_not_repaired_on_disk() {
         .unwrap();
     }
     let log = dir.join("member/wal/0000000000000001.raftlog");
-    let length = fs::metadata(&log).unwrap().len();
-    fs::OpenOptions::new()
-        .write(true)
-        .open(&log)
-        .unwrap()
-        .set_len(length - 3)
-        .unwrap();
-    // A power failure also removes the end mark, which is not synced.
-    fs::remove_file(dir.join("member/wal/durable")).unwrap();
+    let bytes = fs::read(&log).unwrap();
+    let last_byte = bytes.iter().rposition(|byte| *byte != 0).unwrap();
+    fs::write(&log, &bytes[..last_byte]).unwrap();
+    // No mark counts a record before it is synced.
+    for mark in ["member/wal/durable", "member/synced"] {
+        fs::remove_file(dir.join(mark)).unwrap();
+    }
     let before = fingerprint(root.path());
     assert_eq!(Survivor::open(&places[0]).unwrap().log_state.last.index, 8);
     assert_eq!(fingerprint(root.path()), before);
@@ -508,7 +504,7 @@ fn recovery_completes_after_an_interruption_at_any_step() {
             data_dir: wanted.to.data_dir.clone(),
             ..ServerConfig::default()
         };
-        let started = open_member(&config, FileSizes::default());
+        let started = open_member(&config, LogSettings::default());
         if last == Step::Identified {
             assert!(started.is_ok());
             drop(started);
@@ -663,7 +659,7 @@ fn bumped_revision_needs_compaction() {
 /// Forces a new cluster and returns the result with the log's state after a start.
 fn forced(place: &DataPaths, own: u64) -> Result<(Vec<u64>, LogState), OfflineError> {
     let dir = DataDir::open(&place.data_dir, None).unwrap();
-    let log = EngineLog::open(dir.log()).unwrap();
+    let log = reopen_log(&dir.log());
     let others = force_new_cluster(dir.open_state().unwrap() as _, &log, own)?;
     Ok((others, log.state().unwrap()))
 }
@@ -710,7 +706,7 @@ fn forced_cluster_keeps_the_whole_log() {
 /// to get a fourth member.
 fn added_as_learner(place: &DataPaths) {
     let dir = DataDir::open(&place.data_dir, None).unwrap();
-    let log = EngineLog::open(dir.log()).unwrap();
+    let log = reopen_log(&dir.log());
     let LogPoint { index, term } = log.state().unwrap().last;
     let learner = Member {
         id: 4,
@@ -822,7 +818,7 @@ fn start_and_recovery_report_a_lost_log_alike() {
         data_dir: places[0].data_dir.clone(),
         ..ServerConfig::default()
     };
-    let started = open_member(&config, FileSizes::default())
+    let started = open_member(&config, LogSettings::default())
         .err()
         .unwrap()
         .to_string();

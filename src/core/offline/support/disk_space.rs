@@ -10,9 +10,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_storage::data_dir::{
-    DataDirError, is_unfinished,
-    paths::{log_dir, state_dir},
+use quorate_storage::{
+    data_dir::{
+        DataDirError, is_unfinished,
+        paths::{log_dir, state_dir},
+    },
+    disk_space::Disk,
 };
 
 use super::data_paths::DataPaths;
@@ -84,12 +87,13 @@ pub(crate) fn check_files(files: &[(&Path, u64)]) -> Result<(), OfflineError> {
 /// Measures the file system that `path` is on, or will be on.
 fn demand(path: &Path, reclaimable: u64, needed: u64) -> Result<Demand, OfflineError> {
     let directory = nearest_existing(path)?;
-    let disk = rustix::fs::statvfs(&directory).map_err(|error| at(path)(error.into()))?;
+    // If the file system does not report its space, only the attempt shows whether it suffices.
+    let space = Disk::examine(&directory).space();
     let device = directory.metadata().map_err(at(path))?.dev();
     Ok(Demand {
         path: path.to_path_buf(),
         device,
-        free: disk.f_bavail.saturating_mul(disk.f_frsize),
+        free: space.map_or(u64::MAX, |space| space.free),
         reclaimable,
         needed,
     })
@@ -139,7 +143,11 @@ fn bytes_in(folder: &Path) -> Result<u64, OfflineError> {
         let metadata = entry
             .and_then(|entry| entry.metadata())
             .map_err(at(folder))?;
-        bytes += metadata.blocks() * STAT_BLOCK_BYTES;
+        // Some file systems do not count blocks.
+        bytes += match metadata.blocks() {
+            0 => metadata.len(),
+            blocks => blocks * STAT_BLOCK_BYTES,
+        };
     }
     Ok(bytes)
 }

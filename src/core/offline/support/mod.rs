@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`new_directory`] | builds the data directory of a member of a new cluster |
 //! | [`survivor`] | opens a directory of ours without changing it |
+//! | [`own_files`] | checks that the log and the state belong to their directory |
 //! | [`replay`] | applies the rest of a log to a state |
 //! | [`disk_space`] | checks the free space before anything is written |
 //! | [`data_paths`] | names the directories of a member |
@@ -13,5 +14,6 @@ pub(super) mod data_paths;
 pub(super) mod disk_space;
 pub(super) mod files;
 pub(super) mod new_directory;
+pub(super) mod own_files;
 pub(super) mod replay;
 pub(super) mod survivor;

@@ -16,8 +16,8 @@ use quorate_state::{apply::encode_applied, etcd::add_empty_record, mvcc::StoredR
 use quorate_storage::{
     backend,
     backend::{Durable, Lmdb, Table, table::meta},
-    data_dir::DataDir,
-    wal::EngineLog,
+    data_dir::{DataDir, LogOwner},
+    wal::{LogSettings, SegmentLog},
 };
 
 use super::data_paths::DataPaths;
@@ -92,11 +92,11 @@ impl NewDirectory<'_> {
         dir.install_state(&path)?;
         after(Step::Installed)?;
 
-        self.start_log(&dir)?;
+        let owner = LogOwner::new(self.cluster.cluster_id, self.cluster.own);
+        self.start_log(&dir, owner)?;
         after(Step::Logged)?;
 
-        let cluster = self.cluster;
-        dir.set_identity(cluster.cluster_id, cluster.own, &cluster.name)?;
+        dir.set_identity(owner, &self.cluster.name)?;
         after(Step::Identified)?;
 
         dir.end_filling()?;
@@ -135,13 +135,13 @@ impl NewDirectory<'_> {
         })
     }
 
-    fn start_log(&self, dir: &DataDir) -> Result<(), LogFault> {
+    fn start_log(&self, dir: &DataDir, owner: LogOwner) -> Result<(), LogFault> {
         let hard_state = HardState {
             term: self.term.max(self.log_start.term),
             vote: 0,
             commit: self.log_start.index,
         };
-        EngineLog::open(dir.log())?.write(&[LogWrite {
+        SegmentLog::create(&dir.log(), owner, LogSettings::default())?.write(&[LogWrite {
             reset: Some(self.log_start),
             hard_state: Some(hard_state),
             ..LogWrite::default()

@@ -1,30 +1,31 @@
 //! A surviving data directory: locked, opened without changes, and checked.
 //!
-//! The state is mapped read-only, without LMDB's lock file. The log engine works on links in a
-//! temporary directory and cannot change the files. A normal start would repair some things on
-//! disk, such as a torn last record or a log that is older than a received snapshot. These repairs
-//! happen only in memory here.
+//! The state is mapped read-only, without LMDB's lock file. A normal start would repair some things
+//! on disk, such as an unfinished last record or a log that is older than a received snapshot. These
+//! repairs happen only in memory here.
 
 use std::{fs, path::Path, sync::Arc};
 
-use quorate_raft::{
-    AppliedState, HardState, LogEntry, LogFault, LogState, LogStore, LogWrite, recover,
-};
-use quorate_state::apply::read_applied;
+use quorate_raft::{AppliedState, HardState, LogState, LogStore, recovered_state};
+use quorate_state::{apply::read_applied, membership::Membership};
 use quorate_storage::{
     backend::{Backend, Durable, Lmdb},
-    data_dir::{DataDirError, StoredIdentity, notes, paths::log_dir, unchanged::ReadOnlyDir},
-    wal::EngineLog,
+    data_dir::{DataDirError, StoredIdentity, notes, unchanged::ReadOnlyDir},
+    wal::SegmentLog,
 };
-use tempfile::TempDir;
 
-use super::{data_paths::DataPaths, disk_space, replay::Replay};
+use super::{
+    data_paths::DataPaths,
+    disk_space,
+    own_files::{check_origin, log_lost, scan_log},
+    replay::Replay,
+};
 use crate::offline::error::OfflineError;
 
 /// An open surviving directory.
 pub struct Survivor {
     pub state: Arc<Lmdb>,
-    pub log: Arc<EngineLog>,
+    pub log: SegmentLog,
     /// State of the log after the repairs of a normal start.
     pub log_state: LogState,
     /// Term, vote and commit index as they are on disk, before those repairs.
@@ -32,8 +33,6 @@ pub struct Survivor {
     /// Index, term and configuration of the state on disk.
     pub applied: AppliedState,
     dir: ReadOnlyDir,
-    /// Dropped after the log, which uses this directory.
-    _scratch: TempDir,
 }
 
 impl Survivor {
@@ -52,11 +51,17 @@ impl Survivor {
         }
         let state = dir.open_state()?;
         let applied = read_applied(state.read()?.as_ref())?;
-        let scratch = tempfile::Builder::new()
-            .prefix("quorate-recover-")
-            .tempdir();
-        let scratch = scratch.map_err(OfflineError::Scratch)?;
-        let (log, log_state) = open_log(place, scratch.path(), &applied)?;
+        check_origin(place, &Membership::load(state.read()?.as_ref())?)?;
+        let log = scan_log(place, Some(dir.identity()))?.open(applied.point())?;
+        if log.state()?.is_empty() {
+            return Err(match applied.index {
+                0 => OfflineError::Nothing {
+                    path: place.data_dir.display().to_string(),
+                },
+                _ => log_lost(place).into(),
+            });
+        }
+        let log_state = recovered_state(&log, &applied)?;
         let hard_state = log.state()?.hard_state;
         Ok(Self {
             state,
@@ -65,7 +70,6 @@ impl Survivor {
             hard_state,
             applied,
             dir,
-            _scratch: scratch,
         })
     }
 
@@ -74,7 +78,7 @@ impl Survivor {
         self.state.copy_compacted(to)?;
         let copy = Arc::new(Lmdb::open(to)?);
         let mut replay = Replay::begin(Arc::new(Backend::open(Arc::clone(&copy) as _)?))?;
-        replay.apply_to_disk(self.log.as_ref(), &self.log_state)?;
+        replay.apply_to_disk(&self.log, &self.log_state)?;
         assert_eq!(
             replay.applier.applied().point(),
             self.log_state.last,
@@ -87,35 +91,6 @@ impl Survivor {
     pub fn identity(&self) -> &StoredIdentity {
         self.dir.identity()
     }
-}
-
-/// Opens the log through links in `scratch`. Returns it with its state after the repairs of a
-/// normal start.
-pub(crate) fn open_log(
-    place: &DataPaths,
-    scratch: &Path,
-    applied: &AppliedState,
-) -> Result<(Arc<EngineLog>, LogState), OfflineError> {
-    let folder = log_dir(&place.data_dir, place.wal_dir.as_deref());
-    let log_lost = || DataDirError::LogLost {
-        log: folder.display().to_string(),
-        data_dir: place.data_dir.display().to_string(),
-    };
-    // A member with `--wal-dir` has no such folder in its data directory.
-    if folder.try_exists().is_ok_and(|exists| !exists) {
-        return Err(log_lost().into());
-    }
-    let log = Arc::new(EngineLog::open_read_only(&folder, scratch)?);
-    if log.state()?.is_empty() {
-        return Err(match applied.index {
-            0 => OfflineError::Nothing {
-                path: place.data_dir.display().to_string(),
-            },
-            _ => log_lost().into(),
-        });
-    }
-    let state = recover(&ReadOnlyLog(Arc::clone(&log)), applied)?;
-    Ok((log, state))
 }
 
 /// Refuses a target inside the old directory, which must not change.
@@ -133,25 +108,4 @@ pub(crate) fn refuse_inside(from: &DataPaths, to: &Path) -> Result<(), OfflineEr
         }
     }
     Ok(())
-}
-
-/// A log that ignores writes, so that the repairs of a normal start do not reach the disk.
-struct ReadOnlyLog(Arc<EngineLog>);
-
-impl LogStore for ReadOnlyLog {
-    fn place(&self) -> String {
-        self.0.place()
-    }
-
-    fn state(&self) -> Result<LogState, LogFault> {
-        self.0.state()
-    }
-
-    fn entries(&self, low: u64, high: u64, bytes_max: u64) -> Result<Vec<LogEntry>, LogFault> {
-        self.0.entries(low, high, bytes_max)
-    }
-
-    fn write(&self, _: &[LogWrite]) -> Result<(), LogFault> {
-        Ok(())
-    }
 }

@@ -197,3 +197,74 @@ fn a_log_that_lost_entries_ends_the_member() {
     assert_log_is_complete(&heartbeat, 7, 9);
     assert_log_is_complete(&heartbeat, 7, 3);
 }
+
+/// Starts the founder `id` of three, after it has committed `entries` further entries in term 2.
+fn member_with(id: u64, entries: u64) -> (Node, Arc<MemoryLog>) {
+    let log = Arc::new(MemoryLog::default());
+    bootstrap(&*log, (1..=3).map(|id| (id, Bytes::new())).collect()).unwrap();
+    let entry = |index| crate::LogEntry {
+        index,
+        term: 2,
+        kind: LogKind::Proposal,
+        data: Bytes::new(),
+        context: Bytes::new(),
+    };
+    let write = crate::LogWrite {
+        entries: (4..4 + entries).map(entry).collect(),
+        hard_state: Some(crate::HardState {
+            term: 2,
+            vote: 0,
+            commit: 3 + entries,
+        }),
+        ..Default::default()
+    };
+    log.write(&[write]).unwrap();
+    let state = recover(&*log, &AppliedState::default()).unwrap();
+    let options = NodeOptions::for_tests(id);
+    let mut node = Node::new(options, log.clone(), &state, AppliedState::default());
+    settle(&mut node, &log);
+    (node, log)
+}
+
+/// Lets a leader that has lost five committed entries, and has `proposals` new ones, lead a member
+/// that has kept them.
+fn lead_member_that_is_ahead(proposals: usize) {
+    let (mut ahead, ahead_log) = member_with(1, 5);
+    let (mut leader, leader_log) = member_with(2, 1);
+    let (mut voter, voter_log) = member_with(3, 1);
+    leader.campaign();
+    for round in 0..40 {
+        if round == 10 {
+            leader.propose(&vec!["new".into(); proposals]).unwrap();
+        }
+        leader.tick();
+        for message in settle(&mut leader, &leader_log) {
+            match message.to {
+                3 => drop(voter.step(message)),
+                _ if round > 15 => drop(ahead.step(message)),
+                _ => {}
+            }
+        }
+        for answer in [
+            settle(&mut voter, &voter_log),
+            settle(&mut ahead, &ahead_log),
+        ]
+        .concat()
+        {
+            leader.step(answer);
+        }
+    }
+}
+
+/// Regression: the member waited for ever, and the leader dropped its acknowledgements.
+#[test]
+#[should_panic(expected = "its leader lacks entries that this member has committed")]
+fn member_that_has_committed_more_than_its_leader_has_stops() {
+    lead_member_that_is_ahead(1);
+}
+
+#[test]
+#[should_panic(expected = "its leader lacks entries that this member has committed")]
+fn member_that_has_committed_other_entries_than_its_leader_stops() {
+    lead_member_that_is_ahead(10);
+}

@@ -17,6 +17,11 @@ impl Node {
         if is_from_leader || raft.prs().get(message.from).is_some() {
             self.last_contact.record(message.from);
         }
+        if self.is_leader() {
+            let last_index = raft.raft_log.last_index();
+            let report = message_checks::report_of_missing_entry(&message, raft.term, last_index);
+            self.out.send.extend(report);
+        }
         match self.check_and_convert(message) {
             Ok(message) if messages::only_forwards_proposals(&message) => {
                 return self.take_forwarded(message);
@@ -39,7 +44,7 @@ impl Node {
         message_checks::check(&message, own_term, last_index, self.unix_millis)?;
         message_checks::assert_log_is_complete(&message, own_term, last_index);
         if message.index == log.committed {
-            message_checks::assert_same_beginning(&message, own_term, log.commit_info());
+            message_checks::assert_leader_has(&message, own_term, log.commit_info());
         }
         messages::from_wire(message, self.options.id)
     }

@@ -169,6 +169,7 @@ impl Node {
             entries: entries.iter().map(convert::log_entry).collect(),
             hard_state: Some(self.hard_state),
             cut: self.cut.take(),
+            snapshot_index: 0,
         };
         if let Some(point) = snapshot {
             self.raw.mut_store().reset(number, point);

@@ -343,6 +343,7 @@ impl Cluster {
                 point,
                 "the state came with its message"
             );
+            announce_snapshot(&*member.log, point.index).unwrap();
             member.applied = member.received.clone();
             member.flushed = member.received.clone();
             member.node.snapshot_installed(member.applied.clone());

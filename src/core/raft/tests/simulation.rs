@@ -256,6 +256,7 @@ impl Cluster {
                     machine.state.index > member.applied.state.index,
                     "seed {seed}: a state never goes back"
                 );
+                announce_snapshot(&*member.log, machine.state.index).unwrap();
                 member.applied = machine.clone();
                 member.flushed = machine;
                 self.installs += 1;

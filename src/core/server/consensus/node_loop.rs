@@ -36,7 +36,6 @@ use futures_util::FutureExt;
 use quorate_raft::{
     AppliedState, Committed, Leadership, LogFault, LogStore, Node, NodeOptions, Role, recover,
 };
-use quorate_storage::wal::panic_text;
 use tokio::{
     sync::watch,
     task::{spawn_blocking, yield_now},
@@ -361,4 +360,11 @@ impl NodeLoop {
         // Dropping the writer finishes its queued writes.
         self.writer = None;
     }
+}
+
+/// Returns the message of a caught panic.
+fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
+    let owned = panic.downcast_ref::<String>().map(String::as_str);
+    let text = owned.or_else(|| panic.downcast_ref::<&str>().copied());
+    text.unwrap_or("panicked")
 }

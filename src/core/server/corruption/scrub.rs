@@ -82,8 +82,7 @@ impl Scrubber {
             tracing::error!(
                 %fault,
                 "an applied log entry is damaged; this member continues because the quorum \
-                 needs it or the cluster is in etcd mode, but may not start again; save a \
-                 snapshot"
+                 needs it or the cluster is in etcd mode; save a snapshot, and check the disk"
             );
         }
         match self.check_state() {

@@ -67,11 +67,11 @@ impl BackendFiles for DataDir {
     }
 
     fn open(&self, path: &Path) -> Result<Arc<dyn Durable>, BackendError> {
-        Ok(self.share_lock_with(Lmdb::open(path)?))
+        Ok(self.adopt_state(path, Lmdb::open(path)?))
     }
 
     fn create_unsynced(&self, path: &Path) -> Result<Arc<dyn Durable>, BackendError> {
-        Ok(self.share_lock_with(Lmdb::open_unsynced(path)?))
+        Ok(self.adopt_state(path, Lmdb::open_unsynced(path)?))
     }
 
     fn seal(

@@ -532,7 +532,12 @@ pub fn encode_applied(applied: &AppliedState) -> Vec<u8> {
 /// # Errors
 /// If the backend can't be read or the row is damaged.
 pub fn read_applied(disk: &dyn DurableRead) -> Result<AppliedState, BackendError> {
-    let Some(bytes) = disk.get(Table::Meta, meta::APPLIED)? else {
+    decode_applied(disk.get(Table::Meta, meta::APPLIED)?)
+}
+
+/// Like [`read_applied`], for the value of the row. `None` stands for a backend without it.
+pub fn decode_applied(row: Option<&[u8]>) -> Result<AppliedState, BackendError> {
+    let Some(bytes) = row else {
         return Ok(AppliedState::default());
     };
     let stored = peer::Snapshot::decode(bytes)

@@ -33,7 +33,7 @@ mod tree;
 mod txn;
 mod v2_request;
 
-pub use applier::{Applier, ClosedGeneration, Fault, encode_applied, read_applied};
+pub use applier::{Applier, ClosedGeneration, Fault, decode_applied, encode_applied, read_applied};
 pub use command::{ClusterOrigin, Command, LeaseExpiry};
 pub use etcd_mode::{EtcdSettings, NestedRanges};
 pub use kv::range_options;

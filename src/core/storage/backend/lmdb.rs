@@ -33,8 +33,9 @@ use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls};
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 
+pub(crate) use self::removal::Removal;
 use self::{
-    environment::{Environment, OpenFile, Readers, allocated, fault, page_error},
+    environment::{Environment, OpenFile, Readers, allocated, fault},
     etcd_pages::EtcdPages,
     lock_file::{LockFile, READERS_MAX},
     packing::Packing,
@@ -47,6 +48,7 @@ use self::{
 pub use self::{estimate::SizeEstimate, etcd_size::etcd_record_bytes, preload::Preload};
 use super::{
     BackendError, Batch, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages,
+    pages::page_error,
     table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE, meta},
 };
 use crate::revision::Revision;
@@ -79,6 +81,11 @@ impl Lmdb {
             .file
             .directory_lock
             .get_or_init(|| Arc::clone(lock));
+    }
+
+    /// Returns the means to report that this file has lost its name.
+    pub(crate) fn removal(&self) -> Removal {
+        self.environment.file.handle.removal.clone()
     }
 
     /// Opens or creates the file at `path`. See [`lock_file`] for LMDB's second file.
@@ -143,7 +150,7 @@ impl Lmdb {
             .into_iter()
             .map(|table| open_tree(table.name()))
             .collect::<Result<_>>()?;
-        let handle = GradualRemoval(env.try_clone_inner_file().map_err(fault(place, "open"))?);
+        let handle = GradualRemoval::new(env.try_clone_inner_file().map_err(fault(place, "open"))?);
         let page_bytes = env.stat().page_size as usize;
         let file = OpenFile {
             trees,
@@ -370,13 +377,13 @@ impl Durable for Lmdb {
         // prevents commits while the meta pages are read.
         let _reader = self.read()?;
         let no_commits = self.environment.writing.lock();
-        pages::check_in_use(&self.environment.file.handle.0, no_commits)
+        pages::check_in_use(&self.environment.file.handle.file, no_commits)
             .map_err(|error| page_error(error, &self.environment.file.place))
     }
 
     fn preload(&self) -> std::io::Result<Option<Preload>> {
         let file = &self.environment.file;
-        let handle = file.handle.0.try_clone()?;
+        let handle = file.handle.file.try_clone()?;
         Ok(Some(Preload::new(handle, Arc::clone(&file.is_preloading))))
     }
 

@@ -31,6 +31,7 @@ mod pages;
 mod state;
 pub mod table;
 
+pub(crate) use self::{lmdb::Removal, pages::commits::repeat_last_commit};
 pub use compression::{
     Compressor, append_record_crc, unpack_record, unpack_record_to, unpacked_len,
 };
@@ -43,6 +44,7 @@ pub use lmdb::{Lmdb, Preload, SizeEstimate, etcd_record_bytes};
 pub use node_cache::NodeCache;
 pub use overlay::{Found, Generation, IndexKey, OverlayVersion, RangeDelete};
 pub use pages::{
+    commits::IntactCommit,
     is_state_file,
     salvage::{RowLosses, salvage_rows},
 };

@@ -1,7 +1,7 @@
 //! The file `directories`: a random id for the data directory of each member. The ids reveal a
 //! member that has lost its directory; see `core/peer/directories.rs`.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::Path};
 
 use serde::{Deserialize, Serialize};
 
@@ -37,19 +37,24 @@ fn parse(bytes: &[u8]) -> Result<BTreeMap<u64, u64>, String> {
     Ok(file.directories)
 }
 
+/// Returns the ids of data directories by member, including this one. `None` if they were never
+/// written, and [`DataDirError::Identity`] if the file is damaged.
+pub fn read_directories(root: &Path) -> Result<Option<BTreeMap<u64, u64>>, DataDirError> {
+    let path = member_dir(root).join(DIRECTORIES);
+    let Some(bytes) = read_file(&path)? else {
+        return Ok(None);
+    };
+    let damaged = |reason| DataDirError::Identity {
+        path: path.display().to_string(),
+        reason,
+    };
+    parse(&bytes).map(Some).map_err(damaged)
+}
+
 impl DataDir {
-    /// Returns the ids of data directories by member, including this one. `None` if they were never
-    /// written, and [`DataDirError::Identity`] if the file is damaged.
+    /// See [`read_directories`].
     pub fn directories(&self) -> Result<Option<BTreeMap<u64, u64>>, DataDirError> {
-        let path = member_dir(&self.root).join(DIRECTORIES);
-        let Some(bytes) = read_file(&path)? else {
-            return Ok(None);
-        };
-        let damaged = |reason| DataDirError::Identity {
-            path: path.display().to_string(),
-            reason,
-        };
-        parse(&bytes).map(Some).map_err(damaged)
+        read_directories(&self.root)
     }
 
     /// Replaces the saved ids atomically.

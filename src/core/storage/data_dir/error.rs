@@ -48,6 +48,11 @@ pub enum DataDirError {
     )]
     OtherState { path: String },
     #[error(
+        "member/snap/db and member/directories in {path} belong to different clusters, so one of \
+         them was replaced; {FILE_REMEDY}"
+    )]
+    OtherOrigin { path: String },
+    #[error(
         "data directory {path} holds the files of an etcd member; `quorate serve` converts them"
     )]
     Etcd { path: String },

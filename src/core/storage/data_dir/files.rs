@@ -1,9 +1,9 @@
 //! Lists, writes and removes files, with errors that name them.
 
 use std::{
-    fs::{self, File},
+    fs::{self, File, OpenOptions},
     io::{self, Write},
-    os::unix::fs::DirBuilderExt,
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::{Path, PathBuf},
 };
 
@@ -56,10 +56,19 @@ pub(super) fn remove_file(path: &Path) -> Result<()> {
     }
 }
 
+/// Returns the options that open a file for reading and writing, or create it. Only its owner can
+/// read a new one, whatever its folder allows.
+pub(crate) fn private_file() -> OpenOptions {
+    let mut options = File::options();
+    options.read(true).write(true).create(true).mode(0o600);
+    options
+}
+
 /// Writes a small file atomically: after a crash, either the old or the new content is there.
 pub(super) fn replace_file(dir: &Path, name: &str, bytes: &[u8]) -> Result<()> {
     let temporary = dir.join(format!("{name}.tmp"));
-    let written = File::create(&temporary).and_then(|mut file| {
+    let created = private_file().truncate(true).open(&temporary);
+    let written = created.and_then(|mut file| {
         file.write_all(bytes)?;
         file.sync_all()
     });

@@ -12,15 +12,41 @@ use super::{
 
 /// Version of the files in a data directory. Raise it whenever their meaning changes, and keep
 /// reading those of all releases (`docs/compatibility.md`).
-pub(super) const LAYOUT: u32 = 8;
+pub(super) const LAYOUT: u32 = 9;
 
-/// The identity of this member. Written when the directory is first used, and never changed.
+/// The identity of this member. Written when the directory is first used.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredIdentity {
     pub layout: u32,
     pub cluster_id: u64,
     pub member_id: u64,
     pub name: String,
+    /// See [`LogOwner::log_id`]. The layouts up to 8 lack it.
+    #[serde(default)]
+    pub log_id: u64,
+}
+
+/// Whose Raft log a segment is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogOwner {
+    pub cluster_id: u64,
+    pub member_id: u64,
+    /// A random number. The other two follow from flags, so they repeat in each cluster that is
+    /// founded with the same ones.
+    pub log_id: u64,
+}
+
+impl LogOwner {
+    /// Returns the owner of a new log, with a random id.
+    pub fn new(cluster_id: u64, member_id: u64) -> Self {
+        let mut random = [0; 8];
+        aws_lc_rs::rand::fill(&mut random).expect("the system has random numbers");
+        Self {
+            cluster_id,
+            member_id,
+            log_id: u64::from_le_bytes(random),
+        }
+    }
 }
 
 /// The identity with a checksum, as it is stored.
@@ -33,14 +59,29 @@ struct IdentityFile {
 }
 
 impl StoredIdentity {
+    /// The owner that each segment of this member's log must name.
+    pub fn log_owner(&self) -> LogOwner {
+        LogOwner {
+            cluster_id: self.cluster_id,
+            member_id: self.member_id,
+            log_id: self.log_id,
+        }
+    }
+
     fn checksum(&self) -> u32 {
         let Self {
             layout,
             cluster_id,
             member_id,
             name,
+            log_id,
         } = self;
-        crc32c::crc32c(format!("{layout} {cluster_id} {member_id} {name}").as_bytes())
+        let mut text = format!("{layout} {cluster_id} {member_id} {name}");
+        // An older identity must pass, so that its layout is reported.
+        if *log_id != 0 {
+            text = format!("{text} {log_id}");
+        }
+        crc32c::crc32c(text.as_bytes())
     }
 }
 
@@ -95,15 +136,19 @@ pub fn is_unfinished(root: &Path) -> bool {
 /// Fails with [`DataDirError::OtherOwner`] if the member could not open the files that this process
 /// creates.
 pub fn check_owner(root: &Path) -> Result<()> {
-    match member_dir(root)
-        .join(IDENTITY)
-        .metadata()
-        .map(|file| file.uid())
-    {
-        Ok(owner) if owner != rustix::process::geteuid().as_raw() => {
-            Err(DataDirError::OtherOwner(owner))
-        }
-        _ => Ok(()),
+    let member = member_dir(root);
+    let Ok(owner) = member.join(IDENTITY).metadata().map(|file| file.uid()) else {
+        return Ok(());
+    };
+    // Some file systems show the same owner for all files, whichever user has created them.
+    let gives_same_owner = || {
+        let new = tempfile::NamedTempFile::new_in(&member).and_then(|it| it.as_file().metadata());
+        new.is_ok_and(|new| new.uid() == owner)
+    };
+    if owner == rustix::process::geteuid().as_raw() || gives_same_owner() {
+        Ok(())
+    } else {
+        Err(DataDirError::OtherOwner(owner))
     }
 }
 
@@ -115,17 +160,13 @@ pub(super) fn read_identity(root: &Path) -> Result<Option<StoredIdentity>> {
     parse_identity(root, &bytes).map(Some)
 }
 
-pub(super) fn write_identity(
-    root: &Path,
-    cluster_id: u64,
-    member_id: u64,
-    name: &str,
-) -> Result<()> {
+pub(super) fn write_identity(root: &Path, owner: LogOwner, name: &str) -> Result<()> {
     let identity = StoredIdentity {
         layout: LAYOUT,
-        cluster_id,
-        member_id,
+        cluster_id: owner.cluster_id,
+        member_id: owner.member_id,
         name: name.to_owned(),
+        log_id: owner.log_id,
     };
     let checksum = Some(identity.checksum());
     let bytes = serde_json::to_vec_pretty(&IdentityFile { identity, checksum })

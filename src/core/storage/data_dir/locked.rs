@@ -1,6 +1,7 @@
 //! A directory that this process has locked, and the state files in it.
 
 use std::{
+    collections::HashMap,
     fs::{self, File},
     io,
     path::{Path, PathBuf},
@@ -10,20 +11,25 @@ use std::{
     },
 };
 
+use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock};
 
 use super::{
     error::{DataDirError, Result},
-    files::{files_with_extension, io_error, make_dir, remove_file, sync_dir},
+    files::{files_with_extension, io_error, make_dir, private_file, remove_file, sync_dir},
     identity::{
-        StoredIdentity, check_layout, is_unfinished, is_used, read_identity, write_identity,
+        LogOwner, StoredIdentity, check_layout, is_unfinished, is_used, read_identity,
+        write_identity,
     },
     paths::{
-        DIRECTORIES, IDENTITY, LOCK, kept_etcd_files, log_dir, log_files, member_dir, state_dir,
-        state_file, stored_state_file,
+        DIRECTORIES, IDENTITY, LOCK, LogPaths, kept_etcd_files, log_dir, log_files, member_dir,
+        state_dir, state_file, stored_state_file,
     },
 };
-use crate::{backend::Lmdb, disk_space::DiskSpace};
+use crate::{
+    backend::{Lmdb, Removal, repeat_last_commit},
+    disk_space::{Disk, DiskSpace},
+};
 
 /// Locks the lock file of a directory, if it exists. The lock is released when the file is closed.
 pub(super) fn lock_if_present(root: &Path) -> Result<Option<File>> {
@@ -54,6 +60,10 @@ pub struct DataDir {
     lock: Option<Arc<File>>,
     /// Number in the name of the next new state file.
     next_state: AtomicU64,
+    /// The state files that were opened, by their present name.
+    opened_states: Mutex<HashMap<PathBuf, Removal>>,
+    state_disk: Disk,
+    log_disk: Disk,
 }
 
 impl DataDir {
@@ -70,9 +80,7 @@ impl DataDir {
         let log = log_dir(root, wal_dir);
         make_dir(root)?;
         make_dir(&member)?;
-        File::options()
-            .create(true)
-            .append(true)
+        private_file()
             .open(member.join(LOCK))
             .map_err(io_error(&member.join(LOCK)))?;
         let lock = lock_if_present(root)?;
@@ -83,15 +91,18 @@ impl DataDir {
         make_dir(&log)?;
         Ok(Self {
             root: root.to_path_buf(),
+            opened_states: Mutex::default(),
+            state_disk: Disk::examine(&state_dir(root)),
+            log_disk: Disk::examine(&log),
             log,
             lock: lock.map(Arc::new),
             next_state: AtomicU64::new(0),
         })
     }
 
-    /// The directory of the Raft log.
-    pub fn log(&self) -> &Path {
-        &self.log
+    /// The folders of the Raft log.
+    pub fn log(&self) -> LogPaths {
+        LogPaths::new(&self.root, Some(&self.log))
     }
 
     /// Whether a log was created in its directory.
@@ -118,29 +129,21 @@ impl DataDir {
     }
 
     /// Writes the identity. From then on the directory counts as used.
-    pub fn set_identity(&self, cluster_id: u64, member_id: u64, name: &str) -> Result<()> {
-        write_identity(&self.root, cluster_id, member_id, name)
+    pub fn set_identity(&self, owner: LogOwner, name: &str) -> Result<()> {
+        write_identity(&self.root, owner, name)
     }
 
     /// Measures the disks of the state and of the log, and returns the one with less usable space.
     pub fn disk_space(&self) -> Option<DiskSpace> {
-        // No file can be created in a directory that was removed.
-        let measure = |path: &PathBuf| {
-            if path.exists() {
-                DiskSpace::of(path)
-            } else {
-                Some(DiskSpace { free: 0, total: 0 })
-            }
-        };
-        [&self.states(), &self.log]
+        [&self.state_disk, &self.log_disk]
             .into_iter()
-            .filter_map(measure)
+            .filter_map(Disk::space)
             .min_by_key(|disk| disk.usable(0))
     }
 
     /// Measures the disk of the state.
     pub fn state_disk_space(&self) -> Option<DiskSpace> {
-        DiskSpace::of(&self.states())
+        self.state_disk.space()
     }
 
     /// The error for a directory that was used but has no identity.
@@ -166,7 +169,10 @@ impl DataDir {
                 self.create_state()?;
             }
         }
-        Ok(Arc::new(Lmdb::open(&stored_state_file(&self.root)?)?))
+        let path = stored_state_file(&self.root)?;
+        let state = Lmdb::open(&path)?;
+        self.opened_states.lock().insert(path, state.removal());
+        Ok(Arc::new(state))
     }
 
     /// Creates an empty state. It gets its name when it is on disk, so a crash leaves no incomplete
@@ -177,14 +183,16 @@ impl DataDir {
         self.install_state(&path)
     }
 
-    /// Lets a new state file keep the directory locked for as long as it is open.
+    /// Takes over the new state file at `path`, which keeps the directory locked while it is open.
     ///
     /// LMDB knows its readers under the file's first name. If the installed file were opened a
     /// second time, they would be overlooked.
-    pub fn share_lock_with(&self, state: Lmdb) -> Arc<Lmdb> {
+    pub fn adopt_state(&self, path: &Path, state: Lmdb) -> Arc<Lmdb> {
         if let Some(lock) = &self.lock {
             state.hold(lock);
         }
+        let mut opened = self.opened_states.lock();
+        opened.insert(path.to_owned(), state.removal());
         Arc::new(state)
     }
 
@@ -208,8 +216,15 @@ impl DataDir {
                 path: path.display().to_string(),
             });
         }
-        fs::rename(path, state_file(&self.root)).map_err(io_error(path))?;
+        repeat_last_commit(path)?;
+        let in_use = state_file(&self.root);
+        fs::rename(path, &in_use).map_err(io_error(path))?;
         sync_dir(&self.states())?;
+        self.note_removal(&in_use);
+        let installed = self.opened_states.lock().remove(path);
+        self.opened_states
+            .lock()
+            .extend(installed.map(|removal| (in_use, removal)));
         // At most LMDB's lock file is left under the old name.
         self.remove_state_file(path);
         Ok(())
@@ -217,10 +232,16 @@ impl DataDir {
 
     /// Removes a new state file that is not needed any more.
     pub fn remove_state_file(&self, path: &Path) {
-        if let Err(error) =
-            remove_file(path).and_then(|()| remove_file(&path.with_extension("mdb-lock")))
-        {
-            tracing::warn!(%error, "a left-over file was not removed");
+        match remove_file(path).and_then(|()| remove_file(&path.with_extension("mdb-lock"))) {
+            Ok(()) => self.note_removal(path),
+            Err(error) => tracing::warn!(%error, "a left-over file was not removed"),
+        }
+    }
+
+    /// Lets the open file that had this name be emptied when it is closed.
+    fn note_removal(&self, path: &Path) {
+        if let Some(removal) = self.opened_states.lock().remove(path) {
+            removal.confirm();
         }
     }
 
@@ -245,7 +266,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let dir = DataDir::open(root.path(), None).unwrap();
         let path = dir.new_state_path();
-        let state = dir.share_lock_with(Lmdb::open(&path).unwrap());
+        let state = dir.adopt_state(&path, Lmdb::open(&path).unwrap());
         dir.install_state(&path).unwrap();
         drop(dir);
         assert!(DataDir::is_open(root.path()));

@@ -5,7 +5,6 @@
 
 use std::{
     fs::{self, File},
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
@@ -13,7 +12,7 @@ use super::{
     error::{DataDirError, Result},
     files::{io_error, remove_file, replace_file, sync_dir},
     locked::DataDir,
-    paths::{log_dir, log_files, member_dir},
+    paths::{LogPaths, log_dir, log_files, member_dir},
 };
 
 /// Work on a directory that takes several steps.
@@ -56,7 +55,10 @@ impl DataDir {
         let default = log_dir(&self.root, None);
         let files = log_files(&default)?;
         let is_begun = Mark::Log.is_set(&self.root);
-        if is_same_dir(&default, &self.log) {
+        if files.is_empty() && !is_begun {
+            return Ok(());
+        }
+        if is_same_dir(&default, &self.log)? {
             return if is_begun {
                 Err(DataDirError::LogMoving {
                     path: default.display().to_string(),
@@ -66,9 +68,6 @@ impl DataDir {
             };
         }
         if !is_begun {
-            if files.is_empty() {
-                return Ok(());
-            }
             if self.has_log()? {
                 return Err(DataDirError::TwoLogs {
                     own: default.display().to_string(),
@@ -85,7 +84,7 @@ impl DataDir {
     /// Moves a log in `--wal-dir` to `member/wal`. After a crash, [`Self::move_log`] undoes this.
     pub(super) fn move_log_inside(&self) -> Result<()> {
         let default = log_dir(&self.root, None);
-        if is_same_dir(&default, &self.log) {
+        if is_same_dir(&default, &self.log)? {
             return Ok(());
         }
         Mark::Log.set(&self.root)?;
@@ -94,18 +93,32 @@ impl DataDir {
     }
 }
 
-pub(super) fn is_same_dir(left: &Path, right: &Path) -> bool {
-    let id = |path: &Path| path.metadata().ok().map(|dir| (dir.dev(), dir.ino()));
-    id(left) == id(right)
+/// Returns whether two paths lead to one folder, for example through a bind mount. It creates a file
+/// in the first one and looks for it in the second, because not all file systems have inode numbers.
+fn is_same_dir(left: &Path, right: &Path) -> Result<bool> {
+    let real = |path: &Path| path.canonicalize().map_err(io_error(path));
+    if real(left)? == real(right)? {
+        return Ok(true);
+    }
+    let probe = tempfile::NamedTempFile::new_in(left).map_err(io_error(left))?;
+    let name = probe.path().file_name().expect("it is a file");
+    right.join(name).try_exists().map_err(io_error(right))
+}
+
+/// Removes the files of a log. The marks go first, because a log that does not reach them would
+/// count as damaged.
+pub(crate) fn remove_log(paths: &LogPaths) -> Result<()> {
+    remove_files(&[paths.synced_mark()])?;
+    remove_files(&[paths.mark()])?;
+    remove_files(&log_files(&paths.directory)?)
 }
 
 /// Moves files of one folder to another folder, which may be on another file system.
 pub(super) fn move_files(files: &[PathBuf], to: &Path) -> Result<()> {
-    if files
-        .first()
-        .and_then(|file| file.parent())
-        .is_none_or(|from| is_same_dir(from, to))
-    {
+    let Some(from) = files.first().and_then(|file| file.parent()) else {
+        return Ok(());
+    };
+    if is_same_dir(to, from)? {
         return Ok(());
     }
     for file in files {

@@ -14,7 +14,37 @@ pub(super) const LAST_RUN: &str = "last-run";
 pub(super) const DAMAGED: &str = "damaged";
 pub(super) const UNFINISHED: &str = "unfinished";
 /// The file in the log's directory that records how far the log was synced.
-pub(crate) const DURABLE_MARK: &str = "durable";
+pub(super) const DURABLE_MARK: &str = "durable";
+/// The same in the folder `member`. Unlike the first, this one is synced itself.
+pub(super) const SYNCED_MARK: &str = "synced";
+pub(crate) const SEGMENT_EXTENSION: &str = "raftlog";
+
+/// The folders with the files of a Raft log.
+#[derive(Clone, Debug)]
+pub struct LogPaths {
+    /// The directory of the segments.
+    pub directory: PathBuf,
+    /// The folder `member` of the data directory.
+    pub member: PathBuf,
+}
+
+impl LogPaths {
+    /// Returns the folders for a data directory, given the value of `--wal-dir`.
+    pub fn new(root: &Path, wal_dir: Option<&Path>) -> Self {
+        Self {
+            directory: log_dir(root, wal_dir),
+            member: member_dir(root),
+        }
+    }
+
+    pub(crate) fn mark(&self) -> PathBuf {
+        self.directory.join(DURABLE_MARK)
+    }
+
+    pub(crate) fn synced_mark(&self) -> PathBuf {
+        self.member.join(SYNCED_MARK)
+    }
+}
 
 pub(super) fn member_dir(root: &Path) -> PathBuf {
     root.join("member")
@@ -53,7 +83,7 @@ pub(super) fn stored_state_file(root: &Path) -> Result<PathBuf> {
 
 /// Returns the files of our log in a directory, with the end mark last.
 pub fn log_files(dir: &Path) -> Result<Vec<PathBuf>> {
-    let mut files = files_with_extension(dir, &["raftlog", "rewrite"])?;
+    let mut files = files_with_extension(dir, &[SEGMENT_EXTENSION])?;
     let mark = dir.join(DURABLE_MARK);
     if mark.exists() {
         files.push(mark);

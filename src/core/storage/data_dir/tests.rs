@@ -78,13 +78,15 @@ fn identity_reads_back_and_a_newer_layout_is_refused() {
     let root = tempfile::tempdir().unwrap();
     let dir = DataDir::open(root.path(), None).unwrap();
     assert_eq!(dir.identity().unwrap(), None);
-    dir.set_identity(1, u64::MAX, "a name").unwrap();
+    dir.set_identity(LogOwner::new(1, u64::MAX), "a name")
+        .unwrap();
     assert_eq!(dir.identity().unwrap().unwrap().member_id, u64::MAX);
     let newer = StoredIdentity {
         layout: LAYOUT + 1,
         cluster_id: 1,
         member_id: 2,
         name: String::new(),
+        log_id: 3,
     };
     fs::write(
         root.path().join("member/identity"),
@@ -96,11 +98,25 @@ fn identity_reads_back_and_a_newer_layout_is_refused() {
     );
 }
 
+/// The layout 8 had another log. This is an identity that such a program has written.
+#[test]
+fn identity_without_the_id_of_its_log_is_reported_as_too_old() {
+    let checksum = crc32c::crc32c(b"8 1 2 m");
+    let old = format!(
+        r#"{{"layout": 8, "cluster_id": 1, "member_id": 2, "name": "m", "checksum": {checksum}}}"#
+    );
+    let error = parse_identity("data".as_ref(), old.as_bytes()).unwrap_err();
+    assert!(
+        error.to_string().contains("`quorate snapshot save`"),
+        "{error}"
+    );
+}
+
 #[test]
 fn changed_identity_is_refused() {
     let root = tempfile::tempdir().unwrap();
     let dir = DataDir::open(root.path(), None).unwrap();
-    dir.set_identity(1, 77, "a name").unwrap();
+    dir.set_identity(LogOwner::new(1, 77), "a name").unwrap();
     let path = root.path().join("member/identity");
     let changed = fs::read_to_string(&path).unwrap().replace("77", "78");
     fs::write(&path, changed).unwrap();
@@ -166,7 +182,7 @@ fn used_directory_without_its_state_is_refused() {
     let root = tempfile::tempdir().unwrap();
     let dir = DataDir::open(root.path(), None).unwrap();
     drop(dir.open_state().unwrap());
-    dir.set_identity(1, 2, "m").unwrap();
+    dir.set_identity(LogOwner::new(1, 2), "m").unwrap();
     drop(dir.open_state().unwrap());
     fs::remove_file(state_file(root.path())).unwrap();
     assert!(matches!(
@@ -183,7 +199,8 @@ fn used_directory_without_its_state_is_refused() {
 fn mangled_identity_is_refused() {
     let root = tempfile::tempdir().unwrap();
     let dir = DataDir::open(root.path(), None).unwrap();
-    dir.set_identity(1, u64::MAX, "a name").unwrap();
+    dir.set_identity(LogOwner::new(1, u64::MAX), "a name")
+        .unwrap();
     let path = root.path().join("member/identity");
     let written = dir.identity().unwrap().unwrap();
     let bytes = fs::read(&path).unwrap();
@@ -209,5 +226,8 @@ fn interrupted_setting_aside_leaves_one_log() {
     fs::remove_dir(&obstacle).unwrap();
 
     let dir = DataDir::open(&root, Some(&wal)).unwrap();
-    assert_eq!(fs::read(dir.log().join("1.raftlog")).unwrap(), b"entries");
+    assert_eq!(
+        fs::read(dir.log().directory.join("1.raftlog")).unwrap(),
+        b"entries"
+    );
 }

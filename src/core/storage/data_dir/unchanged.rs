@@ -6,7 +6,6 @@
 
 use std::{
     fs::{self, File},
-    io,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -62,34 +61,28 @@ impl ReadOnlyDir {
     }
 }
 
-/// A locked data directory of which any file may be damaged. Only its state file must exist.
+/// A locked data directory of which any file may be damaged or missing.
 pub struct DamagedDir {
-    pub state: PathBuf,
+    /// `None` if there is no state file at all.
+    pub state: Option<PathBuf>,
     /// Whether the state file is missing, so that the largest other one was chosen.
     pub is_guessed: bool,
+    /// `None` if it cannot be read.
+    pub identity: Option<StoredIdentity>,
     _lock: Option<File>,
 }
 
 impl DamagedDir {
-    /// Locks the directory. Fails if it is in use, has no state file, or has another layout.
+    /// Locks the directory. Fails if it is in use, or has another layout.
     pub fn open(root: &Path) -> Result<Self, DataDirError> {
         let held = lock_unchanged(root)?;
-        if let Ok(state) = stored_state_file(root) {
-            return Ok(Self {
-                state,
-                is_guessed: false,
-                _lock: held,
-            });
-        }
-        let folder = state_dir(root);
-        let states = files_with_extension(&folder, &["mdb"])?.into_iter();
-        let largest = states.max_by_key(|path| path.metadata().map_or(0, |file| file.len()));
-        let state = largest.ok_or_else(|| {
-            io_error(&folder)(io::Error::other("it has no state file; restore a snapshot"))
-        })?;
+        let stored = stored_state_file(root).ok();
+        let others = files_with_extension(&state_dir(root), &["mdb"])?.into_iter();
+        let largest = others.max_by_key(|path| path.metadata().map_or(0, |file| file.len()));
         Ok(Self {
-            state,
-            is_guessed: true,
+            is_guessed: stored.is_none() && largest.is_some(),
+            state: stored.or(largest),
+            identity: read_identity(root).ok().flatten(),
             _lock: held,
         })
     }

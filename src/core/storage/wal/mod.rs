@@ -1,27 +1,42 @@
 //! The Raft log on disk.
 //!
-//! - [`EngineLog`] stores the log with the `raft-engine` crate.
-//! - [`LogWriter`] is a thread that makes writes durable in groups. Members of a cluster use it, so
-//!   that they can exchange messages during a sync.
-//!
-//! The log has its own directory:
+//! The log is a series of files, its *segments*. Each write appends one *record* to the newest
+//! segment and syncs it. A record has the entries of the write, and the extent and the hard state of
+//! the log after it. `docs/internals/log-format.md` describes the bytes and the rules.
 //!
 //! ```text
-//! 0000000000000001.raftlog   records in the order of writing; the newest file is appended to
-//! 0000000000000001.rewrite   old entries that the engine has moved, so that it can remove files
-//! durable                    how far the log was synced
+//!  files ──► LogScan ──► SegmentLog ──► SegmentLog::writable ──► Appender ──► newest segment
+//!            reads and   serves         drops an unfinished         │
+//!            judges      entries        record                      └─► Upkeep: the synced mark,
+//!                                                                       removal of old segments
 //! ```
 //!
-//! A crash may leave an incomplete last record, which is dropped. Damage anywhere else is an error.
-//! `tail` and `durable` distinguish the two, which the engine does not do.
+//! No file changes before [`SegmentLog::writable`], so a log that is refused stays as it was.
+//!
+//! | module | content |
+//! |---|---|
+//! | `format` | the bytes of segments, records and blocks of entries |
+//! | `segment` | names, creates and reads the files |
+//! | `extent` | where each entry is |
+//! | `mark` | how far the log was synced |
+//! | `scan` | tells an unfinished record from damage, and finds what is still usable |
+//! | `log` | [`SegmentLog`], which implements `LogStore` |
+//! | `appender`, `upkeep` | the writes, and the work that must not delay them |
+//! | `writer` | [`LogWriter`], a thread that writes in groups while a member exchanges messages |
 
-mod blocks;
-mod durable;
-mod engine;
-mod files;
-mod record;
-mod tail;
+mod appender;
+mod extent;
+mod format;
+mod log;
+mod mark;
+mod scan;
+mod segment;
+#[cfg(test)]
+mod tests;
+mod upkeep;
 mod writer;
 
-pub use engine::{EngineLog, FileSizes, panic_text};
+pub use appender::LogSettings;
+pub use log::SegmentLog;
+pub use scan::LogScan;
 pub use writer::LogWriter;

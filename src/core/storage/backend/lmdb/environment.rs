@@ -12,12 +12,12 @@ use parking_lot::Mutex;
 use quorate_platform::FSYNC_IS_DURABLE;
 
 use super::{
-    super::{BackendError, Dictionaries, NodeCache, Result, Table, pages},
+    super::{BackendError, Dictionaries, NodeCache, Result, Table, pages, pages::page_error},
     raw::{RawValue, ReadTxn, Tree},
     removal::GradualRemoval,
     rows::checked,
 };
-use crate::writeback::Writeback;
+use crate::{disk_space::Disk, writeback::Writeback};
 
 /// With less free space than this, the disk counts as full. A flush needs more.
 const DISK_FULL_BYTES: u64 = 16 * 1024 * 1024;
@@ -49,7 +49,7 @@ impl Environment {
             })
             .map_err(|error| self.explain_write_error(error))?;
         if let Some(writeback) = &self.writeback {
-            writeback.lock().start(&self.file.handle.0);
+            writeback.lock().start(&self.file.handle.file);
         }
         self.readers.committed(allocated(&self.env));
         Ok(result)
@@ -71,9 +71,9 @@ impl Environment {
     /// Replaces the error of a failed write if the disk is full. LMDB reports a short write as
     /// "input/output error".
     fn explain_write_error(&self, error: BackendError) -> BackendError {
-        let disk = rustix::fs::fstatvfs(&self.file.handle.0);
-        let full =
-            disk.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < DISK_FULL_BYTES);
+        let folder = self.env.path().parent();
+        let space = folder.and_then(|folder| Disk::examine(folder).space());
+        let full = space.is_some_and(|space| space.free < DISK_FULL_BYTES);
         if full {
             BackendError::DiskFull {
                 path: self.file.place.clone(),
@@ -248,21 +248,5 @@ pub(super) fn fault(place: &str, operation: &'static str) -> impl Fn(heed::Error
         operation,
         path: place.to_owned(),
         source,
-    }
-}
-
-pub(super) fn page_error(error: pages::PageError, place: &str) -> BackendError {
-    match error {
-        pages::PageError::Damage(detail) => BackendError::DamagedFile {
-            path: place.to_owned(),
-            detail,
-        },
-        pages::PageError::OlderLayout => BackendError::OlderLayout {
-            path: place.to_owned(),
-        },
-        pages::PageError::Io(source) => BackendError::Io {
-            path: place.to_owned(),
-            source,
-        },
     }
 }

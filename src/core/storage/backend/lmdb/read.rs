@@ -10,7 +10,7 @@ use std::{
 
 use super::{
     super::{BackendError, Dictionaries, DurableRead, NodeCache, Result, Row, Rows, Table, pages},
-    environment::{Commit, Environment, OpenFile, Readers, fault, page_error},
+    environment::{Commit, Environment, OpenFile, Readers, fault},
     raw::{MappedRow, MappedRows, RawValue, ReadTxn, Tree},
     read_ahead::{AROUND_NODE_BYTES, AROUND_RECORD_BYTES, ListReadAhead, ReadAhead, read_around},
     rows::{checked_joined_row, checked_row},
@@ -243,7 +243,7 @@ impl<'a> TreeScan<'a> {
         let Some(leaf) = row.leaf() else {
             return Ok(());
         };
-        pages::check_leaf(leaf).map_err(|error| page_error(error, &self.file.place))?;
+        pages::check_leaf(leaf).map_err(|error| pages::page_error(error, &self.file.place))?;
         self.read_ahead.visit(leaf);
         self.leaf = leaf;
         Ok(())

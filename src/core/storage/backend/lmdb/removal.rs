@@ -2,25 +2,66 @@
 //!
 //! A file system frees all blocks when the file is closed. Syncs of the raft log would wait for
 //! that.
+//!
+//! A file is emptied only if this process has removed it. The count of its names can only prevent
+//! that, because some file systems report 0 for every file.
 
-use std::{fs::File, io, os::unix::fs::MetadataExt, thread, time::Duration};
+use std::{
+    fs::File,
+    io,
+    os::unix::fs::MetadataExt,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread,
+    time::Duration,
+};
 
 const STEP_BYTES: u64 = 4 << 20;
 const PAUSE: Duration = Duration::from_millis(4);
 
-/// Shrinks the file when this is dropped, if it has no name any more. No transaction may be open
-/// then.
-pub(crate) struct GradualRemoval(pub File);
+/// Tells an open state file that this process has removed or replaced it.
+#[derive(Clone, Default)]
+pub(crate) struct Removal(Arc<AtomicBool>);
+
+impl Removal {
+    pub(crate) fn confirm(&self) {
+        self.0.store(true, Ordering::Release);
+    }
+}
+
+/// Shrinks the file when this is dropped, if its removal is confirmed and it has no other name. No
+/// transaction may be open then.
+pub(crate) struct GradualRemoval {
+    pub file: File,
+    pub removal: Removal,
+    /// Whether the file system has counted the name under which the file was opened.
+    counts_names: bool,
+}
+
+impl GradualRemoval {
+    pub(super) fn new(file: File) -> Self {
+        Self {
+            counts_names: file.metadata().is_ok_and(|found| found.nlink() > 0),
+            removal: Removal::default(),
+            file,
+        }
+    }
+
+    fn may_shrink(&self) -> bool {
+        let is_confirmed = self.removal.0.load(Ordering::Acquire);
+        let is_large_and_nameless =
+            |found: std::fs::Metadata| found.nlink() == 0 && found.len() > 4 * STEP_BYTES;
+        is_confirmed && self.counts_names && self.file.metadata().is_ok_and(is_large_and_nameless)
+    }
+}
 
 impl Drop for GradualRemoval {
     fn drop(&mut self) {
-        let Ok(metadata) = self.0.metadata() else {
-            return;
-        };
-        let is_removed = metadata.nlink() == 0;
-        if is_removed && metadata.len() > 4 * STEP_BYTES {
+        if self.may_shrink() {
             // After an error the file is closed, which frees it at once.
-            let _ = self.0.try_clone().and_then(|file| {
+            let _ = self.file.try_clone().and_then(|file| {
                 thread::Builder::new()
                     .name("remove".into())
                     .spawn(move || shrink(&file))
@@ -36,4 +77,28 @@ fn shrink(file: &File) -> io::Result<()> {
         thread::sleep(PAUSE);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Regression: a link count of 0 alone made an orderly stop empty the state file.
+    #[test]
+    fn only_a_file_that_this_process_has_removed_is_emptied() {
+        let named = tempfile::NamedTempFile::new().unwrap();
+        named.as_file().set_len(5 * STEP_BYTES).unwrap();
+        let open = || GradualRemoval::new(named.as_file().try_clone().unwrap());
+        let ours = open();
+        let removed_by_another = open();
+        ours.removal.confirm();
+        assert!(!ours.may_shrink(), "it has another name");
+
+        std::fs::remove_file(named.path()).unwrap();
+        let never_counted = open();
+        never_counted.removal.confirm();
+        assert!(ours.may_shrink());
+        assert!(!removed_by_another.may_shrink());
+        assert!(!never_counted.may_shrink());
+    }
 }

@@ -77,7 +77,7 @@ fn random_work_causes_no_false_alarm() {
             Lmdb::open_read_only(&path).unwrap();
             let losses = salvage_rows(&path, &MemoryStore::default()).unwrap();
             assert!(
-                losses.incomplete.is_empty() && !losses.may_lack_last_commit,
+                losses.incomplete.is_empty(),
                 "seed {seed}, file {file}: {losses:?}"
             );
         }

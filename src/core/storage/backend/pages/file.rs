@@ -4,8 +4,9 @@ use std::{fs::File, io, os::unix::fs::FileExt, path::Path};
 
 use super::{
     layout::{BIG_VALUE, MAGIC, MetaPage, PAGE_HEAD, Result, Tree, damage, newest, number},
-    walk::{Walk, free_pages, read_at},
+    walk::{RowAt, Walk, free_pages, read_at},
 };
+use crate::backend::{Table, table::meta};
 
 /// In files above this size the leaves are not checked at the start, which would take too long.
 /// Scans check them with [`super::check_leaf`].
@@ -53,18 +54,39 @@ fn check_file<G>(
     branches_bytes_max: u64,
     guard: G,
 ) -> Result<()> {
-    let length = file.metadata()?.len();
-    if length == 0 {
+    if file.metadata()?.len() == 0 {
         return Ok(());
     }
-    let mut first = vec![0; 512];
-    read_at(file, &mut first, 0)?;
-    let page_bytes = MetaPage::read(&first, 0)?.page_bytes;
-    let mut second = vec![0; 512];
-    read_at(file, &mut second, page_bytes as u64)?;
-    let metas = [MetaPage::read(&first, 0)?, MetaPage::read(&second, 1)?];
+    let metas = read_meta_pages(file)?;
     drop(guard);
-    let head = newest(&metas)?;
+    check_commit(file, newest(&metas)?, leaves_bytes_max, branches_bytes_max).map(drop)
+}
+
+pub(super) fn read_meta_pages(file: &File) -> Result<[MetaPage; 2]> {
+    let first = read_meta_page(file, 0, 0)?;
+    let second = read_meta_page(file, 1, first.page_bytes)?;
+    Ok([first, second])
+}
+
+pub(super) fn read_meta_page(file: &File, page: u64, page_bytes: usize) -> Result<MetaPage> {
+    let mut bytes = [0; 512];
+    read_at(file, &mut bytes, page * page_bytes as u64)?;
+    MetaPage::read(&bytes, page)
+}
+
+/// Like [`check`], for any commit. Returns the stored value of its row `applied`, if it has one.
+pub(super) fn check_at_start(file: &File, head: &MetaPage) -> Result<Option<Vec<u8>>> {
+    check_commit(file, head, LEAVES_BYTES_MAX, BRANCHES_AT_START_BYTES_MAX)
+}
+
+fn check_commit(
+    file: &File,
+    head: &MetaPage,
+    leaves_bytes_max: u64,
+    branches_bytes_max: u64,
+) -> Result<Option<Vec<u8>>> {
+    let length = file.metadata()?.len();
+    let page_bytes = head.page_bytes;
     let pages = usize::try_from(head.last_page)
         .ok()
         .and_then(|last| last.checked_add(1))
@@ -86,10 +108,16 @@ fn check_file<G>(
     walk.take(0)?;
     walk.take(1)?;
     let trees = walk.tables(&head.trees)?;
-    walk.leaves = length <= leaves_bytes_max;
-    if length <= branches_bytes_max {
-        for (name, tree) in &trees {
-            check_table(&mut walk, name, tree)?;
+    let mut applied = None;
+    for (name, tree) in &trees {
+        let is_meta = name == Table::Meta.name();
+        walk.leaves = is_meta || length <= leaves_bytes_max;
+        if is_meta || length <= branches_bytes_max {
+            check_table(&mut walk, name, tree, &mut |row| {
+                if is_meta && row.key == meta::APPLIED {
+                    applied = Some(row.value.to_vec());
+                }
+            })?;
         }
     }
 
@@ -98,10 +126,16 @@ fn check_file<G>(
     walk.tree(&head.free, "tree of free pages", &mut |row| {
         free_pages(row, &mut free)
     })?;
-    free.into_iter().try_for_each(|page| walk.take(page))
+    free.into_iter().try_for_each(|page| walk.take(page))?;
+    Ok(applied)
 }
 
-fn check_table(walk: &mut Walk<'_>, name: &str, tree: &Tree) -> Result<()> {
+fn check_table(
+    walk: &mut Walk<'_>,
+    name: &str,
+    tree: &Tree,
+    each: &mut dyn FnMut(&RowAt<'_>),
+) -> Result<()> {
     if tree.kind != 0 {
         return damage(format!(
             "table {name} is of an unknown kind, {:#x}",
@@ -115,6 +149,7 @@ fn check_table(walk: &mut Walk<'_>, name: &str, tree: &Tree) -> Result<()> {
                 row.kind
             ));
         }
+        each(row);
         Ok(())
     })?;
     Ok(())

@@ -2,6 +2,8 @@
 
 use std::io;
 
+use crate::backend::BackendError;
+
 pub(crate) const PAGE_HEAD: usize = 16;
 pub(super) const ROW_HEAD: usize = 8;
 /// Offsets in the header of a page.
@@ -20,6 +22,8 @@ pub(super) const BRANCH: u16 = 1;
 pub(super) const LEAF: u16 = 2;
 pub(super) const OVERFLOW: u16 = 4;
 const META: u16 = 8;
+/// The offset of the transaction's number in a meta page.
+pub(super) const TRANSACTION_AT: usize = PAGE_HEAD + 128;
 /// Kinds of nodes: the value is on overflow pages, or the node describes a tree.
 pub(super) const BIG_VALUE: u16 = 1;
 pub(super) const SUB_TREE: u16 = 2;
@@ -41,6 +45,23 @@ pub(crate) enum PageError {
 impl From<io::Error> for PageError {
     fn from(error: io::Error) -> Self {
         Self::Io(error)
+    }
+}
+
+/// Adds the path of the file to an error.
+pub(crate) fn page_error(error: PageError, place: &str) -> BackendError {
+    match error {
+        PageError::Damage(detail) => BackendError::DamagedFile {
+            path: place.to_owned(),
+            detail,
+        },
+        PageError::OlderLayout => BackendError::OlderLayout {
+            path: place.to_owned(),
+        },
+        PageError::Io(source) => BackendError::Io {
+            path: place.to_owned(),
+            source,
+        },
     }
 }
 
@@ -99,7 +120,7 @@ impl MetaPage {
             free,
             trees,
             last_page: number(&body[120..128]),
-            transaction: number(&body[128..136]),
+            transaction: number(&page[TRANSACTION_AT..][..8]),
         })
     }
 }

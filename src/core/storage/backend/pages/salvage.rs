@@ -39,8 +39,6 @@ pub struct RowLosses {
     pub incomplete: BTreeMap<Table, (u64, Option<u64>)>,
     /// The keys of copied records that a compaction may have deleted.
     pub doubtful: HashSet<Vec<u8>>,
-    /// Whether the rows may be those of the commit before the last one.
-    pub may_lack_last_commit: bool,
 }
 
 /// How a row was found.
@@ -68,12 +66,9 @@ pub fn salvage_rows(path: &Path, store: &dyn Durable) -> Result<RowLosses> {
             path: path.display().to_string(),
         });
     }
-    let (commit, is_last) = source.best_commit();
+    let commit = source.best_commit();
     let leaves = source.leaves(&commit);
-    let mut losses = RowLosses {
-        may_lack_last_commit: !is_last,
-        ..RowLosses::default()
-    };
+    let mut losses = RowLosses::default();
     let certain = count_rows(&source, &commit, &leaves, &mut losses)?;
 
     // Certain rows come second, so that they replace doubtful ones.
@@ -200,9 +195,9 @@ impl Source {
             .any(|meta| matches!(self.walk().tables(&meta.trees), Err(PageError::OlderLayout)))
     }
 
-    /// Returns the newest commit whose tables are known, and whether it certainly is the last one.
-    /// LMDB leaves the pages of the commit before the last one unchanged.
-    fn best_commit(&self) -> (Commit, bool) {
+    /// Returns the newest commit whose tables are known. [`super::commits`] explains why the one
+    /// before the last can be used.
+    fn best_commit(&self) -> Commit {
         let mut metas = self.meta_pages();
         let is_ordered = metas.first_chunk().is_some_and(|both| newest(both).is_ok());
         metas.sort_by_key(|meta| meta.transaction);
@@ -210,14 +205,13 @@ impl Source {
         let last = if is_ordered { commits.next() } else { None };
         let last = last.unwrap_or_default();
         if last.recorded.is_some() {
-            return (last, true);
+            return last;
         }
         // A commit without rows in `Meta` is an early step of a copy.
         let has_meta = |rows: Counts| rows[Table::Meta as usize] > 0;
-        match commits.find(|commit| commit.recorded.is_some_and(has_meta)) {
-            Some(earlier) => (earlier, false),
-            None => (last, is_ordered),
-        }
+        commits
+            .find(|commit| commit.recorded.is_some_and(has_meta))
+            .unwrap_or(last)
     }
 
     fn walk(&self) -> Walk<'_> {

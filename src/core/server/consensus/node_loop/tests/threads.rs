@@ -19,8 +19,9 @@ use quorate_raft::{
     AppliedState, EntryKind, LogEntry, LogFault, LogState, LogStore, LogWrite, MembershipChange,
     Role, bootstrap,
 };
-use quorate_storage::wal::EngineLog;
+use quorate_storage::data_dir::{DataDir, LogOwner};
 use quorate_testing::MemoryLog;
+use quorate_testing::log_files::{create_log, reopen_log};
 
 use super::{TIMEOUT, options};
 use crate::{
@@ -258,7 +259,8 @@ fn cpu_time() -> Duration {
 #[test]
 fn single_member_applies_ten_thousand_entries_in_order() {
     let directory = tempfile::tempdir().unwrap();
-    let log = Arc::new(EngineLog::open(directory.path()).unwrap());
+    let paths = DataDir::open(directory.path(), None).unwrap().log();
+    let log = Arc::new(create_log(&paths, LogOwner::new(1, 1)));
     let alone = member(1, &[1], log, Arc::new(NoPeers));
     alone.wait_until("it leads at once", |handle| {
         handle.status().role == Role::Leader && handle.status().committed == 2
@@ -302,7 +304,7 @@ fn single_member_applies_ten_thousand_entries_in_order() {
         .unwrap();
     assert_eq!(index, alone.applied.index.load(Ordering::Acquire));
     alone.stop(false);
-    let log = EngineLog::open(directory.path()).unwrap();
+    let log = reopen_log(&paths);
     assert_eq!(log.state().unwrap().last.index, 2 + 10_500);
 }
 
@@ -339,8 +341,10 @@ fn sole_voter_with_a_learner_reads_at_its_commit_index() {
 #[test]
 fn single_member_restarts_with_its_log() {
     let directory = tempfile::tempdir().unwrap();
+    let paths = DataDir::open(directory.path(), None).unwrap().log();
+    drop(create_log(&paths, LogOwner::new(1, 1)));
     for round in 0..3 {
-        let log = Arc::new(EngineLog::open(directory.path()).unwrap());
+        let log = Arc::new(reopen_log(&paths));
         let alone = member(1, &[1], log, Arc::new(NoPeers));
         alone.wait_until("it leads", |handle| handle.status().role == Role::Leader);
         assert_eq!(alone.handle.status().term, 2 + round);
