@@ -61,10 +61,11 @@ impl Dialogue {
             write(client, &plan, &count).await?;
         }
 
-        if plan.left_out_services > 0 {
-            let text = format!("services that are left out: {}", plan.left_out_services);
+        if plan.left_out_objects > 0 {
+            let text = format!("objects that are left out: {}", plan.left_out_objects);
             let hint = format!(
-                "Create them again with kubectl. Or free their addresses, and {}.",
+                "Create them again with kubectl. Or remove the cause that each warning names, and \
+                 {}.",
                 plan.rerun
             );
             return Err(CliError::new(Kind::Unmet, text).hint(hint));

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_proto::mvccpb::KeyValue;
+use quorate_testing::kubernetes::{compressed, frame, protobuf};
 use serde_json::json;
 
 use crate::common::{
@@ -442,4 +443,74 @@ async fn volume_and_address_of_newer_objects_are_spared() {
         [claim, "/registry/services/specs/shop/headless", database]
     );
     assert_eq!(after[database].value, object("old", None));
+}
+
+/// Regression: a compressed claim was deleted, and an object of a beta kind came before its owner.
+#[tokio::test]
+async fn each_format_is_understood_or_left_as_it_is() {
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut clients = cluster.clients().await;
+    let beta = protobuf(
+        "resource.k8s.io/v1beta2",
+        "ResourceClaim",
+        "gpu",
+        Some("pod"),
+    );
+    let unknown = |uid| frame(9, &protobuf("v1", "ConfigMap", uid, None));
+    // Each of the first three owns the next one.
+    let saved = [
+        (
+            "shops.example/sites/shop/web",
+            compressed(object("site", None).as_bytes()),
+        ),
+        (
+            "pods/shop/web",
+            compressed(&protobuf("v1", "Pod", "pod", Some("site"))),
+        ),
+        ("resourceclaims/shop/gpu", beta),
+        ("configmaps/shop/deleted", unknown("deleted")),
+    ]
+    .map(|(key, value)| (format!("/registry/{key}"), value));
+    let mut revision = put(&mut clients, NAMESPACE, object("shop", None)).await;
+    for (key, value) in saved.clone() {
+        revision = put(&mut clients, key, value).await;
+    }
+    let process = backup.follow(&cluster.endpoints(), &[]).await;
+    process.stop(&backup).await;
+
+    txn(&mut clients, saved.iter().map(|(key, _)| delete_op(key)))
+        .await
+        .unwrap();
+    let claim = protobuf("v1", "PersistentVolumeClaim", "claim", None);
+    let added = [
+        (
+            "/registry/persistentvolumeclaims/shop/compressed",
+            compressed(&claim),
+        ),
+        (
+            "/registry/persistentvolumeclaims/shop/unknown",
+            b"any bytes".to_vec(),
+        ),
+        ("/registry/configmaps/shop/added", unknown("added")),
+    ];
+    for (key, value) in added.clone() {
+        put(&mut clients, key, value).await;
+    }
+    let moment = format!("--rev={revision}");
+    let args = ["--kubernetes-namespace=shop", "--delete-added", &moment];
+    let (code, printed) = undo(&backup, &cluster, &args).await;
+    assert!(
+        code == 7 && printed.contains("objects that are left out: 2"),
+        "{printed}"
+    );
+
+    let keys = all_keys(&mut clients).await;
+    assert!(
+        added.iter().all(|(key, _)| keys.contains_key(*key)),
+        "{printed}"
+    );
+    assert!(!keys.contains_key(&saved[3].0));
+    let revisions = saved[..3].iter().map(|(key, _)| keys[key].mod_revision);
+    assert!(revisions.is_sorted_by(|owner, dependent| owner < dependent));
 }

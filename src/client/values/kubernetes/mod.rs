@@ -1,14 +1,19 @@
-//! Decodes the objects that Kubernetes stores as protobuf, to the form that kubectl shows.
+//! Decodes the objects that Kubernetes stores in binary [`formats`], to the form that kubectl shows.
 //!
-//! `fields.txt` has a line for each message: its name, then `number:name:shape:type` for each
+//! For protobuf, `fields.txt` has a line for each message: its name, then `number:name:shape:type` for each
 //! field. `generate.py` writes it. Generated Rust types would add minutes to the build, and they
-//! lack the JSON names. Fields and kinds that the table lacks are shown by their numbers.
+//! lack the JSON names. Fields that the table lacks are shown by their numbers. Of a kind that it
+//! lacks, such as a beta version, only the metadata is known: it is field 1 of every object.
 //!
 //! | shape | meaning |
 //! |---|---|
 //! | `one` | a single value; without a name, its fields belong to the outer object |
 //! | `nonzero` | a single value that is omitted if it is empty, 0 or false |
 //! | `list`, `map` | repeated values, without and with names |
+
+mod formats;
+#[cfg(test)]
+mod tests;
 
 use std::{collections::HashMap, sync::LazyLock};
 
@@ -17,10 +22,14 @@ use jiff::Timestamp;
 use prost::encoding::{WireType, decode_key, decode_varint};
 use serde_json::{Map, Value, json};
 
+use self::formats::{CBOR, FRAME, PROTOBUF, decode_cbor, unpack_frame};
+pub use self::formats::{is_binary, is_encrypted};
 use super::lossless::lossless;
 
 /// Limit of nesting. Deeper values are not decoded.
 const DEPTH_MAX: usize = 64;
+/// A message of the table that has nothing but the metadata.
+const ANY_OBJECT: &str = "meta.v1.PartialObjectMetadata";
 
 /// The name, shape and type of each field, by message and number.
 static FIELDS: LazyLock<HashMap<(&str, u32), [&str; 3]>> = LazyLock::new(|| {
@@ -47,19 +56,38 @@ static FIELDS: LazyLock<HashMap<(&str, u32), [&str; 3]>> = LazyLock::new(|| {
     table
 });
 
-/// Decodes a stored object. Returns `None` for all other values.
+/// Decodes a stored object. Returns `None` for all other values, for encrypted objects, and for
+/// JSON that is not compressed.
 pub fn decode(value: &[u8]) -> Option<Value> {
+    if !value.starts_with(FRAME) {
+        return decode_binary(value);
+    }
+    let object = unpack_frame(value)?;
+    decode_binary(&object).or_else(|| {
+        serde_json::from_slice(&object)
+            .ok()
+            .filter(Value::is_object)
+    })
+}
+
+fn decode_binary(value: &[u8]) -> Option<Value> {
+    if value.starts_with(CBOR) {
+        return decode_cbor(value);
+    }
     // Field 1 of the envelope has the API version and the kind. Field 2 has the object.
-    let envelope = Fields::read(value.strip_prefix(b"k8s\0")?)?;
+    let envelope = Fields::read(value.strip_prefix(PROTOBUF)?)?;
     let names = Fields::read(envelope.bytes(1))?;
     let api_version = names.text(1)?;
     let kind = names.text(2).filter(|kind| !kind.is_empty())?;
     let (group, version) = api_version.split_once('/').unwrap_or(("core", api_version));
-    let mut object = object(
-        &format!("{}.{version}.{kind}", group.split('.').next()?),
-        &Fields::read(envelope.bytes(2))?,
-        0,
-    )?;
+    let message = format!("{}.{version}.{kind}", group.split('.').next()?);
+    let fields = Fields::read(envelope.bytes(2))?;
+    let is_known = FIELDS.contains_key(&(message.as_str(), 1));
+    let mut object = if is_known {
+        object(&message, &fields, 0)?
+    } else {
+        object(ANY_OBJECT, &fields, 0).or_else(|| object(&message, &fields, 0))?
+    };
     object.extend([
         ("apiVersion".into(), api_version.into()),
         ("kind".into(), kind.into()),

@@ -61,8 +61,9 @@ pub struct Plan {
     pub(super) tree: TreeUndo,
     /// The TTLs of the moment's leases, in seconds.
     pub(super) ttls: BTreeMap<i64, i64>,
-    /// The services that do not return, because others have taken their addresses.
-    pub left_out_services: u64,
+    /// The objects that stay as they are: those in an unknown format, and services whose addresses
+    /// others have taken.
+    pub left_out_objects: u64,
     /// The part of a sentence that says how to repeat the command for the same moment.
     pub rerun: String,
 }
@@ -128,7 +129,7 @@ impl<'a> Comparison<'a> {
             keys,
             tree,
             ttls: rebuilt.leases,
-            left_out_services: 0,
+            left_out_objects: 0,
             rerun,
         };
         Ok(Self {
@@ -188,7 +189,7 @@ impl<'a> Comparison<'a> {
             root: &undo.kubernetes_root,
             selection: &undo.selection,
         };
-        plan.left_out_services = hazards
+        plan.left_out_objects += hazards
             .leave_out_taken_services(&mut plan.changes, &plan.keys)
             .await?;
         hazards.check_claims(&plan.changes, &plan.rerun).await?;
@@ -221,19 +222,32 @@ impl<'a> Comparison<'a> {
             is_another_object = objects::have_other_uids(present, saved);
         }
 
+        let root = &self.undo.kubernetes_root;
         let deletes = saved.is_none() || is_another_object;
-        if deletes && present.is_some_and(|kv| objects::is_object(&kv.value)) {
-            let root = &self.undo.kubernetes_root;
-            if key.starts_with(b"/") && !key.starts_with(root) {
-                return Err(Error::OutsideRoot {
-                    key: quote(key),
-                    root: quote(root),
-                });
-            }
-            if objects::is_volume_claim(key) {
-                self.remarks.claims.push(quote(key));
-                return Ok(None);
-            }
+        let deletes_object = deletes && present.is_some_and(|kv| objects::is_object(&kv.value));
+        if deletes_object && key.starts_with(b"/") && !key.starts_with(root) {
+            return Err(Error::OutsideRoot {
+                key: quote(key),
+                root: quote(root),
+            });
+        }
+        // The key alone marks a claim, whatever the format of its value is.
+        if (deletes_object || (deletes && key.starts_with(root))) && objects::is_volume_claim(key) {
+            self.remarks.claims.push(quote(key));
+            return Ok(None);
+        }
+        if present
+            .iter()
+            .chain(&saved)
+            .any(|kv| self.is_unknown_object(kv))
+        {
+            self.client.warn(&format!(
+                "Warning: {} is left out, because it is an object of Kubernetes in a format that \
+                 this version cannot read",
+                quote(key)
+            ));
+            self.plan.left_out_objects += 1;
+            return Ok(None);
         }
         if is_another_object {
             self.remarks.replaced += 1;
@@ -246,6 +260,12 @@ impl<'a> Comparison<'a> {
             writes: saved.is_some(),
             stage: Stage::default(),
         }))
+    }
+
+    /// Whether a key is an object of Kubernetes whose format hides its owners and dependents.
+    fn is_unknown_object(&self, kv: &KeyValue) -> bool {
+        let is_in_namespace = matches!(self.undo.selection, Selection::Namespace(_));
+        (is_in_namespace || objects::is_object(&kv.value)) && !objects::has_known_format(&kv.value)
     }
 }
 

@@ -6,8 +6,8 @@
 //! | Owners are written a second before their dependents. | The garbage collector deletes an object whose owner does not exist. |
 //! | A namespace is written last. | Until it exists, the API server refuses the objects that controllers would add to it. |
 //!
-//! The contents of an object are unknown if it is encrypted at rest, or of a kind that we cannot
-//! decode. Such an object is *opaque*, and its key decides.
+//! The contents of an object are unknown if it is encrypted at rest. Such an object is *opaque*, and
+//! its key decides. An object in a format that we do not know is never deleted or written.
 
 use std::collections::{HashMap, HashSet};
 
@@ -20,8 +20,6 @@ use serde_json::Value;
 use super::change::{Change, Stage};
 use crate::{error::Result, names::Millis, restore::SavedKeys};
 
-/// How values begin that Kubernetes stores as protobuf, encrypted, and as CBOR.
-const BINARY_FORMATS: [&[u8]; 3] = [b"k8s\0", b"k8s:enc:", b"\xd9\xd9\xf7"];
 /// Resources whose objects usually have an owner, and own others.
 const OWNED_OWNERS: [&[u8]; 5] = [
     b"daemonsets",
@@ -52,11 +50,7 @@ pub(super) struct Object(Value);
 impl Object {
     /// Returns `None` for an opaque object, and for a value that is no object of Kubernetes.
     pub(super) fn decode(value: &[u8]) -> Option<Self> {
-        let contents = if value.starts_with(b"k8s\0") {
-            kubernetes::decode(value)?
-        } else {
-            serde_json::from_slice(value).ok()?
-        };
+        let contents = contents(value)?;
         contents["metadata"]["uid"]
             .is_string()
             .then_some(Self(contents))
@@ -121,10 +115,16 @@ fn elements(list: &Value) -> impl Iterator<Item = &Value> {
 
 /// Whether a value is an object of Kubernetes, also an opaque one.
 pub(super) fn is_object(value: &[u8]) -> bool {
-    BINARY_FORMATS
-        .iter()
-        .any(|format| value.starts_with(format))
-        || Object::decode(value).is_some()
+    kubernetes::is_binary(value) || Object::decode(value).is_some()
+}
+
+/// Whether a value has one of the formats that we know Kubernetes to use.
+pub(super) fn has_known_format(value: &[u8]) -> bool {
+    kubernetes::is_encrypted(value) || contents(value).is_some()
+}
+
+fn contents(value: &[u8]) -> Option<Value> {
+    kubernetes::decode(value).or_else(|| serde_json::from_slice(value).ok())
 }
 
 pub(super) fn is_volume_claim(key: &[u8]) -> bool {
