@@ -72,6 +72,9 @@ pub mod metadata {
     pub const ETCD_MODE: &str = "quorate-etcd-mode";
     /// Present in every `Status` response of Quorate, which otherwise reports etcd's version.
     pub const QUORATE: &str = "quorate-server";
+    /// In a `Status` response, the random id that the cluster got when it was founded or restored,
+    /// in hexadecimal. A cluster that was converted from etcd has none.
+    pub const ORIGIN: &str = "quorate-origin";
     /// In a `Status` response, one value for each cut link of the member that is routed around:
     /// `TO via RELAY`, with hexadecimal ids.
     pub const DETOUR: &str = "quorate-detour";

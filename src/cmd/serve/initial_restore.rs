@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::anyhow;
-use quorate_backup::Moment;
+use quorate_backup::{Moment, Store};
 use quorate_core::startup::FetchSnapshot;
 
 use super::{flags, settings::Settings};
@@ -13,11 +13,16 @@ use crate::cmd::{
 };
 
 /// Returns the function that downloads the backup, if one is given.
+///
+/// # Errors
+/// If the flags can never work. A member with data reports that too, so that the mistake does not
+/// show only after a disaster.
 pub(super) fn fetcher(settings: &Settings) -> anyhow::Result<Option<FetchSnapshot>> {
     let url = settings.get(flags::INITIAL_RESTORE);
     if url.is_empty() {
         return Ok(None);
     }
+    Store::check_place(&url).map_err(|error| anyhow!("--initial-restore: {error}"))?;
     let history = match settings.get(flags::INITIAL_RESTORE_HISTORY).as_str() {
         "" => None,
         text => {

@@ -4,6 +4,8 @@
 
 use std::{collections::BTreeMap, ffi::OsString};
 
+use quorate_backup::Store;
+
 use super::{
     flags,
     flags::{Flag, FlagType, Syntax, TypedFlag, Value},
@@ -117,23 +119,22 @@ impl Settings {
     }
 }
 
-/// Replaces the values of secret flags.
+/// Replaces the values of secret flags, and the parts of a backup's URL that may be secret.
 fn without_secrets(args: &[String]) -> Vec<String> {
-    const SECRET: &str = flags::DISCOVERY_PASSWORD.0.name;
+    let hide = |flag: &str, value: &str| match flag.trim_start_matches('-') {
+        name if name == flags::DISCOVERY_PASSWORD.0.name => Some("***".to_owned()),
+        name if name == flags::INITIAL_RESTORE.0.name => Some(Store::without_secrets(value)),
+        _ => None,
+    };
     let mut shown = Vec::new();
-    let mut args = args.iter();
-    while let Some(arg) = args.next() {
-        match arg.trim_start_matches('-').strip_prefix(SECRET) {
-            Some("") => {
-                shown.push(arg.clone());
-                let value = args.next();
-                if value.is_some() {
-                    shown.push("***".to_owned());
-                }
-            }
-            Some(rest) if rest.starts_with('=') => shown.push(format!("--{SECRET}=***")),
-            _ => shown.push(arg.clone()),
-        }
+    let mut previous = "";
+    for arg in args {
+        let joined = || {
+            let (flag, value) = arg.split_once('=')?;
+            Some(format!("{flag}={}", hide(flag, value)?))
+        };
+        shown.push(hide(previous, arg).or_else(joined).unwrap_or(arg.clone()));
+        previous = arg;
     }
     shown
 }
@@ -261,6 +262,7 @@ mod tests {
             "--discovery-password=secret",
             "-discovery-password",
             "secret",
+            "--initial-restore=az://backups/db?sig=secret",
             "--pre-vote",
         ])
         .command_line;
@@ -271,6 +273,7 @@ mod tests {
                 "--discovery-password=***",
                 "-discovery-password",
                 "***",
+                "--initial-restore=az://backups/db?***",
                 "--pre-vote"
             ]
         );

@@ -124,6 +124,8 @@ pub(crate) fn object_at(path: &Path) -> Result<Option<(Store, String)>, CliError
     let Some(url) = path.to_str().filter(|text| Store::is_url(text)) else {
         return Ok(None);
     };
+    // A query would otherwise become a part of the name, and of each message about the object.
+    Store::check_place(url)?;
     match url.rsplit_once('/') {
         Some((folder, name)) if !name.is_empty() && !folder.ends_with(":/") => Ok(Some((
             open_store(folder, false)?,

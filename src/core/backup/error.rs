@@ -9,7 +9,7 @@ use crate::names::{History, Object};
 pub enum Error {
     #[error(
         "{0} is not a place for backups; give a local path, or a URL that begins with s3://, \
-         gs://, az:// or file:///"
+         gs://, az:// or file:///. Credentials belong in the environment, not in the URL"
     )]
     Url(String),
     /// The store has failed or cannot be reached.

@@ -637,6 +637,56 @@ fn segments_that_appear_during_a_listing_leave_no_hole() {
     assert_eq!(joined.segments, objects[1..=3]);
 }
 
+/// Regression: a clock that was a month ahead for some seconds made every moment seem old.
+#[test]
+fn age_of_a_moment_is_the_time_that_was_recorded_since() {
+    const MONTH: Millis = 30 * 86_400_000;
+    let segment = |(began, ended)| Object {
+        began,
+        ended,
+        ..Object::default()
+    };
+    let start = |times: &[(Millis, Millis)], keep| {
+        catalog(times.iter().copied().map(segment)).start_of_last(keep)
+    };
+    let steady = [(0, 10_000), (10_000, 20_000), (21_000, 30_000)];
+    assert_eq!(start(&steady, 15_000), 15_000);
+    assert_eq!(
+        start(&[steady, steady].concat(), 15_000),
+        15_000,
+        "two processes"
+    );
+    assert_eq!(start(&steady, 31_000), Millis::MIN);
+    let jumped = [&steady[..], &[(MONTH, MONTH + 10_000)]].concat();
+    assert_eq!(start(&jumped, 15_000), 25_000);
+    let jumped_within_segment = [&steady[..], &[(30_000, MONTH)]].concat();
+    assert_eq!(start(&jumped_within_segment, 60_000), 10_000);
+}
+
+/// Regression: two processes that had begun at once each ended with a snapshot, whose segments were
+/// not uploaded yet. Neither history seemed to continue the other.
+#[test]
+fn history_that_ends_with_a_snapshot_is_continued_by_one_with_a_later_snapshot() {
+    let ending_at = |id, revision, time| {
+        let own = Run {
+            id,
+            history: id,
+            ..Run::default()
+        };
+        let mut objects = run(own, &[(2, 10), (3, 20)]);
+        objects.push(Object {
+            is_snapshot: true,
+            number: objects[objects.len() - 1].number + 1,
+            last: revision,
+            ended: time,
+            ..objects[0]
+        });
+        objects
+    };
+    let both = catalog([ending_at(1, 5, 25), ending_at(2, 6, 26)].concat());
+    assert_eq!(both.distinct_histories().len(), 1);
+}
+
 #[test]
 fn only_exact_names_are_objects() {
     let name = "backup1_6950000000000001_0000000012_segment_7_9_1000_2000_c1_6950000000000001_0_0_ab_123_ff-c0de.zst.age";
@@ -699,7 +749,7 @@ fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
         revision,
         ..Poll::default()
     };
-    let mut recorder = Recorder::begin(keys.clone(), 1, 1, 10);
+    let mut recorder = Recorder::begin(keys.clone(), 1, None, 1, 10);
     recorder.poll(poll(2), 20).unwrap();
     recorder.poll(poll(3), 30).unwrap();
     let mut digest = EventDigest::default();
@@ -738,7 +788,7 @@ fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
 
 #[test]
 fn segment_under_another_name_is_refused() {
-    let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 10);
+    let mut recorder = Recorder::begin(PublicKeys::default(), 1, None, 1, 10);
     recorder.event(event(2), 20).unwrap();
     let Upload {
         object,
@@ -766,7 +816,7 @@ fn segment_under_another_name_is_refused() {
 async fn each_attempt_has_a_new_name_and_a_second_delete_is_no_error() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
-    let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 10);
+    let mut recorder = Recorder::begin(PublicKeys::default(), 1, None, 1, 10);
     recorder.event(event(2), 20).unwrap();
     let mut upload = recorder.seal().unwrap().unwrap();
     for _ in 0..2 {
@@ -802,7 +852,7 @@ async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_diff
         store.upload(&mut upload).await.unwrap();
         upload.object
     };
-    let mut old = Recorder::begin(PublicKeys::default(), 1, 1, 10);
+    let mut old = Recorder::begin(PublicKeys::default(), 1, None, 1, 10);
     let common = record(&mut old, &[(2, 1)], 20).await;
     record(&mut old, &[(3, 1), (4, 1), (5, 1), (6, 1)], 30).await;
     let mut new = Recorder::resume(PublicKeys::default(), [&common].into_iter(), 9000).unwrap();

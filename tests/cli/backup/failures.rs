@@ -6,9 +6,11 @@ use rustix::process::Signal;
 
 use super::{hash, restored};
 use crate::common::{
-    Cluster,
+    Cluster, ServerCommand,
     backup::{Backup, objects},
-    free_ports, http, put, wait_until,
+    command, free_ports, http, put,
+    remedies::refusal,
+    wait_until,
 };
 
 #[tokio::test]
@@ -92,8 +94,6 @@ async fn two_processes_that_prune_and_are_killed_keep_the_newest_moments() {
     let backup = Backup::local();
     let mut clients = cluster.clients().await;
     let flags = ["--keep=2s", "--snapshot-every=1s"];
-    // A new process can continue a history only if that has an event.
-    put(&mut clients, "k", "first").await;
     let mut processes = [(); 2].map(|()| backup.start(&cluster.endpoints(), &flags));
     for process in &mut processes {
         process.logs("saved a snapshot").await;
@@ -198,4 +198,44 @@ async fn changes_wait_while_the_store_fails_and_metrics_show_it() {
         restored(&backup, &[&format!("--rev={missed}")]).await,
         hash(&mut clients, 0).await
     );
+}
+
+/// Regression: a member with data started with such a URL, and showed it on a public page.
+#[tokio::test]
+async fn url_with_a_secret_is_refused_and_never_shown() {
+    let mut cluster = Cluster::unjoined(&ServerCommand::under_test(), 1, &[]);
+    let secret = cluster.dir().join("secret");
+    fs::write(&secret, "0123456789abcdef").unwrap();
+    let member = &mut cluster.members[0];
+    let join = format!("--join={}", member.peer_url());
+    member.add_flags(&[&join, &format!("--join-secret-file={}", secret.display())]);
+    member.restart().await;
+    member.kill();
+    for url in [
+        "az://backups/db?sig=TOKEN",
+        "az://backups/db?sig=a/TOKEN@b",
+        "s3://key:TOKEN@backups/db",
+        "s3://key:1/TOKEN@backups/db",
+        "s3://TOKEN@backups/db",
+        "file:///backups/db#TOKEN",
+        "https://backups.example/db?sig=TOKEN",
+    ] {
+        let member = &mut cluster.members[0];
+        member.add_flags(&[&format!("--initial-restore={url}")]);
+        let mut printed = vec![refusal(member).await];
+        assert!(!member.log_text().contains("TOKEN"));
+        for command in [
+            ["backup", "list"],
+            ["snapshot", "status"],
+            ["snapshot", "save"],
+        ] {
+            let args = [command[0], command[1], url];
+            let output = command::output(&mut command::quorate(&cluster.endpoints(), &args)).await;
+            printed.push(String::from_utf8(output.stderr).unwrap());
+        }
+        for text in printed {
+            let is_refused = text.contains("is not a place for backups");
+            assert!(is_refused && !text.contains("TOKEN"), "{url}: {text}");
+        }
+    }
 }

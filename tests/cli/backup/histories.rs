@@ -8,7 +8,9 @@ use super::{hash, restore_member, restored};
 use crate::common::{
     Cluster, ServerCommand,
     backup::{Backup, QUICK_PRUNES, objects},
-    command, free_ports, http, pause_load, put, wait_until,
+    command, free_ports, http, pause_load, put,
+    storage::{compact_all, delete_op, txn},
+    wait_until,
 };
 
 #[tokio::test]
@@ -447,4 +449,73 @@ async fn dead_end_is_deleted_by_the_command_that_its_warning_names() {
         restored(&backup, &[]).await,
         hash(&mut cluster.clients().await, 0).await
     );
+}
+
+/// Regression: without events to compare, each new connection began a history. A restore of the
+/// newest moment then asked which one was meant.
+#[tokio::test]
+async fn quiet_cluster_keeps_its_history_through_restarts_and_compactions() {
+    let mut cluster = Cluster::single().await;
+    let backup = Backup::local().encrypted();
+    let mut process = backup.follow(&cluster.endpoints(), &[]).await;
+    for round in 0..3 {
+        let mut clients = cluster.clients().await;
+        // The cluster is empty in the first round. Then its last change is a put, and a delete.
+        if round > 0 {
+            put(&mut clients, "kept", round.to_string()).await;
+            put(&mut clients, "lock", "").await;
+        }
+        if round == 2 {
+            txn(&mut clients, [delete_op("lock")]).await.unwrap();
+        }
+        backup.reaches(txn(&mut clients, []).await.unwrap()).await;
+        compact_all(&mut clients).await;
+        cluster.members[0].terminate().await;
+        cluster.members[0].restart().await;
+        process.logs("the backup continues").await;
+        process.stop(&backup).await;
+        process = backup.follow(&cluster.endpoints(), &[]).await;
+    }
+    assert_eq!(backup.histories().await.len(), 1);
+    let mut clients = cluster.clients().await;
+    assert_eq!(
+        restored(&backup, &[]).await.0,
+        hash(&mut clients, 0).await.0
+    );
+}
+
+#[tokio::test]
+async fn new_cluster_with_the_same_compacted_last_change_is_another_history() {
+    let mut cluster = Cluster::single().await;
+    let backup = Backup::local();
+    for value in ["precious", "worthless"] {
+        let mut clients = cluster.clients().await;
+        put(&mut clients, "key", value).await;
+        put(&mut clients, "last", "the same").await;
+        compact_all(&mut clients).await;
+        let process = backup.follow(&cluster.endpoints(), &[]).await;
+        process.stop(&backup).await;
+        cluster.lose_all_disks();
+        cluster.members[0].restart().await;
+    }
+    assert_eq!(backup.histories().await.len(), 2);
+}
+
+/// Regression: each process began its own history. Whenever the names did not show that one
+/// continued the other, a restore of the newest moment asked which one was meant.
+#[tokio::test]
+async fn processes_that_begin_at_once_write_one_history() {
+    let cluster = Cluster::single().await;
+    put(&mut cluster.clients().await, "key", "value").await;
+    let backup = Backup::local();
+    let mut ids = Vec::new();
+    // Each of them finds the store empty.
+    for _ in 0..2 {
+        backup.follow(&cluster.endpoints(), &[]).await.kill().await;
+        let name = objects(&backup.url, "_snapshot_").remove(0);
+        let name = name.file_name().unwrap().to_str().unwrap();
+        ids.push(name.split('_').nth(9).unwrap().to_owned());
+        fs::remove_dir_all(&backup.url).unwrap();
+    }
+    assert_eq!(ids[0], ids[1]);
 }

@@ -11,6 +11,7 @@ use quorate_proto::etcdserverpb::{
 use quorate_state::{
     apply::{Command, Reply},
     auth::AuthStore,
+    membership::ORIGIN_IN_ETCD,
     mvcc::{hash_kv, hash_state},
 };
 use tonic::{Request, Response, Status, metadata::MetadataValue};
@@ -191,6 +192,12 @@ impl maintenance_server::Maintenance for MaintenanceService {
             );
         }
         let members = self.server.state.members.read();
+        if let Some(origin) = members.origin().filter(|it| *it != ORIGIN_IN_ETCD) {
+            response.metadata_mut().insert(
+                quorate_proto::metadata::ORIGIN,
+                format!("{origin:x}").parse().expect("the text is ASCII"),
+            );
+        }
         if members.is_etcd_mode() {
             let version = members.cluster_version().unwrap_or_default();
             response.get_mut().storage_version = version.into();

@@ -4,8 +4,9 @@
 //! only copy of the data. So it is kept and offered for a restore, unless another history continues
 //! it.
 //!
-//! A process that finds the last events of a history in the cluster stays in that history. So one
-//! history continues another only if two processes began at once, and followed the same cluster.
+//! A process that finds the last events of a history in the cluster stays in that history. Two
+//! processes that begin at once on Quorate choose the same id. So one history continues another
+//! only if two processes began at once, and followed the same cluster of etcd.
 //!
 //! A history can also have a *dead end*. One process is paused, a second one records more and ends,
 //! the cluster is restored to an earlier moment, and the first one continues. The second one's last
@@ -118,8 +119,14 @@ impl Catalog {
         let was_running = later.times[0] <= earlier.times[1];
         let is_ahead = later.end() > earlier.end() && later.snapshot_time.is_some();
         let has_its_end = || {
+            let [revision, time] = [earlier.revisions[1], earlier.times[1]];
+            let is_near = |other: Millis| (other - time).abs() <= UNRECORDED_MILLIS_MAX;
+            // A snapshot is often uploaded before the segment with the revisions that lead to it.
+            let leads_to_snapshot = |segment: &Object| {
+                is_near(later.times[1]) && is_near(segment.ended) && segment.last <= revision
+            };
             self.segments_of(later)
-                .any(|segment| segment.has_seen(earlier.revisions[1], earlier.times[1]))
+                .any(|segment| segment.has_seen(revision, time) || leads_to_snapshot(segment))
         };
         is_comparable
             && was_running

@@ -3,18 +3,23 @@
 //! The rule uses only numbers, and no chains. So an object that a listing has missed keeps more,
 //! never less.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    cmp::Reverse,
+    collections::{HashMap, HashSet},
+};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::{listing::Catalog, plan::Goal};
 use crate::{
     error::Result,
-    names::{Millis, Object, Run},
+    names::{Millis, Object, Run, UNRECORDED_MILLIS_MAX},
     store::Store,
 };
 
 const DELETES_AT_A_TIME: usize = 16;
+/// A segment counts for at most this much recorded time. That of an idle cluster covers 30 s.
+const SEGMENT_MILLIS_MAX: Millis = 40_000;
 
 /// For the id of a run, the number from which its objects are needed.
 type Floors = HashMap<u64, u64>;
@@ -81,6 +86,32 @@ impl Store {
 }
 
 impl Catalog {
+    /// Returns the time after which the segments cover `keep` milliseconds, or [`Millis::MIN`] if
+    /// they cover less.
+    ///
+    /// A jump of the clock ends a connection, so no segment covers it. Unlike the clock, this time
+    /// therefore never makes a moment seem older than it is.
+    pub(crate) fn start_of_last(&self, keep: Millis) -> Millis {
+        let mut segments: Vec<_> = self.segments.iter().collect();
+        segments.sort_unstable_by_key(|segment| Reverse(segment.ended));
+        let mut left = keep;
+        let mut reached = Millis::MAX;
+        for segment in segments {
+            let follows_pause = reached - segment.ended > UNRECORDED_MILLIS_MAX;
+            if follows_pause {
+                reached = segment.ended;
+            }
+            let began = segment.began.max(segment.ended - SEGMENT_MILLIS_MAX);
+            let covered = (reached - began).max(0);
+            if covered >= left {
+                return reached - left;
+            }
+            left -= covered;
+            reached -= covered;
+        }
+        Millis::MIN
+    }
+
     /// Lowers the cutoff for each history to its newest snapshot, or to that of the history that
     /// continues it. A history without any snapshot has no cutoff.
     fn cutoffs(&self, cutoff: Millis) -> Cutoffs {

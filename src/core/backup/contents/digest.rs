@@ -15,6 +15,13 @@ impl EventDigest {
         self.0 = crc32c::crc32c_append(self.0, &event.encode_to_vec());
     }
 
+    /// Returns the [witness](crate::names::Object::witness) for the events of one revision. `origin`
+    /// is the random id of a cluster of Quorate, and 0 for etcd.
+    pub(crate) fn witness(self, origin: u64, keys: &PublicKeys) -> u32 {
+        let with_origin = Self(crc32c::crc32c_append(self.0, &origin.to_le_bytes()));
+        (with_origin.finish(keys) as u32).max(1)
+    }
+
     /// Returns the number for the name of a segment. It depends on the keys, so that a reader of
     /// names cannot test guesses of the events.
     pub(crate) fn finish(self, keys: &PublicKeys) -> u64 {

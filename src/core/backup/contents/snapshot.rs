@@ -64,6 +64,7 @@ impl Snapshot {
         let bytes = file.metadata()?.len();
         let object = Object {
             is_snapshot: true,
+            witness: 0,
             first: revision,
             last: revision,
             began: time,

@@ -32,7 +32,7 @@ pub fn format_time(time: Millis) -> String {
 pub(crate) struct Run {
     pub id: u64,
     pub cluster: u64,
-    /// The id of the history's first run.
+    /// The id of its history.
     pub history: u64,
     /// The run that this one continues, or 0.
     pub parent: u64,
@@ -62,6 +62,9 @@ pub struct Object {
     pub ended: Millis,
     /// For a segment, the digest of its events. For a snapshot, the first 8 bytes of its SHA-256.
     pub digest: u64,
+    /// Identifies the cluster and the events of the revision `last`, which a compaction up to that
+    /// revision keeps. It is 0 if it is not known.
+    pub(crate) witness: u32,
     /// The size in the store. An object of another size is incomplete.
     pub bytes: u64,
     /// Makes the name of each attempt to upload unique.
@@ -94,6 +97,7 @@ impl Object {
         else {
             return None;
         };
+        let (digest, witness) = digest.split_once('w').unwrap_or((digest, "0"));
         let hex = |text| u64::from_str_radix(text, 16).ok();
         // The limit leaves room for sums and differences.
         let decimal = |text: &str| {
@@ -119,6 +123,7 @@ impl Object {
             began: decimal(began)?,
             ended: decimal(ended)?,
             digest: hex(digest)?,
+            witness: hex(witness)? as u32,
             bytes: decimal(bytes)? as u64,
             attempt: hex(attempt)? as u32,
         };
@@ -198,6 +203,7 @@ impl fmt::Display for Object {
             began,
             ended,
             digest,
+            witness,
             bytes,
             attempt,
             ..
@@ -211,10 +217,11 @@ impl fmt::Display for Object {
             f,
             "{VERSION}_{id:016x}_{number:010}_{kind}_{first}_{last}_{began}_{ended}_"
         )?;
-        write!(
-            f,
-            "{cluster:x}_{history:x}_{parent:x}_{fork}_{digest:x}_{bytes}_{attempt:x}"
-        )?;
+        write!(f, "{cluster:x}_{history:x}_{parent:x}_{fork}_{digest:x}")?;
+        if *witness != 0 {
+            write!(f, "w{witness:x}")?;
+        }
+        write!(f, "_{bytes}_{attempt:x}")?;
         if *keys != 0 {
             write!(f, "-{keys:x}")?;
         }

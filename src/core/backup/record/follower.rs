@@ -3,14 +3,18 @@
 //! The client dials and chooses the endpoint. The watch is opened here, because each connection
 //! must first pass the [check of the history](super::history_check).
 
-use std::{cell::Cell, sync::Arc, time::Duration};
+use std::{cell::Cell, collections::BTreeSet, sync::Arc, time::Duration};
 
+use aws_lc_rs::digest::{Context, SHA256};
 use futures_util::StreamExt;
 use quorate_client::{
     Client, Connection,
     revision_watch::{RevisionWatch, SILENCE_MAX},
 };
-use quorate_proto::{etcdserverpb::StatusRequest, metadata::QUORATE};
+use quorate_proto::{
+    etcdserverpb::StatusRequest,
+    metadata::{ORIGIN, QUORATE},
+};
 use tokio::time::{Instant, sleep};
 
 use super::{
@@ -54,7 +58,12 @@ pub struct Settings {
 /// Saves a snapshot of a cluster, and then each change. Dropping it ends all uploads and prunes.
 pub struct Follower {
     client: Client,
+    store: Store,
     destination: Destination,
+    /// The ids of the histories in the store. `None` if it could not be listed.
+    histories: Option<BTreeSet<u64>>,
+    /// The histories that this process has found to be over.
+    ended_histories: BTreeSet<u64>,
     /// `None` if a new history must begin.
     recorder: Option<Recorder>,
     /// Whether any connection has succeeded. Until then, a failure is final.
@@ -83,12 +92,15 @@ impl Follower {
         let metrics = Metrics::new(client.options().on_warning);
         let destination = Destination {
             keys,
-            uploads: Uploads::start(store, settings.keep, metrics),
+            uploads: Uploads::start(store.clone(), settings.keep, metrics),
             schedule: Schedule::new(settings.snapshot_every, settings.snapshot_after_bytes),
         };
         Ok(Self {
             client,
+            store,
             destination,
+            histories: Some(history_ids(&catalog)),
+            ended_histories: BTreeSet::new(),
             recorder,
             has_followed: false,
         })
@@ -171,10 +183,44 @@ impl Follower {
                     "{reason}; a new history begins, and the last moment of the old one is kept"
                 ));
                 self.seal().await?;
-                self.recorder = None;
+                self.leave_history().await;
             }
         }
         Ok(())
+    }
+
+    /// Gives up the present history. If another process has already begun the next one, the next
+    /// connection tries to continue that.
+    async fn leave_history(&mut self) {
+        let ended = self.recorder.take().map(|it| it.place().run.history);
+        self.ended_histories.extend(ended);
+        self.histories = None;
+        let catalog = match Catalog::read(&self.store).await {
+            Ok(catalog) => catalog,
+            Err(error) => {
+                return self
+                    .metrics()
+                    .failed(&format!("cannot list the store: {error}"));
+            }
+        };
+        // The last segments of the ended history may not be uploaded yet.
+        self.histories = Some(history_ids(&catalog).into_iter().chain(ended).collect());
+        let keys = self.destination.keys.clone();
+        self.recorder = Recorder::resume(keys, catalog.newest_segments(now()), now())
+            .filter(|it| !self.ended_histories.contains(&it.place().run.history));
+        self.destination.schedule.begin_history();
+    }
+
+    /// Returns the id that all processes give to a history that they begin at once. `None` for etcd,
+    /// which has nothing that tells two clusters with the same flags apart.
+    fn next_history_id(&self, origin: u64) -> Option<u64> {
+        let earlier = self.histories.as_ref().filter(|_| origin != 0)?;
+        let mut hash = Context::new(&SHA256);
+        hash.update(self.destination.keys.text().as_bytes());
+        for number in earlier.iter().chain([&origin]) {
+            hash.update(&number.to_le_bytes());
+        }
+        Some(u64::from_be_bytes(*hash.finish().as_ref().first_chunk()?))
     }
 
     /// Opens the watch at the first revision that is not recorded.
@@ -182,18 +228,27 @@ impl Follower {
         let connection = self.client.connection(self.client.deadline()).await?;
         let status = in_time(connection.clone().maintenance().status(StatusRequest {})).await?;
         let is_quorate = status.metadata().contains_key(QUORATE);
+        let origin = status.metadata().get(ORIGIN);
+        let origin = origin.and_then(|id| u64::from_str_radix(id.to_str().ok()?, 16).ok());
+        let origin = origin.unwrap_or(0);
         // Only Quorate makes revisions that change no key.
         let mut may_skip_to = if is_quorate { i64::MAX } else { 0 };
 
         let changes = if let Some(recorder) = &mut self.recorder {
-            let watch = check_history(&connection, recorder, first, &self.destination.keys).await?;
+            let keys = &self.destination.keys;
+            let checked = check_history(&connection, recorder, first, origin, keys).await?;
+            if checked.is_in_doubt {
+                // Later moments are then restored without the earlier objects.
+                self.destination.schedule.forget_snapshot();
+            }
+            recorder.origin = origin;
             recorder.reconnect(first.time);
             let last = recorder.place().last;
             self.metrics()
                 .log(&format!("the backup continues after revision {last}"));
-            Changes::new(&self.client, watch, last, is_quorate)
+            Changes::new(&self.client, checked.watch, last, is_quorate)
         } else {
-            let watch = self.begin_history(&connection, first).await?;
+            let watch = self.begin_history(&connection, first, origin).await?;
             // The first snapshot has the keys, directories and TTLs up to the first poll.
             may_skip_to = may_skip_to.max(first.poll.revision);
             Changes::new(&self.client, watch, first.poll.revision, is_quorate)
@@ -209,14 +264,16 @@ impl Follower {
         &mut self,
         connection: &Connection,
         first: &Polled,
+        origin: u64,
     ) -> Result<RevisionWatch, End> {
         let after = (first.poll.revision - OVERLAP_REVISIONS)
             .max(first.poll.compact_revision - 1)
             .max(1);
         let watch = in_time(RevisionWatch::open(connection, after + 1)).await?;
         let keys = self.destination.keys.clone();
-        self.recorder = Some(Recorder::begin(keys, first.cluster, after, first.time));
-        self.destination.schedule.begin_history();
+        let id = self.next_history_id(origin);
+        let recorder = Recorder::begin(keys, first.cluster, id, after, first.time);
+        self.recorder.insert(recorder).origin = origin;
         self.metrics().log(&format!(
             "following cluster {:x} from revision {}",
             first.cluster, first.poll.revision
@@ -230,4 +287,8 @@ impl Follower {
             None => Ok(()),
         }
     }
+}
+
+fn history_ids(catalog: &Catalog) -> BTreeSet<u64> {
+    catalog.objects().map(|object| object.run.history).collect()
 }

@@ -1,8 +1,11 @@
 //! Checks that a new connection leads to the cluster that was recorded so far.
 //!
 //! A restored cluster can have the ids of the old one, and repeats its revisions. So each
-//! connection begins by reading the recent revisions again. If they differ or are compacted, a new
-//! history begins.
+//! connection begins by reading the recent revisions again. If they differ, a new history begins.
+//!
+//! A quiet cluster may have compacted them all. A compaction keeps the events of its own revision,
+//! though. So the name of each segment also has a *witness*: a digest of the events of its last
+//! revision, and of the random id that a cluster of Quorate gets when it is founded or restored.
 
 use quorate_client::{
     Connection,
@@ -19,25 +22,36 @@ use crate::{
     names::CLOCK_SKEW_MILLIS_MAX,
 };
 
-/// Reads the recent revisions again, and compares them with their segments. Returns the watch after
-/// them.
+/// A connection whose cluster has the recorded history.
+pub(super) struct Checked {
+    /// The watch after the last recorded revision.
+    pub watch: RevisionWatch,
+    /// Whether only the events of that revision show this, which another cluster might have too.
+    pub is_in_doubt: bool,
+}
+
+/// Reads the recent revisions again, and compares them with their segments. `origin` is the random
+/// id of the cluster, or 0 if it has none.
 pub(super) async fn check_history(
     connection: &Connection,
     recorder: &Recorder,
     first: &Polled,
+    origin: u64,
     keys: &PublicKeys,
-) -> Result<RevisionWatch, End> {
+) -> Result<Checked, End> {
     check_first_poll(recorder, first).map_err(End::History)?;
     let last = recorder.place().last;
     let recent: Vec<_> = recorder
         .recent()
         .filter(|segment| segment.first >= first.poll.compact_revision)
         .collect();
-    let Some(oldest) = recent.first() else {
-        return Err(nothing_to_compare(last));
-    };
+    if first.poll.compact_revision > last {
+        return Err(End::compacted(last));
+    }
 
-    let mut watch = in_time(RevisionWatch::open(connection, oldest.first)).await?;
+    let start = recent.first().map_or(last, |oldest| oldest.first);
+    let mut watch = in_time(RevisionWatch::open(connection, start)).await?;
+    let mut last_digest = EventDigest::default();
     let mut digests = vec![EventDigest::default(); recent.len()];
     let mut has_events = false;
     while let Some(update) = watch.next_up_to(last).await? {
@@ -46,6 +60,9 @@ pub(super) async fn check_history(
                 let at = recent.partition_point(|segment| segment.last < revision);
                 if let Some(digest) = digests.get_mut(at) {
                     digest.add(&event);
+                }
+                if revision == last {
+                    last_digest.add(&event);
                 }
                 has_events = true;
             }
@@ -65,12 +82,27 @@ pub(super) async fn check_history(
             )));
         }
     }
-    // A restore that raises the revision makes one without events. Two different restores can make
-    // the same one.
-    if !has_events {
-        return Err(nothing_to_compare(last));
+    // Two clusters can have the same last events. Only an origin tells them apart.
+    if origin == 0 && has_events && !recent.is_empty() {
+        return Ok(Checked {
+            watch,
+            is_in_doubt: false,
+        });
     }
-    Ok(watch)
+
+    // A restore that raises the revision makes one without events. Two different restores can make
+    // the same one. At revision 1, all clusters are empty.
+    let has_evidence = has_events || origin != 0 || last == 1;
+    if !has_evidence || last_digest.witness(origin, keys) != recorder.place().witness {
+        return Err(End::History(format!(
+            "the cluster was restored or installed anew, or has no events left that confirm \
+             revision {last} of the backup"
+        )));
+    }
+    Ok(Checked {
+        watch,
+        is_in_doubt: origin == 0,
+    })
 }
 
 /// Returns the reason if the first poll alone shows that the history has ended.
@@ -93,10 +125,4 @@ fn check_first_poll(recorder: &Recorder, first: &Polled) -> Result<(), String> {
         return Err("the clock was set back".into());
     }
     Ok(())
-}
-
-fn nothing_to_compare(last: i64) -> End {
-    End::History(format!(
-        "the cluster has no events left to compare with revision {last} of the backup"
-    ))
 }

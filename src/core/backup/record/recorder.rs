@@ -32,6 +32,12 @@ pub(crate) struct Recorder {
     complete_digest: EventDigest,
     /// The digest of all its events, also of an incomplete revision.
     running_digest: EventDigest,
+    /// The digest of the events of the incomplete revision.
+    revision_digest: EventDigest,
+    /// That of the last complete one. `None` if the witness of `open` is made from it already.
+    last_revision_digest: Option<EventDigest>,
+    /// The random id of the cluster, if it runs Quorate, or 0.
+    pub origin: u64,
     is_within_revision: bool,
     /// Polls that wait for the events up to their revision.
     polls: VecDeque<(Millis, Poll)>,
@@ -39,26 +45,34 @@ pub(crate) struct Recorder {
 }
 
 impl Recorder {
-    /// Begins a history, whose first event will follow `revision`.
-    pub(crate) fn begin(keys: PublicKeys, cluster: u64, revision: i64, now: Millis) -> Self {
+    /// Begins a history, whose first event will follow `revision`. Without an id, it gets that of
+    /// the run.
+    pub(crate) fn begin(
+        keys: PublicKeys,
+        cluster: u64,
+        history: Option<u64>,
+        revision: i64,
+        now: Millis,
+    ) -> Self {
         let id = run_id(now);
         let run = Run {
             id,
             cluster,
-            history: id,
+            history: history.unwrap_or(id),
             parent: 0,
             fork: 0,
             keys: keys.fingerprint(),
         };
-        Self::open_at(
-            keys,
-            Object {
-                run,
-                last: revision,
-                ended: now,
-                ..Object::default()
-            },
-        )
+        let start = Object {
+            run,
+            last: revision,
+            ended: now,
+            ..Object::default()
+        };
+        Self {
+            last_revision_digest: Some(EventDigest::default()),
+            ..Self::open_at(keys, start)
+        }
     }
 
     /// Begins a run that continues another. `earlier` has its segments, from the newest backwards.
@@ -109,6 +123,9 @@ impl Recorder {
             bytes: 0,
             complete_digest: EventDigest::default(),
             running_digest: EventDigest::default(),
+            revision_digest: EventDigest::default(),
+            last_revision_digest: None,
+            origin: 0,
             is_within_revision: false,
             polls: VecDeque::new(),
             recent: VecDeque::new(),
@@ -162,6 +179,7 @@ impl Recorder {
         };
         self.is_within_revision = true;
         self.running_digest.add(&event);
+        self.revision_digest.add(&event);
         self.write(time, Content::Event(event))
     }
 
@@ -178,6 +196,9 @@ impl Recorder {
 
     /// Notes that all events up to `revision` have arrived.
     pub(crate) fn complete(&mut self, revision: i64) -> Result<()> {
+        if revision > self.open.last {
+            self.last_revision_digest = Some(std::mem::take(&mut self.revision_digest));
+        }
         self.open.last = revision;
         self.complete_digest = self.running_digest;
         self.is_within_revision = false;
@@ -219,6 +240,9 @@ impl Recorder {
         let Some(writer) = self.writer.take() else {
             return Ok(None);
         };
+        if let Some(digest) = self.last_revision_digest.take() {
+            self.open.witness = digest.witness(self.origin, &self.keys);
+        }
         let upload = writer.finish(Object {
             digest: self.complete_digest.finish(&self.keys),
             ..self.open
@@ -246,6 +270,7 @@ impl Recorder {
         self.bytes = 0;
         self.complete_digest = EventDigest::default();
         self.running_digest = EventDigest::default();
+        self.revision_digest = EventDigest::default();
         self.is_within_revision = false;
         Ok(Some(upload))
     }

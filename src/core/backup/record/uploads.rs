@@ -165,5 +165,7 @@ async fn check_and_prune(store: &Store, keep: Duration, metrics: &Metrics) -> Re
         metrics.request_snapshot();
     }
     metrics.set_ended_histories(catalog.distinct_histories().len().saturating_sub(1));
-    store.prune(&catalog, now() - keep.as_millis() as i64).await
+    let keep = keep.as_millis() as i64;
+    let cutoff = catalog.start_of_last(keep).min(now() - keep);
+    store.prune(&catalog, cutoff).await
 }

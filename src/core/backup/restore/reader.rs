@@ -131,13 +131,25 @@ impl<'a> Backup<'a> {
         Ok(())
     }
 
-    /// Like [`Backup::choose`], for the only history that no other one continues.
+    /// Like [`Backup::choose`], for the only history that no other one continues. An earlier one
+    /// without a snapshot does not count, because it cannot be restored.
     ///
     /// # Errors
     /// [`Error::SeveralHistories`]. The newest may be that of an empty cluster, which has replaced
     /// the lost one.
     pub fn choose_only_history(&mut self) -> Result<History> {
-        match &self.catalog.distinct_histories()[..] {
+        let mut histories = self.catalog.distinct_histories();
+        // A process that was paused may upload a segment after the rest of its history is pruned.
+        if let Some(&newest) = histories.last() {
+            let is_remnant = |other: &mut History| {
+                let is_passed = other.cluster == newest.cluster && other.end() < newest.end();
+                other.snapshot_time.is_none() && is_passed
+            };
+            for remnant in histories.extract_if(.., is_remnant) {
+                (self.warn)(format!("an earlier history cannot be restored: {remnant}"));
+            }
+        }
+        match &histories[..] {
             [] => Err(self.nothing_complete()),
             [only] => {
                 self.catalog.keep_history(only.id);

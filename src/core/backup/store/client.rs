@@ -59,6 +59,27 @@ impl Store {
         text.contains("://") || cloud::SCHEMES.contains(&scheme)
     }
 
+    /// Checks that a text can name a store. Nothing is opened. A URL that passes has no secret, so
+    /// messages may show it.
+    ///
+    /// # Errors
+    /// [`Error::Url`] if it is a malformed URL, or has a user, a port, a query or a fragment.
+    pub fn check_place(place: &str) -> Result<()> {
+        parse_url(place).map(drop)
+    }
+
+    /// Returns a URL without its user, password, query and fragment. It may be malformed.
+    pub fn without_secrets(url: &str) -> String {
+        let (scheme, rest) = url.split_at(url.find("://").map_or(0, |at| at + 3));
+        let host_at = rest.rfind('@').map_or(0, |at| at + 1);
+        let query_at = rest.find(['?', '#']).unwrap_or(rest.len());
+        let user = if host_at > 0 { "***@" } else { "" };
+        let query = if query_at < rest.len() { "?***" } else { "" };
+        // A query may have an `@`, and a password may have a `?`. Nothing is shown then.
+        let public = rest.get(host_at..query_at).unwrap_or_default();
+        format!("{scheme}{user}{public}{query}")
+    }
+
     /// Prepares the client, with the credentials in the environment. With `create`, a local folder
     /// is created.
     ///
@@ -66,20 +87,12 @@ impl Store {
     /// If the URL or the settings in the environment are malformed, or the local folder does not
     /// exist. A bucket needs the feature `cloud-stores`.
     pub fn open(place: &str, create: bool) -> Result<Self> {
-        if !Self::is_url(place) {
+        let Some(url) = parse_url(place)? else {
             return Self::open_folder(place, place.into(), create);
-        }
-        let url = Url::parse(place).map_err(|_| bad_url(place))?;
+        };
         if url.scheme() == "file" {
             let folder = url.to_file_path().map_err(|()| bad_url(place))?;
             return Self::open_folder(place, folder, create);
-        }
-
-        let names_bucket = cloud::SCHEMES.contains(&url.scheme()) && url.has_host();
-        let has_other_parts =
-            url.query().is_some() || url.fragment().is_some() || url.password().is_some();
-        if !names_bucket || has_other_parts {
-            return Err(bad_url(place));
         }
         Ok(Self {
             url: place.into(),
@@ -272,10 +285,27 @@ fn unless_missing<T>(result: object_store::Result<T>) -> object_store::Result<Op
     }
 }
 
-/// The error for a URL that names no store. It does not repeat a password.
-fn bad_url(place: &str) -> Error {
-    match place.rsplit_once('@') {
-        Some((_, rest)) => Error::Url(format!("…@{rest}")),
-        None => Error::Url(place.into()),
+/// Parses the URL of a store. `None` if `place` is a local path.
+fn parse_url(place: &str) -> Result<Option<Url>> {
+    if !Store::is_url(place) {
+        return Ok(None);
     }
+    let url = Url::parse(place).map_err(|_| bad_url(place))?;
+    let names_store = if url.scheme() == "file" {
+        url.to_file_path().is_ok()
+    } else {
+        cloud::SCHEMES.contains(&url.scheme()) && url.has_host()
+    };
+    // Azure writes the container as the user: `az://container@account.dfs.core.windows.net`.
+    let names_container = url.scheme() == "az" && url.host_str().is_some_and(|it| it.contains('.'));
+    let has_user = url.password().is_some() || (!url.username().is_empty() && !names_container);
+    let has_other_parts = url.port().is_some() || url.query().is_some() || url.fragment().is_some();
+    if !names_store || has_user || has_other_parts {
+        return Err(bad_url(place));
+    }
+    Ok(Some(url))
+}
+
+fn bad_url(place: &str) -> Error {
+    Error::Url(Store::without_secrets(place))
 }

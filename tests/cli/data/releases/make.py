@@ -173,7 +173,9 @@ def make_files():
     for snapshot in set(Path("encrypted").glob("*_snapshot_*")) - first_objects:
         snapshot.unlink()
 
-    in_state_file = answer("snapshot status killed/member/snap/db -w json")["revision"]
+    # In its own folder, the state file would be read with the log.
+    shutil.copy("killed/member/snap/db", "alone.db")
+    in_state_file = answer("snapshot status alone.db -w json")["revision"]
     assert in_state_file == flushed, f"revisions {flushed + 1} to {in_state_file} were flushed"
     state = Path("killed/member/snap/db").read_bytes()
     assert b"/large/flushed/1," * 250 not in state, "the records must be compressed"
