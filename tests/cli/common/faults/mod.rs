@@ -27,6 +27,7 @@ pub mod changes;
 mod client;
 pub mod context;
 pub mod disk;
+pub mod mounts;
 mod mutations;
 pub mod nemesis;
 pub mod network;
