@@ -301,7 +301,7 @@ async fn harmed_member_never_lets_a_lagging_one_lose_confirmed_writes() {
 /// Like [`outcome`]. `None` if the running member knows it by another data directory: only the third
 /// one can then decide which of them must stop.
 async fn wait_for_decision(member: &mut Member) -> Option<Result<BTreeMap<usize, String>, String>> {
-    let is_disputed = |member: &Member| member.log_of_this_run().contains("another data directory");
+    let is_disputed = |member: &Member| member.log_of_this_run().contains("other data directories");
     wait_until("the member serves, refuses or is disputed", async || {
         let log = member.log_of_this_run();
         member.is_ready() || log.contains(r#""level":"error""#) || is_disputed(member)
@@ -325,9 +325,7 @@ async fn follow_remedy(cluster: &mut Cluster, id: u64, refusal: &str) {
             raised.is_some_and(|raised| !raised.is_empty())
         })
         .await;
-        let endpoint = format!("--endpoints={}", cluster.members[1].endpoint());
-        let repair = [advised(refusal, "member repair"), vec![endpoint]].concat();
-        step(cluster, &repair).await;
+        step(cluster, &advised(refusal, "member repair")).await;
     } else {
         assert!(refusal.contains("quorate member replace"), "{refusal}");
         let command = replacement(&cluster.members[0], id);
