@@ -53,6 +53,13 @@ const ENDPOINTS: [&str; 5] = [
     "AZURE_STORAGE_ENDPOINT",
 ];
 
+/// The variables that name a file with a key. `object_store` shows their value if it cannot open it.
+const KEY_FILES: [&str; 3] = [
+    "GOOGLE_APPLICATION_CREDENTIALS",
+    "GOOGLE_SERVICE_ACCOUNT",
+    "GOOGLE_SERVICE_ACCOUNT_PATH",
+];
+
 /// Opens the place of a backup. With `create`, a local folder is created.
 pub(crate) fn open_store(place: &str, create: bool) -> Result<Store, CliError> {
     match place.split_once(':') {
@@ -69,12 +76,19 @@ fn check_variables(prefix: &str) -> Result<(), CliError> {
     for (name, value) in std::env::vars_os() {
         let name = name.to_string_lossy();
         let value = value.to_string_lossy();
-        // The key of a service account is JSON, and may have line breaks.
-        let is_json = value.starts_with('{');
-        if !name.starts_with(prefix) || is_json {
+        if !name.starts_with(prefix) {
             continue;
         }
         let refusal = |problem| CliError::bad_args(format!("the variable {name} {problem}"));
+        // The key of a service account is JSON, and may have line breaks.
+        if value.trim_start().starts_with('{') {
+            if KEY_FILES.contains(&&*name) {
+                return Err(refusal(
+                    "must name a file; use GOOGLE_SERVICE_ACCOUNT_KEY for the key itself",
+                ));
+            }
+            continue;
+        }
         if value.trim() != value || value.contains(char::is_control) {
             return Err(refusal("has a line break or spaces at an end"));
         }
@@ -83,6 +97,9 @@ fn check_variables(prefix: &str) -> Result<(), CliError> {
             .is_ok_and(|url| matches!(url.scheme_str(), Some("http" | "https")));
         if ENDPOINTS.contains(&&*name) && !is_url {
             return Err(refusal("is no URL that begins with http:// or https://"));
+        }
+        if ENDPOINTS.contains(&&*name) && value.contains(['@', '?']) {
+            return Err(refusal("has a user or a query, which errors would show"));
         }
     }
     Ok(())
@@ -107,9 +124,9 @@ pub(crate) fn read_keys(path: &Path, prefix: &[u8]) -> Result<SavedKeys, CliErro
 pub(crate) fn warn_if_lagging(path: &Path) {
     if etcd_files::is_state_without_log(path) {
         note(format_args!(
-            "Warning: this database file of a member was read without its raft log; if the member \
-             was running or had crashed, about the last 31 s of writes may be only in that log; \
-             `quorate recover` on its data directory keeps them"
+            "Warning: this database file of a member was read without its raft log, so it may lack \
+             writes: about 31 s of them if the member was running or had crashed. `quorate recover \
+             salvage` on its data directory adds those in the log, and names any that are missing"
         ));
     }
 }

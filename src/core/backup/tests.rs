@@ -647,7 +647,7 @@ fn age_of_a_moment_is_the_time_that_was_recorded_since() {
         ..Object::default()
     };
     let start = |times: &[(Millis, Millis)], keep| {
-        catalog(times.iter().copied().map(segment)).start_of_last(keep)
+        catalog(times.iter().copied().map(segment)).start_of_last(keep, 0)
     };
     let steady = [(0, 10_000), (10_000, 20_000), (21_000, 30_000)];
     assert_eq!(start(&steady, 15_000), 15_000);
@@ -661,6 +661,31 @@ fn age_of_a_moment_is_the_time_that_was_recorded_since() {
     assert_eq!(start(&jumped, 15_000), 25_000);
     let jumped_within_segment = [&steady[..], &[(30_000, MONTH)]].concat();
     assert_eq!(start(&jumped_within_segment, 60_000), 10_000);
+
+    // The clock was set back, which began this history, and is right again.
+    let mut earlier = segment((MONTH - 60_000, MONTH - 20_000));
+    earlier.run.history = 1;
+    let own = [(0, 10_000), (MONTH, MONTH + 1_000)].map(segment);
+    let both = catalog(own.into_iter().chain([earlier]));
+    assert_eq!(both.start_of_last(15_000, 0), Millis::MIN);
+}
+
+/// Regression: after the clock was set back, `--history newest` took the history that had ended.
+#[test]
+fn history_succeeds_an_earlier_one_unless_its_cluster_was_restored() {
+    let history = |id, last| {
+        let mut object = Object {
+            last,
+            ..Object::default()
+        };
+        object.run.history = id;
+        History::of(&object)
+    };
+    let first = history(History::id_after(None, u64::MAX), 10);
+    let next_id = History::id_after(Some(first.id), 0);
+    assert!(history(next_id, 10).succeeds(&first));
+    assert!(!history(next_id, 9).succeeds(&first));
+    assert!(!first.succeeds(&history(next_id, 9)));
 }
 
 /// Regression: two processes that had begun at once each ended with a snapshot, whose segments were
@@ -749,7 +774,7 @@ fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
         revision,
         ..Poll::default()
     };
-    let mut recorder = Recorder::begin(keys.clone(), 1, None, 1, 10);
+    let mut recorder = Recorder::begin(keys.clone(), 1, 1, 1, 10);
     recorder.poll(poll(2), 20).unwrap();
     recorder.poll(poll(3), 30).unwrap();
     let mut digest = EventDigest::default();
@@ -788,7 +813,7 @@ fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
 
 #[test]
 fn segment_under_another_name_is_refused() {
-    let mut recorder = Recorder::begin(PublicKeys::default(), 1, None, 1, 10);
+    let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 1, 10);
     recorder.event(event(2), 20).unwrap();
     let Upload {
         object,
@@ -816,7 +841,7 @@ fn segment_under_another_name_is_refused() {
 async fn each_attempt_has_a_new_name_and_a_second_delete_is_no_error() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
-    let mut recorder = Recorder::begin(PublicKeys::default(), 1, None, 1, 10);
+    let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 1, 10);
     recorder.event(event(2), 20).unwrap();
     let mut upload = recorder.seal().unwrap().unwrap();
     for _ in 0..2 {
@@ -852,7 +877,7 @@ async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_diff
         store.upload(&mut upload).await.unwrap();
         upload.object
     };
-    let mut old = Recorder::begin(PublicKeys::default(), 1, None, 1, 10);
+    let mut old = Recorder::begin(PublicKeys::default(), 1, 1, 1, 10);
     let common = record(&mut old, &[(2, 1)], 20).await;
     record(&mut old, &[(3, 1), (4, 1), (5, 1), (6, 1)], 30).await;
     let mut new = Recorder::resume(PublicKeys::default(), [&common].into_iter(), 9000).unwrap();

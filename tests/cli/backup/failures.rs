@@ -217,6 +217,7 @@ async fn url_with_a_secret_is_refused_and_never_shown() {
         "s3://key:TOKEN@backups/db",
         "s3://key:1/TOKEN@backups/db",
         "s3://TOKEN@backups/db",
+        "s3://key:/TOKEN@backups/db",
         "file:///backups/db#TOKEN",
         "https://backups.example/db?sig=TOKEN",
     ] {
@@ -237,5 +238,42 @@ async fn url_with_a_secret_is_refused_and_never_shown() {
             let is_refused = text.contains("is not a place for backups");
             assert!(is_refused && !text.contains("TOKEN"), "{url}: {text}");
         }
+    }
+}
+
+/// Regression: a member with data started with these, and the errors of the library showed secrets.
+#[tokio::test]
+async fn mistyped_places_and_variables_are_refused_without_their_secrets() {
+    let list = |place: &str| command::quorate(&[], &["backup", "list", place]);
+    let places = [
+        "s3//key:TOKEN@backups/db",
+        "account.blob.core.windows.net/backups?sig=TOKEN",
+        "AccountName=backups;AccountKey=TOKEN",
+        "az://TOKEN@backups.example/db",
+        "s3://backups/empty//folder",
+    ];
+    let mut commands = Vec::from(places.map(|place| (list(place), "is not a place for backups")));
+    for (place, variable, value) in [
+        (
+            "gs://backups",
+            "GOOGLE_SERVICE_ACCOUNT",
+            r#"{"private_key":"TOKEN"}"#,
+        ),
+        (
+            "s3://backups",
+            "AWS_ENDPOINT_URL",
+            "http://user:TOKEN@127.0.0.1:1",
+        ),
+    ] {
+        let mut command = list(place);
+        command.env(variable, value);
+        commands.push((command, variable));
+    }
+    for (mut command, expected) in commands {
+        let errors = String::from_utf8(command::output(&mut command).await.stderr).unwrap();
+        assert!(
+            errors.contains(expected) && !errors.contains("TOKEN"),
+            "{errors}"
+        );
     }
 }

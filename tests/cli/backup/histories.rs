@@ -519,3 +519,30 @@ async fn processes_that_begin_at_once_write_one_history() {
     }
     assert_eq!(ids[0], ids[1]);
 }
+
+/// Regression: the first process began a new history, although the second one had missed nothing.
+#[tokio::test]
+async fn paused_process_continues_where_the_other_has_stopped() {
+    let mut cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "key", "first").await;
+    let backup = Backup::local();
+    let mut paused = backup.follow(&cluster.endpoints(), &[]).await;
+    let second = backup.follow(&cluster.endpoints(), &[]).await;
+    paused.signal(Signal::STOP);
+    // This ends its watch, which would still deliver the changes.
+    cluster.members[0].kill();
+    cluster.members[0].restart().await;
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "key", "second").await;
+    backup
+        .reaches(put(&mut clients, "key", "third").await)
+        .await;
+    compact_all(&mut clients).await;
+    second.stop(&backup).await;
+
+    paused.signal(Signal::CONT);
+    paused.logs("another process has recorded more").await;
+    backup.reaches(put(&mut clients, "key", "last").await).await;
+    assert_eq!(backup.histories().await.len(), 1);
+}

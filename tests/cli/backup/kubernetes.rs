@@ -514,3 +514,31 @@ async fn each_format_is_understood_or_left_as_it_is() {
     let revisions = saved[..3].iter().map(|(key, _)| keys[key].mod_revision);
     assert!(revisions.is_sorted_by(|owner, dependent| owner < dependent));
 }
+
+/// Regression: the owner at the top was deleted, and the garbage collector took the claim with it.
+#[tokio::test]
+async fn owner_of_a_claim_is_not_deleted_behind_an_unreadable_object() {
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut clients = cluster.clients().await;
+    let revision = put(&mut clients, NAMESPACE, object("shop", None)).await;
+    let process = backup.follow(&cluster.endpoints(), &[]).await;
+    process.stop(&backup).await;
+
+    let top = "/registry/shops.example/databases/shop/main";
+    put(&mut clients, top, object("top", None)).await;
+    let claim = "/registry/persistentvolumeclaims/shop/data";
+    put(&mut clients, claim, object("claim", Some("set"))).await;
+    let set = "/registry/statefulsets/shop/main";
+    put(&mut clients, set, b"\x1f\x8b any future format".to_vec()).await;
+    let moment = format!("--rev={revision}");
+    for selection in [
+        &["--kubernetes-namespace=shop"][..],
+        &["--prefix=/registry/", "--into-cluster"],
+    ] {
+        let args = [selection, &["--delete-added", &moment]].concat();
+        let (code, printed) = undo(&backup, &cluster, &args).await;
+        let keys = all_keys(&mut clients).await;
+        assert!(code == 7 && keys.len() == 4, "{printed}");
+    }
+}

@@ -86,13 +86,15 @@ impl Store {
 }
 
 impl Catalog {
-    /// Returns the time after which the segments cover `keep` milliseconds, or [`Millis::MIN`] if
-    /// they cover less.
+    /// Returns the time after which the segments of a history cover `keep` milliseconds, or
+    /// [`Millis::MIN`] if they cover less.
     ///
     /// A jump of the clock ends a connection, so no segment covers it. Unlike the clock, this time
-    /// therefore never makes a moment seem older than it is.
-    pub(crate) fn start_of_last(&self, keep: Millis) -> Millis {
+    /// therefore never makes a moment seem older than it is. Other histories do not count, because
+    /// their clock may have been ahead of this one's.
+    pub(crate) fn start_of_last(&self, keep: Millis, history: u64) -> Millis {
         let mut segments: Vec<_> = self.segments.iter().collect();
+        segments.retain(|segment| segment.run.history == history);
         segments.sort_unstable_by_key(|segment| Reverse(segment.ended));
         let mut left = keep;
         let mut reached = Millis::MAX;

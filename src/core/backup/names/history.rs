@@ -4,9 +4,13 @@ use std::fmt;
 
 use super::object::{Millis, Object, format_time};
 
+/// The bits of an id below its ordinal.
+const DIGEST_BITS: u32 = 48;
+
 /// What the names of its objects reveal about a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct History {
+    /// Its upper 16 bits are an ordinal, which orders histories even if a clock was wrong.
     pub id: u64,
     pub cluster: u64,
     pub is_encrypted: bool,
@@ -23,6 +27,20 @@ pub struct History {
 }
 
 impl History {
+    /// Returns the id of a history that follows the one with the highest id so far.
+    pub(crate) fn id_after(highest: Option<u64>, digest: u64) -> u64 {
+        let ordinal = ((highest.unwrap_or(0) >> DIGEST_BITS) as u16).saturating_add(1);
+        u64::from(ordinal) << DIGEST_BITS | digest >> (u64::BITS - DIGEST_BITS)
+    }
+
+    /// Whether this history was begun after `other`, and its cluster has got at least as far. It is
+    /// then the newer one, whatever their times say.
+    pub(crate) fn succeeds(&self, other: &Self) -> bool {
+        self.id >> DIGEST_BITS > other.id >> DIGEST_BITS
+            && self.cluster == other.cluster
+            && self.revisions[1] >= other.revisions[1]
+    }
+
     /// Begins the summary with the ids of any of its objects.
     pub(crate) fn of(object: &Object) -> Self {
         Self {

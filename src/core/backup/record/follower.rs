@@ -3,7 +3,12 @@
 //! The client dials and chooses the endpoint. The watch is opened here, because each connection
 //! must first pass the [check of the history](super::history_check).
 
-use std::{cell::Cell, collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    cell::Cell,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use aws_lc_rs::digest::{Context, SHA256};
 use futures_util::StreamExt;
@@ -23,7 +28,7 @@ use super::{
     history_check::check_history,
     metrics::Metrics,
     polls::{Polled, polls},
-    recorder::Recorder,
+    recorder::{RECENT_REVISIONS, Recorder},
     session::{Destination, Session, Source},
     snapshots::Schedule,
     uploads::Uploads,
@@ -32,12 +37,10 @@ use crate::{
     catalog::Catalog,
     contents::PublicKeys,
     error::Error,
-    names::{Millis, now},
+    names::{History, Millis, Object, now},
     store::Store,
 };
 
-/// A new history begins this many revisions early, so that the next connection has some to compare.
-const OVERLAP_REVISIONS: i64 = 16;
 /// The pause between connections doubles while they end early.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(200);
 const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(2);
@@ -60,10 +63,11 @@ pub struct Follower {
     client: Client,
     store: Store,
     destination: Destination,
-    /// The ids of the histories in the store. `None` if it could not be listed.
-    histories: Option<BTreeSet<u64>>,
-    /// The histories that this process has found to be over.
-    ended_histories: BTreeSet<u64>,
+    /// The ids of the histories in the store, and of those that this process has left.
+    histories: BTreeSet<u64>,
+    /// The histories that this process has found to be over, each with the revision that it tried to
+    /// continue.
+    ended_histories: BTreeMap<u64, i64>,
     /// `None` if a new history must begin.
     recorder: Option<Recorder>,
     /// Whether any connection has succeeded. Until then, a failure is final.
@@ -99,8 +103,8 @@ impl Follower {
             client,
             store,
             destination,
-            histories: Some(history_ids(&catalog)),
-            ended_histories: BTreeSet::new(),
+            histories: history_ids(&catalog),
+            ended_histories: BTreeMap::new(),
             recorder,
             has_followed: false,
         })
@@ -179,48 +183,62 @@ impl Follower {
                 self.seal().await?;
             }
             End::History(reason) => {
-                metrics.log(&format!(
-                    "{reason}; a new history begins, and the last moment of the old one is kept"
-                ));
                 self.seal().await?;
-                self.leave_history().await;
+                let outcome = if self.leave_history().await {
+                    "another process has recorded more, and the backup continues from there"
+                } else {
+                    "a new history begins, and the last moment of the old one is kept"
+                };
+                metrics.log(&format!("{reason}; {outcome}"));
             }
         }
         Ok(())
     }
 
-    /// Gives up the present history. If another process has already begun the next one, the next
-    /// connection tries to continue that.
-    async fn leave_history(&mut self) {
-        let ended = self.recorder.take().map(|it| it.place().run.history);
-        self.ended_histories.extend(ended);
-        self.histories = None;
-        let catalog = match Catalog::read(&self.store).await {
-            Ok(catalog) => catalog,
-            Err(error) => {
-                return self
-                    .metrics()
-                    .failed(&format!("cannot list the store: {error}"));
-            }
+    /// Gives up the present run. If another process has got further, the next connection tries to
+    /// continue its run. Returns whether that is one of the same history.
+    async fn leave_history(&mut self) -> bool {
+        let Some(left) = self.recorder.take().map(|it| *it.place()) else {
+            return false;
         };
-        // The last segments of the ended history may not be uploaded yet.
-        self.histories = Some(history_ids(&catalog).into_iter().chain(ended).collect());
-        let keys = self.destination.keys.clone();
-        self.recorder = Recorder::resume(keys, catalog.newest_segments(now()), now())
-            .filter(|it| !self.ended_histories.contains(&it.place().run.history));
+        self.ended_histories.insert(left.run.history, left.last);
+        match Catalog::read(&self.store).await {
+            Ok(catalog) => {
+                self.histories = history_ids(&catalog);
+                let is_untried = |recorder: &Recorder| {
+                    let Object { run, last, .. } = recorder.place();
+                    self.ended_histories.get(&run.history) < Some(last)
+                };
+                let keys = self.destination.keys.clone();
+                let newest = catalog.newest_segments(now());
+                self.recorder = Recorder::resume(keys, newest, now()).filter(is_untried);
+            }
+            Err(error) => self
+                .metrics()
+                .failed(&format!("cannot list the store: {error}")),
+        }
+        // Its last segments may not be uploaded yet.
+        self.histories.insert(left.run.history);
         self.destination.schedule.begin_history();
+        let history = self.recorder.as_ref().map(|it| it.place().run.history);
+        history == Some(left.run.history)
     }
 
-    /// Returns the id that all processes give to a history that they begin at once. `None` for etcd,
-    /// which has nothing that tells two clusters with the same flags apart.
-    fn next_history_id(&self, origin: u64) -> Option<u64> {
-        let earlier = self.histories.as_ref().filter(|_| origin != 0)?;
+    /// Returns the id of a new history. All processes that begin at once choose the same, unless
+    /// the cluster has no origin, which tells it from another with the same flags.
+    fn next_history_id(&self, origin: u64) -> u64 {
+        let distinction = if origin == 0 { rand::random() } else { origin };
         let mut hash = Context::new(&SHA256);
         hash.update(self.destination.keys.text().as_bytes());
-        for number in earlier.iter().chain([&origin]) {
+        for number in self.histories.iter().chain([&distinction]) {
             hash.update(&number.to_le_bytes());
         }
-        Some(u64::from_be_bytes(*hash.finish().as_ref().first_chunk()?))
+        let digest = *hash
+            .finish()
+            .as_ref()
+            .first_chunk()
+            .expect("it has 32 bytes");
+        History::id_after(self.histories.last().copied(), u64::from_be_bytes(digest))
     }
 
     /// Opens the watch at the first revision that is not recorded.
@@ -266,7 +284,8 @@ impl Follower {
         first: &Polled,
         origin: u64,
     ) -> Result<RevisionWatch, End> {
-        let after = (first.poll.revision - OVERLAP_REVISIONS)
+        // It begins early, so that the next connection has revisions to compare.
+        let after = (first.poll.revision - RECENT_REVISIONS)
             .max(first.poll.compact_revision - 1)
             .max(1);
         let watch = in_time(RevisionWatch::open(connection, after + 1)).await?;

@@ -15,7 +15,7 @@ use quorate_client::{
 use super::{
     end::{End, in_time},
     polls::Polled,
-    recorder::Recorder,
+    recorder::{RECENT_REVISIONS, Recorder},
 };
 use crate::{
     contents::{EventDigest, PublicKeys},
@@ -26,7 +26,7 @@ use crate::{
 pub(super) struct Checked {
     /// The watch after the last recorded revision.
     pub watch: RevisionWatch,
-    /// Whether only the events of that revision show this, which another cluster might have too.
+    /// Whether only a few events show this, which another cluster might have too.
     pub is_in_doubt: bool,
 }
 
@@ -84,16 +84,12 @@ pub(super) async fn check_history(
     }
     // Two clusters can have the same last events. Only an origin tells them apart.
     if origin == 0 && has_events && !recent.is_empty() {
-        return Ok(Checked {
-            watch,
-            is_in_doubt: false,
-        });
+        // The first change of a cluster has revision 2.
+        let is_in_doubt = start > (last - RECENT_REVISIONS + 1).max(2);
+        return Ok(Checked { watch, is_in_doubt });
     }
 
-    // A restore that raises the revision makes one without events. Two different restores can make
-    // the same one. At revision 1, all clusters are empty.
-    let has_evidence = has_events || origin != 0 || last == 1;
-    if !has_evidence || last_digest.witness(origin, keys) != recorder.place().witness {
+    if last_digest.witness(origin, keys) != recorder.place().witness {
         return Err(End::History(format!(
             "the cluster was restored or installed anew, or has no events left that confirm \
              revision {last} of the backup"

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// A new connection reads the segments with the last 1,000 revisions again, to check the history.
-const RECENT_REVISIONS: i64 = 1000;
+pub(super) const RECENT_REVISIONS: i64 = 1000;
 
 /// The open segment of a run.
 pub(crate) struct Recorder {
@@ -45,12 +45,11 @@ pub(crate) struct Recorder {
 }
 
 impl Recorder {
-    /// Begins a history, whose first event will follow `revision`. Without an id, it gets that of
-    /// the run.
+    /// Begins a history, whose first event will follow `revision`.
     pub(crate) fn begin(
         keys: PublicKeys,
         cluster: u64,
-        history: Option<u64>,
+        history: u64,
         revision: i64,
         now: Millis,
     ) -> Self {
@@ -58,7 +57,7 @@ impl Recorder {
         let run = Run {
             id,
             cluster,
-            history: history.unwrap_or(id),
+            history,
             parent: 0,
             fork: 0,
             keys: keys.fingerprint(),

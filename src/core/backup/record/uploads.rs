@@ -166,6 +166,8 @@ async fn check_and_prune(store: &Store, keep: Duration, metrics: &Metrics) -> Re
     }
     metrics.set_ended_histories(catalog.distinct_histories().len().saturating_sub(1));
     let keep = keep.as_millis() as i64;
-    let cutoff = catalog.start_of_last(keep).min(now() - keep);
+    let cutoff = catalog
+        .start_of_last(keep, metrics.history())
+        .min(now() - keep);
     store.prune(&catalog, cutoff).await
 }

@@ -116,15 +116,16 @@ impl<'a> Backup<'a> {
                 id
             }
             HistoryChoice::Id(id) => return Err(Error::NoHistory(id)),
-            HistoryChoice::Newest if self.catalog.objects().any(is_from_future) => {
-                self.choose_only_history()?.id
-            }
             HistoryChoice::Newest => {
-                self.catalog
-                    .distinct_histories()
-                    .last()
-                    .ok_or_else(|| self.nothing_complete())?
-                    .id
+                let all = self.catalog.distinct_histories();
+                let mut last = all.clone();
+                last.retain(|history| !all.iter().any(|other| other.succeeds(history)));
+                let newest = *last.last().ok_or_else(|| self.nothing_complete())?;
+                if last.len() > 1 && newest.times[1] > now() + CLOCK_SKEW_MILLIS_MAX {
+                    self.choose_only_history()?.id
+                } else {
+                    newest.id
+                }
             }
         };
         self.catalog.keep_history(id);

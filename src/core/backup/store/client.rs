@@ -63,13 +63,17 @@ impl Store {
     /// messages may show it.
     ///
     /// # Errors
-    /// [`Error::Url`] if it is a malformed URL, or has a user, a port, a query or a fragment.
+    /// [`Error::Url`] if it is a malformed URL, or has a user, a port, a query or a fragment. A path
+    /// is refused if it looks like a mistyped URL, or like a connection string of Azure.
     pub fn check_place(place: &str) -> Result<()> {
         parse_url(place).map(drop)
     }
 
     /// Returns a URL without its user, password, query and fragment. It may be malformed.
     pub fn without_secrets(url: &str) -> String {
+        if is_connection_string(url) {
+            return "***".into();
+        }
         let (scheme, rest) = url.split_at(url.find("://").map_or(0, |at| at + 3));
         let host_at = rest.rfind('@').map_or(0, |at| at + 1);
         let query_at = rest.find(['?', '#']).unwrap_or(rest.len());
@@ -285,25 +289,45 @@ fn unless_missing<T>(result: object_store::Result<T>) -> object_store::Result<Op
     }
 }
 
+/// The domains of Azure that `object_store` 0.14 accepts in a URL.
+const AZURE_DOMAINS: [&str; 2] = [".core.windows.net", ".fabric.microsoft.com"];
+
 /// Parses the URL of a store. `None` if `place` is a local path.
 fn parse_url(place: &str) -> Result<Option<Url>> {
     if !Store::is_url(place) {
+        let scheme = place.split_once("//").map_or("", |(scheme, _)| scheme);
+        let has_query = place.contains('?') && place.contains('=');
+        if cloud::SCHEMES.contains(&scheme) || has_query || is_connection_string(place) {
+            return Err(bad_url(place));
+        }
         return Ok(None);
     }
     let url = Url::parse(place).map_err(|_| bad_url(place))?;
     let names_store = if url.scheme() == "file" {
         url.to_file_path().is_ok()
     } else {
-        cloud::SCHEMES.contains(&url.scheme()) && url.has_host()
+        cloud::SCHEMES.contains(&url.scheme())
+            && url.has_host()
+            && Path::from_url_path(url.path()).is_ok()
     };
     // Azure writes the container as the user: `az://container@account.dfs.core.windows.net`.
-    let names_container = url.scheme() == "az" && url.host_str().is_some_and(|it| it.contains('.'));
+    let is_azure = |host: &str| AZURE_DOMAINS.iter().any(|domain| host.ends_with(domain));
+    let names_container = url.scheme() == "az" && url.host_str().is_some_and(is_azure);
     let has_user = url.password().is_some() || (!url.username().is_empty() && !names_container);
-    let has_other_parts = url.port().is_some() || url.query().is_some() || url.fragment().is_some();
+    // A password that begins with a slash would pass for an empty port and a path.
+    let has_port = place
+        .split('/')
+        .nth(2)
+        .is_some_and(|host| host.contains(':'));
+    let has_other_parts = has_port || url.query().is_some() || url.fragment().is_some();
     if !names_store || has_user || has_other_parts {
         return Err(bad_url(place));
     }
     Ok(Some(url))
+}
+
+fn is_connection_string(text: &str) -> bool {
+    text.contains(';') && text.contains('=')
 }
 
 fn bad_url(place: &str) -> Error {

@@ -265,7 +265,11 @@ impl<'a> Comparison<'a> {
     /// Whether a key is an object of Kubernetes whose format hides its owners and dependents.
     fn is_unknown_object(&self, kv: &KeyValue) -> bool {
         let is_in_namespace = matches!(self.undo.selection, Selection::Namespace(_));
-        (is_in_namespace || objects::is_object(&kv.value)) && !objects::has_known_format(&kv.value)
+        // Other programs may keep their text under the same prefix as Kubernetes.
+        let is_binary_below_root =
+            kv.key.starts_with(&self.undo.kubernetes_root) && str::from_utf8(&kv.value).is_err();
+        let is_object = is_in_namespace || is_binary_below_root || objects::is_object(&kv.value);
+        is_object && !objects::has_known_format(&kv.value)
     }
 }
 

@@ -46,11 +46,7 @@ impl Hazards<'_> {
             .await?;
         // The owners of an opaque claim are unknown, so any likely owner in its namespace counts.
         for claim in &opaque_claims {
-            let may_own_it = |key: &&&Bytes| {
-                objects::namespace_of(key) == objects::namespace_of(claim)
-                    && objects::may_own_others(key)
-            };
-            if let Some(owner) = deleted.iter().find(may_own_it) {
+            if let Some(owner) = deleted.iter().find(|key| may_own(key, claim)) {
                 return Err(volume_at_risk(claim, owner, rerun));
             }
         }
@@ -75,7 +71,7 @@ impl Hazards<'_> {
         } else {
             &everything
         };
-        let (present, _) = self.read_objects(scope).await?;
+        let (present, unreadable) = self.read_objects(scope).await?;
         let by_uid: HashMap<_, _> = present.iter().map(|object| (&object.uid, object)).collect();
         let readable: HashSet<_> = present.iter().map(|object| &object.key).collect();
         let opaque = deleted
@@ -84,6 +80,12 @@ impl Hazards<'_> {
             .find(|key| !readable.contains(key) && objects::may_own_others(key));
 
         for claim in claims.iter().filter(|claim| scope.contains(&claim.key)) {
+            // Behind an owner that cannot be read, any likely owner in the namespace counts.
+            let may_own_it = |key: &&Bytes| may_own(key, &claim.key);
+            let has_hidden_owners = unreadable.iter().any(|key| may_own_it(&key));
+            let hidden = deleted.iter().copied().find(may_own_it);
+            let hidden = hidden.filter(|_| has_hidden_owners);
+
             let mut owners: Vec<_> = claim.owner_uids.iter().collect();
             let mut visited = HashSet::new();
             while let Some(uid) = owners.pop() {
@@ -97,8 +99,8 @@ impl Hazards<'_> {
                         }
                         None
                     }
-                    // An owner that is not found may be an opaque object that is deleted.
-                    None => opaque,
+                    // An owner that is not found may be an opaque object.
+                    None => opaque.or(hidden),
                 };
                 if let Some(owner) = deleted_owner {
                     return Err(volume_at_risk(&claim.key, owner, rerun));
@@ -198,4 +200,9 @@ fn volume_at_risk(claim: &[u8], owner: &[u8], rerun: &str) -> Error {
          {rerun}."
     );
     Error::refused(text, hint)
+}
+
+/// Whether the key of an object suggests that it could own a claim.
+fn may_own(key: &[u8], claim: &[u8]) -> bool {
+    objects::namespace_of(key) == objects::namespace_of(claim) && objects::may_own_others(key)
 }

@@ -131,9 +131,10 @@ pub(super) fn is_volume_claim(key: &[u8]) -> bool {
     resource_of(key) == VOLUME_CLAIMS
 }
 
-/// Whether the resource of an opaque object is one that often owns others.
+/// Whether the resource of an opaque object is one that often owns others. A pod owns the claims of
+/// its ephemeral volumes.
 pub(super) fn may_own_others(key: &[u8]) -> bool {
-    opaque_stage(key) != Stage::OpaqueDependent
+    opaque_stage(key) != Stage::OpaqueDependent || resource_of(key) == b"pods"
 }
 
 /// Whether two versions of a key are different objects. An opaque one counts as different if its
