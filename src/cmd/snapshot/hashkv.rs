@@ -27,8 +27,9 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
         let hash = with_file(one_path("snapshot hashkv", &self.args)?, |path| {
+            let hash = etcd_files::hash_kv(&path, self.rev).map_err(failure)?;
             warn_if_lagging(&path);
-            etcd_files::hash_kv(&path, self.rev).map_err(failure)
+            Ok(hash)
         })
         .await?;
         output.print(Reply::FileHash(&hash))

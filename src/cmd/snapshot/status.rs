@@ -22,8 +22,9 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
         let status = with_file(one_path("snapshot status", &self.args)?, |path| {
+            let status = etcd_files::status(&path).map_err(failure)?;
             warn_if_lagging(&path);
-            etcd_files::status(&path).map_err(failure)
+            Ok(status)
         })
         .await?;
         output.print(Reply::FileStatus(&status))

@@ -39,6 +39,11 @@ pub enum OfflineError {
     )]
     NoEtcdLog { path: String },
     #[error(
+        "state file {path} is damaged ({detail}), but its raft log has all that is missing; start \
+         the member once, which repairs the file even without a quorum, and repeat this command"
+    )]
+    RepairedAtStart { path: String, detail: String },
+    #[error(
         "the database in {path} ends with entry {applied}, but its log continues after \
          {snapshot}; replace this member, or import another one"
     )]

@@ -27,4 +27,4 @@ mod tests;
 
 pub use error::OfflineError;
 pub use support::data_paths::DataPaths;
-pub(crate) use support::own_files::{check_origin, log_lost, scan_log};
+pub(crate) use support::own_files::{check_origin, commit_for_repair, log_lost, scan_log};

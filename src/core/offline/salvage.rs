@@ -2,7 +2,7 @@
 //!
 //! 1. Copy the rows with a valid checksum to a temporary state.
 //! 2. Build the index again, from its leaves and from the records.
-//!    If anything is lost and the log still has every entry, begin with an empty state instead.
+//!    If anything is lost and the log still has each entry that the state had, begin with an empty state instead.
 //! 3. Apply the rest of the Raft log, up to its first damage. This needs a complete index and
 //!    complete small tables: otherwise a command might have another result than it had. One that
 //!    needs a lost record fails.
@@ -13,7 +13,7 @@ use std::{fs, io::Write, path::Path, sync::Arc};
 
 use prost::Message;
 use quorate_proto::mvccpb::KeyValue;
-use quorate_raft::{LogPoint, recovered_state};
+use quorate_raft::recovered_state;
 use quorate_state::{
     apply::read_applied,
     etcd::{add_empty_record, export},
@@ -61,7 +61,7 @@ pub struct Salvaged {
 /// Writes the backup to `path`. It gets its name when it is complete.
 ///
 /// # Errors
-/// If the directory is in use, has neither a state file nor a complete log, or the backup cannot be
+/// If the directory is in use, has neither a state file nor the first entries, or the backup cannot be
 /// written.
 pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, OfflineError> {
     let folder = folder_of(path);
@@ -162,6 +162,10 @@ impl Base {
                 without_remedy(&error)
             ));
         }
+        if base.losses.is_empty() && index::check_last_record(&*base.state.read()?).is_err() {
+            base.losses
+                .push("state: some of its pages are from an earlier commit".into());
+        }
         base.may_replay = base.losses.is_empty();
         if dir.is_guessed {
             base.losses.push(format!(
@@ -179,7 +183,7 @@ impl Base {
         let applied = self.state.read().and_then(|disk| read_applied(&*disk));
         let reached = applied.ok().filter(|_| !self.is_foreign);
         let least_index = reached.map_or(0, |applied| applied.index).max(1);
-        is_in_doubt && log.continues(LogPoint::default()) && log.state().last.index >= least_index
+        is_in_doubt && log.last_from_beginning() >= least_index
     }
 }
 
@@ -360,10 +364,10 @@ fn log_loss(
     let applied = read_applied(disk).map_or(u64::MAX, |applied| applied.index);
     Ok(match known_index.saturating_sub(applied) {
         0 => format!("log: changes after revision {revision} may be missing: {reason}"),
-        // An entry makes one revision or none.
+        // An entry makes one revision or none, and the marks may lack the last second.
         entries => format!(
-            "log: revisions {} to at most {} are missing, because {entries} entries were not \
-             applied: {reason}",
+            "log: revisions {} to about {} are missing, because at least {entries} entries were \
+             not applied: {reason}",
             revision + 1,
             revision.saturating_add_unsigned(entries)
         ),

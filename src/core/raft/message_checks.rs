@@ -155,8 +155,7 @@ pub(super) fn assert_log_is_complete(message: &wire::Message, own_term: u64, las
     assert!(
         !is_heartbeat || message.commit <= last_index,
         "this member's log ends at index {last_index}, but the leader knows that it reached {}; \
-         {OLDER_COPY}; start this member again, and if it stops with the same error, remove it \
-         and add it again with an empty directory",
+         {OLDER_COPY}; put the newest one back, or replace this member (`quorate member replace`)",
         message.commit
     );
 }

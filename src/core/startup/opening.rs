@@ -10,11 +10,11 @@ use std::sync::Arc;
 
 use quorate_raft::{HardState, LogFault, LogState, LogStore, LogWrite, bootstrap, recovered_state};
 use quorate_state::{
-    apply::{Applier, EtcdSettings, SharedState, decode_applied, read_applied},
+    apply::{Applier, EtcdSettings, SharedState, read_applied},
     membership::{Member, Membership},
 };
 use quorate_storage::{
-    backend::{Backend, BackendError, Durable, IntactCommit, Lmdb},
+    backend::{Backend, BackendError, Durable, Lmdb, index::check_last_record},
     data_dir::{
         DataDir, DataDirError, LogOwner, StoredIdentity,
         paths::{log_dir, log_files, state_file},
@@ -25,7 +25,10 @@ use quorate_storage::{
 use super::{conversion::paths_of, error::ServeError, new_member::NewMember};
 use crate::{
     config::ServerConfig,
-    offline::{OfflineError, check_origin, log_lost, recovery::force_new_cluster, scan_log},
+    offline::{
+        OfflineError, check_origin, commit_for_repair, log_lost, recovery::force_new_cluster,
+        scan_log,
+    },
     server::Identity,
 };
 
@@ -107,7 +110,7 @@ fn open_used(
         Err(OfflineError::DataDir(error)) => return Err(error.into()),
         Err(other) => return Err(other.into()),
     };
-    let (backend, state, applier) = load(config, open_state(config, &dir, &scan)?)?;
+    let (backend, state, applier) = load_or_repair(config, &dir, &scan)?;
     check_origin(&paths, &state.members.read())?;
     check_same_member(config, stored, &state.members.read())?;
 
@@ -157,39 +160,36 @@ fn adopt_restored_log(
     Ok(Some(scan))
 }
 
-/// Opens the state. A damaged file returns to an intact commit, if the log has all entries since.
-fn open_state(
+/// Loads the state. A damaged file returns to an intact commit, if the log has all entries since.
+fn load_or_repair(
     config: &ServerConfig,
     dir: &DataDir,
     log: &LogScan,
-) -> Result<Arc<Lmdb>, ServeError> {
-    let (detail, damage) = match dir.open_state() {
-        Err(DataDirError::Backend(BackendError::DamagedFile { path, detail })) => {
-            (detail.clone(), BackendError::DamagedFile { path, detail })
-        }
-        opened => return Ok(opened?),
+) -> Result<LoadedState, ServeError> {
+    let (damage, has_opened) = match dir.open_state() {
+        Err(DataDirError::Backend(error)) if error.is_damage() => (error, false),
+        opened => match load(config, opened?) {
+            Err(error) if error.is_damage() => (error, true),
+            loaded => return Ok(loaded?),
+        },
     };
-    let is_continued = |commit: &IntactCommit| {
-        decode_applied(commit.applied.as_deref()).is_ok_and(|it| log.continues(it.point()))
+    let Some(commit) = commit_for_repair(&paths_of(config), log, has_opened) else {
+        return Err(damage.into());
     };
-    let commits = IntactCommit::find(&state_file(&config.data_dir));
-    commits
-        .into_iter()
-        .find(is_continued)
-        .ok_or(damage)?
-        .restore()?;
+    commit.restore()?;
+    let loaded = load(config, dir.open_state()?)?;
     tracing::warn!(
-        detail,
+        detail = damage.to_string().split("; ").next(),
         "the state file was damaged, and is repaired from an intact commit and the raft log; \
          nothing is lost, but check the disk"
     );
-    Ok(dir.open_state()?)
+    Ok(loaded)
 }
 
-fn load(
-    config: &ServerConfig,
-    file: Arc<Lmdb>,
-) -> Result<(Arc<Backend>, SharedState, Applier), ServeError> {
+type LoadedState = (Arc<Backend>, SharedState, Applier);
+
+fn load(config: &ServerConfig, file: Arc<Lmdb>) -> Result<LoadedState, BackendError> {
+    check_last_record(&*file.read()?)?;
     let backend = Arc::new(Backend::open(file)?);
     let state = SharedState::load(Arc::clone(&backend))?;
     let mut applier = Applier::open(state.clone())?;
@@ -231,6 +231,10 @@ fn create(
     dir: Arc<DataDir>,
     new_member: impl FnOnce() -> Result<NewMember, ServeError>,
 ) -> Result<OpenedMember, ServeError> {
+    // A first start creates the state before the log. So this log is that of another directory.
+    if dir.has_log()? && !state_file(&config.data_dir).exists() {
+        return Err(dir.identity_lost().into());
+    }
     let (backend, state, applier) = load(config, dir.open_state()?)?;
     let has_applied = applier.applied().index > 0;
     if dir.has_log()? {

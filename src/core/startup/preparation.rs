@@ -59,7 +59,7 @@ pub(super) async fn prepare(
             new_member: None,
         });
     }
-    repair::protect_foreign_log(config)?;
+    repair::review_mark(config)?;
     if let Some(join) = config.join.clone() {
         let damage = notes::damage(&config.data_dir)?.filter(|_| !config.auto_repair);
         let unusable = unusable.or(damage);

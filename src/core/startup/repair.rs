@@ -17,7 +17,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_raft::{LogFault, start_after_repair};
+use quorate_raft::{LogFault, OLDER_COPY, start_after_repair};
 use quorate_state::apply::read_applied;
 use quorate_storage::{
     backend::{DAMAGE_REMEDY, Durable, Table},
@@ -25,7 +25,9 @@ use quorate_storage::{
     wal::{LogScan, LogSettings, SegmentLog},
 };
 
-use super::{directories::open_directories, error::ServeError, tls_files::MemberTls};
+use super::{
+    directories::open_directories, error::ServeError, opening::open_member, tls_files::MemberTls,
+};
 use crate::{
     config::ServerConfig,
     peer::{Ids, PackedRows, RepairClient, SnapshotSink},
@@ -37,12 +39,14 @@ use crate::{
 const ASK_INTERVAL: Duration = Duration::from_millis(500);
 /// A damaged member exits if all its attempts have failed for this time.
 const FAILING_MAX: Duration = Duration::from_secs(15);
+/// Begins the reason in a mark that only the files of the log have caused.
+const LOG_REFUSED: &str = "a start has refused its log: ";
 
 /// Marks the directory if the member has stopped because of damage, and other members exist.
 pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> ServeError {
     let reason = error.to_string();
-    let is_damage = reason.contains(DAMAGE_REMEDY)
-        || matches!(&error, ServeError::Log(fault) if fault.is_damage());
+    let is_log_refused = matches!(&error, ServeError::Log(fault) if fault.is_damage());
+    let is_damage = is_log_refused || reason.contains(DAMAGE_REMEDY) || reason.contains(OLDER_COPY);
     let is_marked = matches!(
         error,
         ServeError::NotRepaired { .. } | ServeError::DamagedInEtcdMode { .. }
@@ -50,7 +54,8 @@ pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> Serve
     if !is_damage || is_marked || LastRun::read(&config.data_dir).peers.is_empty() {
         return error;
     }
-    match notes::mark_damaged(&config.data_dir, &reason) {
+    let cause = if is_log_refused { LOG_REFUSED } else { "" };
+    match notes::mark_damaged(&config.data_dir, &format!("{cause}{reason}")) {
         Ok(()) => ServeError::Damaged(reason),
         Err(failure) => {
             tracing::error!(%failure, "the data directory was not marked as damaged");
@@ -59,11 +64,22 @@ pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> Serve
     }
 }
 
-/// Refuses a directory that is marked as damaged if its log is a foreign one. A repair would replace
-/// that log, and a member with `--join` would move it away.
-pub(crate) fn protect_foreign_log(config: &ServerConfig) -> Result<(), ServeError> {
-    if notes::damage(&config.data_dir)?.is_none() {
+/// Examines the log of a directory that is marked as damaged. The mark is removed if only a wrong log
+/// has caused it, and the right one is back.
+///
+/// # Errors
+/// If the log is a foreign one. A repair would replace it, and a member with `--join` would move it
+/// away.
+pub(crate) fn review_mark(config: &ServerConfig) -> Result<(), ServeError> {
+    let Some(reason) = notes::damage(&config.data_dir)? else {
         return Ok(());
+    };
+    if reason.starts_with(LOG_REFUSED)
+        && config.has_data()
+        && open_member(config, LogSettings::default()).is_ok()
+    {
+        tracing::warn!(reason, "the raft log is complete again");
+        return Ok(notes::mark_repaired(&config.data_dir)?);
     }
     let dir = DataDir::open(&config.data_dir, config.wal_dir.as_deref())?;
     let Ok(Some(identity)) = dir.identity() else {

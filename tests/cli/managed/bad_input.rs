@@ -1,6 +1,6 @@
 //! Mistakes of operators. Each gets a log line, and changes neither members nor data.
 
-use std::fs;
+use std::{fs, path::Path};
 
 use super::group::Group;
 use crate::common::{Cluster, LONG_ELECTION_TIMEOUT};
@@ -91,6 +91,33 @@ async fn limit_of_old_directories_stops_the_member_and_deletes_nothing() {
     assert!(log.contains("holds 3 earlier directories"), "{log}");
     assert!((1..=3).all(|number| group.has_set_aside(0, number)));
     assert!(root.join("member/snap/db").exists());
+}
+
+/// Regression: the log was set aside, and its owner could not start.
+#[tokio::test]
+async fn empty_member_sets_only_its_own_log_aside() {
+    let mut other = Cluster::single().await;
+    other.members[0].kill();
+    let foreign = other.members[0].data_dir.join("member/wal");
+    let mut group = Group::running(3, 3, &[]).await;
+    group.at(2).kill();
+    let own = group.cluster.dir().join("own-log");
+    fs::rename(group.at(2).data_dir.join("member/wal"), &own).unwrap();
+    group.wipe(2);
+
+    let with_log = |log: &Path| format!("--wal-dir={}", log.display());
+    group.at(2).add_flags(&[&with_log(&foreign)]);
+    group.start(2..3);
+    let log = group.at(2).ready().await.unwrap_err();
+    assert!(
+        log.contains("is no part of this member's raft log"),
+        "{log}"
+    );
+    other.members[0].restart().await;
+
+    group.at(2).add_flags(&[&with_log(&own)]);
+    group.start(2..3);
+    group.check(3).await;
 }
 
 #[tokio::test]

@@ -1,13 +1,15 @@
 //! Each file of a member is damaged, removed, swapped or put back in time, or is copied while the
 //! member runs. The member then has all confirmed data, or refuses with a remedy that works.
 
+mod foreign;
+mod outdated;
+mod state_file;
+
 use std::{
     collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
 };
-
-use quorate_core::offline::etcd_files::status;
 
 use crate::common::{
     Clients, Cluster, Member,
@@ -375,91 +377,5 @@ async fn copy_of_a_running_member_in_any_order_keeps_all_that_it_contains() {
         let contained = ((state + 1) * STEP - 1).max((log + 1) * STEP);
         assert!(values.len() >= contained, "{} keys", values.len());
         assert_eq!(values, first_values(values.len()));
-    }
-}
-
-/// Regression: the log of another member was applied, or emptied.
-#[tokio::test]
-async fn foreign_log_is_not_replaced_by_a_repair() {
-    let (mut cluster, mut other) = tokio::join!(Cluster::single(), Cluster::single());
-    let owner = &mut other.members[0];
-    owner.kill();
-    let before = contents(&owner.data_dir);
-    let member = &mut cluster.members[0];
-    member.kill();
-    remove(&member.data_dir.join(LOG));
-    fs::write(member.data_dir.join("member/damaged"), "a test").unwrap();
-    let flag = format!("--wal-dir={}", owner.data_dir.join(LOG).display());
-    member.add_flags(&[&flag, "--auto-repair"]);
-    member.start();
-    let refusal = outcome(member).await.unwrap_err();
-    assert!(
-        refusal.contains("is no part of this member's raft log"),
-        "{refusal}"
-    );
-    assert!(contents(&owner.data_dir) == before);
-}
-
-/// Runbooks for etcd replace only the two folders that its restore makes.
-#[tokio::test]
-async fn restored_state_and_log_are_accepted_beside_the_old_identity() {
-    let mut cluster = Cluster::single().await;
-    let mut clients = cluster.clients().await;
-    put(&mut clients, "0", value("own", 0)).await;
-    let file = cluster.dir().join("backup.db");
-    step(&cluster, &["snapshot", "save", text(&file)]).await;
-    put(&mut clients, "1", value("own", 1)).await;
-    let member = &mut cluster.members[0];
-    member.kill();
-    save(member, "before");
-    remove(&member.data_dir);
-    make_dir(&["snapshot", "restore", text(&file)], member);
-    save(member, "restored");
-    put_back(member, "before");
-    for folder in ["member/snap", LOG] {
-        Harm::TakeFrom("restored").apply(&member.data_dir, folder);
-    }
-    for _ in 0..2 {
-        member.start();
-        assert_eq!(outcome(member).await, Ok(first_values(1)));
-        member.kill();
-    }
-}
-
-/// Regression: `snapshot status` showed an old revision without a word.
-#[tokio::test]
-async fn state_file_is_read_with_the_log_beside_it_or_with_a_warning() {
-    let mut cluster = Cluster::single().await;
-    let mut clients = cluster.clients().await;
-    let alone = cluster.dir().join("copy.db");
-    let state = cluster.members[0].data_dir.join(STATE);
-    compact_all(&mut clients).await;
-    copy(&state, &alone);
-    let revision = put(&mut clients, "key", "value").await;
-    cluster.members[0].kill();
-    copy(&alone, &state);
-    assert_eq!(status(&state).unwrap().revision, revision);
-    assert!(status(&alone).unwrap().revision < revision);
-
-    let other = Cluster::single().await;
-    let target = format!("--data-dir={}", other.dir().join("restored").display());
-    let backup = other.dir().join("backup.db");
-    step(&other, &["snapshot", "save", text(&backup)]).await;
-    for (file, must_warn) in [(&backup, false), (&state, false), (&alone, true)] {
-        let file = text(file);
-        for command in [
-            &["snapshot", "status", file][..],
-            &["snapshot", "hashkv", file],
-            &["snapshot", "restore", file, "--skip-hash-check", &target],
-            &["diff", "--from-snapshot", file],
-        ] {
-            remove(&other.dir().join("restored"));
-            let printed = step(&other, command).await;
-            assert_eq!(
-                printed.contains("without its raft log"),
-                must_warn,
-                "{printed}"
-            );
-        }
     }
 }

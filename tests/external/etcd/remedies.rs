@@ -495,3 +495,33 @@ async fn both_programs_keep_the_same_grants_when_a_range_is_revoked_first() {
         assert_eq!(grants, expected, "{}", member.name);
     }
 }
+
+/// Regression: the log was applied, and taken from its owner.
+#[tokio::test]
+async fn log_of_another_cluster_is_not_converted() {
+    for release in ETCD_RELEASES {
+        let etcd = etcd(release).await;
+        let mut own = Cluster::start_with(&etcd, 1, &[]).await;
+        let mut other = Cluster::start_with(&etcd, 1, &[]).await;
+        for key in 0..20 {
+            put(&mut other.clients().await, key.to_string(), "").await;
+        }
+        let (member, owner) = (&mut own.members[0], &mut other.members[0]);
+        member.terminate().await;
+        owner.terminate().await;
+        let with_log =
+            |member: &Member| format!("--wal-dir={}", text(&member.data_dir.join("member/wal")));
+
+        member.set_command(ServerCommand::under_test());
+        member.add_flags(&[&with_log(owner)]);
+        let log = refusal(member).await;
+        assert!(
+            log.contains("of another cluster than the database"),
+            "{log}"
+        );
+        member.add_flags(&[&with_log(member)]);
+        member.restart().await;
+        owner.restart().await;
+        assert_eq!((count_keys(member).await, count_keys(owner).await), (0, 20));
+    }
+}

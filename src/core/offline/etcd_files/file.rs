@@ -75,7 +75,7 @@ pub(crate) fn open(path: &Path, check_digest: bool) -> Result<Database<File>, Of
 /// log. It may then lack the writes of the last 31 s before its member ended.
 pub fn is_state_without_log(path: &Path) -> bool {
     let is_state = File::open(path).is_ok_and(|file| is_state_file(&file).unwrap_or(false));
-    is_state && member_of(path).is_none()
+    is_state && matches!(member_of(path), Ok(None))
 }
 
 /// Returns the data directory of which `path` is the state file.
@@ -86,14 +86,18 @@ fn data_dir_of(path: &Path) -> Option<PathBuf> {
 }
 
 /// Opens the stopped member whose state file is at `path`, if its log is there and can be used.
-fn member_of(path: &Path) -> Option<Survivor> {
-    Survivor::open(&DataPaths::of(&data_dir_of(path)?)).ok()
+fn member_of(path: &Path) -> Result<Option<Survivor>, OfflineError> {
+    match data_dir_of(path).map(|root| Survivor::open(&DataPaths::of(&root))) {
+        Some(Ok(member)) => Ok(Some(member)),
+        Some(Err(advice @ OfflineError::RepairedAtStart { .. })) => Err(advice),
+        _ => Ok(None),
+    }
 }
 
 /// Returns a temporary file in etcd's format, with the data of our `member/snap/db` or of a copy of
 /// it. The rest of the log is applied if that is beside the file.
 fn export_state_file(path: &Path) -> Result<File, OfflineError> {
-    let Some(member) = member_of(path) else {
+    let Some(member) = member_of(path)? else {
         // A running member would change the file while it is read.
         let _lock = data_dir_of(path)
             .map(|root| lock_unchanged(&root))

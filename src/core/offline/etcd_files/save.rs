@@ -90,24 +90,32 @@ impl IncomingBackup {
     }
 }
 
-/// Creates or empties a file, unless another command writes to it. The lock keeps two commands from
-/// mixing their bytes.
+/// Creates a file, unless another command writes to one of this name. The lock keeps two commands
+/// from mixing their bytes.
 fn create_locked(path: &Path) -> io::Result<File> {
+    // A leftover is not reused. It may be a link, or be readable by other users.
+    if let Ok(leftover) = File::open(path) {
+        lock(&leftover, path)?;
+        fs::remove_file(path)?;
+    }
     let file = File::options()
         .write(true)
-        .create(true)
-        .truncate(false)
+        .create_new(true)
         .mode(0o600)
         .open(path)?;
+    lock(&file, path)?;
+    Ok(file)
+}
+
+fn lock(file: &File, path: &Path) -> io::Result<()> {
     // Some file systems have no locks. A backup must work there too.
     let is_taken = matches!(file.try_lock(), Err(TryLockError::WouldBlock));
-    if is_taken || !has_name(&file, path) {
+    if is_taken || !has_name(file, path) {
         return Err(io::Error::other(
             "another command saves a snapshot under this name; wait for it, or choose another name",
         ));
     }
-    file.set_len(0)?;
-    Ok(file)
+    Ok(())
 }
 
 /// Returns whether `path` still names the open file. Another command may have renamed it.
@@ -121,7 +129,7 @@ fn has_name(file: &File, path: &Path) -> bool {
 impl Drop for IncomingBackup {
     fn drop(&mut self) {
         if has_name(self.file.get_mut(), &self.temporary) {
-            // If the removal fails, the next attempt reuses the file.
+            // If the removal fails, the next attempt replaces the file.
             let _ = fs::remove_file(&self.temporary);
         }
     }
@@ -139,6 +147,16 @@ mod tests {
         let path = dir.path().join("snapshot.db");
         let _first = IncomingBackup::create(&path, 44).unwrap();
         assert!(IncomingBackup::create(&path, 44).is_err());
+    }
+
+    #[test]
+    fn leftover_of_an_earlier_attempt_is_not_written_to() {
+        let dir = tempfile::tempdir().unwrap();
+        let other = dir.path().join("other");
+        fs::write(&other, "kept").unwrap();
+        std::os::unix::fs::symlink(&other, dir.path().join("snapshot.db.part")).unwrap();
+        IncomingBackup::create(&dir.path().join("snapshot.db"), 44).unwrap();
+        assert_eq!(fs::read(other).unwrap(), b"kept");
     }
 
     #[test]

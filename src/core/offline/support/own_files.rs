@@ -1,11 +1,12 @@
 //! Checks that the log and the state file in a data directory are its own. A start, a recovery and a
 //! salvage share these rules.
 
-use quorate_state::membership::Membership;
+use quorate_state::{apply::decode_applied, membership::Membership};
 use quorate_storage::{
+    backend::IntactCommit,
     data_dir::{
         DataDirError, StoredIdentity,
-        paths::{LogPaths, log_files},
+        paths::{LogPaths, log_files, state_file},
         read_directories,
     },
     wal::LogScan,
@@ -14,8 +15,8 @@ use quorate_storage::{
 use super::data_paths::DataPaths;
 use crate::{offline::error::OfflineError, peer::CLUSTER};
 
-/// Reads the log of a used directory, and changes nothing. Without an identity, any owner is
-/// accepted.
+/// Reads the log of a used directory, and changes nothing. Without an identity, the mark in the
+/// data directory shows whose log it must be, if there is one.
 ///
 /// # Errors
 /// [`DataDirError::LogLost`] if there is no log, and those of [`LogScan::read`].
@@ -27,10 +28,25 @@ pub(crate) fn scan_log(
     if log_files(&paths.directory)?.is_empty() {
         return Err(log_lost(place).into());
     }
-    Ok(LogScan::read(
-        &paths,
-        identity.map(StoredIdentity::log_owner),
-    )?)
+    let scan = LogScan::read(&paths, identity.map(StoredIdentity::log_owner))?;
+    if identity.is_none() {
+        scan.check_owner_by_mark()?;
+    }
+    Ok(scan)
+}
+
+/// Returns the newest intact commit of a damaged state file after which `log` has all entries.
+/// `is_last_unusable` leaves out the last commit, although its pages are linked correctly.
+pub(crate) fn commit_for_repair(
+    place: &DataPaths,
+    log: &LogScan,
+    is_last_unusable: bool,
+) -> Option<IntactCommit> {
+    let is_continued = |commit: &IntactCommit| {
+        decode_applied(commit.applied.as_deref()).is_ok_and(|it| log.continues(it.point()))
+    };
+    let commits = IntactCommit::find(&state_file(&place.data_dir)).into_iter();
+    commits.skip(is_last_unusable.into()).find(is_continued)
 }
 
 /// The error for a used directory whose log is missing or empty.

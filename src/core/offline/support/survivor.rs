@@ -9,7 +9,7 @@ use std::{fs, path::Path, sync::Arc};
 use quorate_raft::{AppliedState, HardState, LogState, LogStore, recovered_state};
 use quorate_state::{apply::read_applied, membership::Membership};
 use quorate_storage::{
-    backend::{Backend, Durable, Lmdb},
+    backend::{Backend, BackendError, Durable, Lmdb, index::check_last_record},
     data_dir::{DataDirError, StoredIdentity, notes, unchanged::ReadOnlyDir},
     wal::SegmentLog,
 };
@@ -17,7 +17,7 @@ use quorate_storage::{
 use super::{
     data_paths::DataPaths,
     disk_space,
-    own_files::{check_origin, log_lost, scan_log},
+    own_files::{check_origin, commit_for_repair, log_lost, scan_log},
     replay::Replay,
 };
 use crate::offline::error::OfflineError;
@@ -49,10 +49,21 @@ impl Survivor {
             }
             .into());
         }
-        let state = dir.open_state()?;
+        let scan = || scan_log(place, Some(dir.identity()));
+        let is_repaired_at_start =
+            || scan().is_ok_and(|log| commit_for_repair(place, &log, false).is_some());
+        let state = match dir.open_state() {
+            Err(DataDirError::Backend(BackendError::DamagedFile { path, detail }))
+                if is_repaired_at_start() =>
+            {
+                return Err(OfflineError::RepairedAtStart { path, detail });
+            }
+            opened => opened?,
+        };
+        check_last_record(state.read()?.as_ref())?;
         let applied = read_applied(state.read()?.as_ref())?;
         check_origin(place, &Membership::load(state.read()?.as_ref())?)?;
-        let log = scan_log(place, Some(dir.identity()))?.open(applied.point())?;
+        let log = scan()?.open(applied.point())?;
         if log.state()?.is_empty() {
             return Err(match applied.index {
                 0 => OfflineError::Nothing {

@@ -2,7 +2,15 @@
 
 use std::{fs::File, num::NonZero, sync::Arc};
 
-use quorate_storage::data_dir::{paths::state_dir, set_aside};
+use quorate_raft::LogFault;
+use quorate_storage::{
+    data_dir::{
+        DataDir,
+        paths::{LogPaths, state_dir},
+        set_aside,
+    },
+    wal::LogScan,
+};
 
 use super::network::participant;
 use crate::{
@@ -67,6 +75,7 @@ pub(crate) async fn enter(
         let config = config.clone();
         run_blocking(move || {
             if unusable.is_some() {
+                refuse_foreign_log(&config, &entry)?;
                 set_aside::set_aside(&config.data_dir, config.wal_dir.as_deref())?;
             }
             new_member(config, id, entry, file)
@@ -80,6 +89,38 @@ pub(crate) async fn enter(
         entered = entering => entered,
         error = ports.serve_newcomer(page, move || called.record_call()) => Err(error),
     }
+}
+
+/// Keeps the log of another member in its place. A directory that has lost its identity can
+/// recognize its own log only by the cluster that it joins.
+fn refuse_foreign_log(config: &ServerConfig, entry: &Entry) -> Result<(), LogFault> {
+    let (
+        Some(wal_dir),
+        Entry::Join {
+            cluster_id, peers, ..
+        },
+    ) = (&config.wal_dir, entry)
+    else {
+        return Ok(());
+    };
+    let paths = LogPaths::new(&config.data_dir, Some(wal_dir));
+    let Ok(log) = LogScan::read(&paths, None) else {
+        return Ok(());
+    };
+    let owner = log.owner();
+    let identity = DataDir::open(&config.data_dir, Some(wal_dir)).and_then(|dir| dir.identity());
+    let is_own = matches!(identity, Ok(Some(identity)) if identity.log_owner() == owner);
+    let is_of_peer = peers.iter().any(|(id, _)| *id == owner.member_id);
+    if is_own || (owner.cluster_id == *cluster_id && !is_of_peer) {
+        return Ok(());
+    }
+    Err(LogFault::Foreign {
+        place: wal_dir.display().to_string(),
+        detail: format!(
+            "it belongs to member {:x} of cluster {:x}",
+            owner.member_id, owner.cluster_id
+        ),
+    })
 }
 
 fn new_member(

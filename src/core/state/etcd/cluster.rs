@@ -112,6 +112,7 @@ pub fn v2_store(members: &Membership) -> Vec<u8> {
 ///
 /// # Errors
 /// [`EtcdFileError::V2Keys`] if the v2 API has keys or users, or the log may add one.
+/// [`EtcdFileError::ForeignLog`] if the log is that of another cluster.
 pub fn read_cluster(
     file: &Database<impl ReadAt>,
     log: &EtcdLog,
@@ -141,18 +142,32 @@ pub fn read_cluster(
     // A restore by etcd 3.7 may leave the members out of the v2 store.
     let v2_has_members = v2.keys().any(|path| path.starts_with("/0/members/"));
     let log_is_whole = log.snapshot.index == 0;
+    let rows = [rows_of(file, MEMBERS)?, rows_of(file, MEMBERS_REMOVED)?].concat();
+    let ids = rows.into_iter().map(|(id, _)| id).collect();
+    // A v2 store is found only beside the log that names its snapshot.
+    if !v2_has_members && !shares_a_member(log, &ids) {
+        return Err(EtcdFileError::ForeignLog(log.member_id));
+    }
     if uses_v2_store && (log_is_whole || v2_has_members) {
-        let ids = [rows_of(file, MEMBERS)?, rows_of(file, MEMBERS_REMOVED)?]
-            .concat()
-            .into_iter()
-            .map(|(id, _)| id)
-            .collect();
         members_of_v2_store(&v2, log, &ids, &mut members).ok_or(EtcdFileError::V2Store)?;
     } else {
         members_of_database(file, &mut members)?;
     }
     members.set_downgrade(downgrade, unused);
     Ok(members)
+}
+
+/// Whether the log and a database with these members can be of one cluster. A new member may not
+/// have applied its own addition yet, but has then applied that of others.
+fn shares_a_member(log: &EtcdLog, ids: &BTreeSet<Vec<u8>>) -> bool {
+    let is_known = |id: u64| ids.contains(format!("{id:x}").as_bytes());
+    let mut changes = log
+        .replayed
+        .iter()
+        .chain(&log.entries)
+        .filter(|entry| entry.kind != EtcdEntry::REQUEST)
+        .filter_map(|entry| MemberChange::from_etcd(entry.data.clone()));
+    ids.is_empty() || is_known(log.member_id) || changes.any(|it| is_known(it.member().id))
 }
 
 /// Adds the present and the removed members that the database lists.

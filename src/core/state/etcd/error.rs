@@ -31,6 +31,11 @@ pub enum EtcdFileError {
          import another one"
     )]
     V2Store,
+    #[error(
+        "the write-ahead log belongs to member {0:x} of another cluster than the database; nothing \
+         was changed. Name this member's own log (--wal-dir, or --from-wal-dir for `migrate import`)"
+    )]
+    ForeignLog(u64),
     #[error("the converted data has the hash {found}, but etcd's has {expected}; check the disk")]
     OtherHash { found: u32, expected: u32 },
     #[error("revision {asked} is above the last one, {current}")]

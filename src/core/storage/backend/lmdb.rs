@@ -51,7 +51,7 @@ use super::{
     pages::page_error,
     table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE, meta},
 };
-use crate::revision::Revision;
+use crate::{data_dir::private_file, revision::Revision};
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
 const MAP_BYTES: usize = 1 << 40;
@@ -262,10 +262,14 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
 impl Lmdb {
     /// Writes a synced copy without unused pages to a new file.
     pub fn copy_compacted(&self, target: &Path) -> Result<()> {
-        let copy = self
-            .environment
+        let created = private_file().create_new(true).open(target);
+        let mut copy = created.map_err(|source| BackendError::Io {
+            path: target.display().to_string(),
+            source,
+        })?;
+        self.environment
             .env
-            .copy_to_path(target, heed::CompactionOption::Enabled)
+            .copy_to_file(&mut copy, heed::CompactionOption::Enabled)
             .map_err(fault(&self.environment.file.place, "copy"))?;
         sync(&copy, target)
     }

@@ -111,6 +111,23 @@ impl LogScan {
         self.files.owner
     }
 
+    /// Checks that the mark in the data directory, if it has one, was written for this log.
+    ///
+    /// # Errors
+    /// [`LogFault::Foreign`] if it was not, or is damaged. [`LogFault::Io`] if it cannot be read.
+    pub fn check_owner_by_mark(&self) -> Result<(), LogFault> {
+        let LogFiles { paths, owner, .. } = &self.files;
+        let path = paths.synced_mark();
+        let has_mark = path.metadata().is_ok_and(|found| found.len() > 0);
+        if has_mark && Mark::read(&path, owner.log_id)? == Mark::default() {
+            return Err(LogFault::Foreign {
+                place: paths.directory.display().to_string(),
+                detail: format!("{} was written for another log", path.display()),
+            });
+        }
+        Ok(())
+    }
+
     /// The state of the log after its last intact record.
     pub fn state(&self) -> LogState {
         self.records.last.state
@@ -124,6 +141,13 @@ impl LogScan {
     /// Whether the log has all entries after a state that ends at `applied`.
     pub fn continues(&self, applied: LogPoint) -> bool {
         self.check_end().is_ok() && self.records.last.continues(applied)
+    }
+
+    /// The index of the last entry that [`Self::salvage`] would return for an empty state.
+    pub fn last_from_beginning(&self) -> u64 {
+        let mut extents = self.records.earlier.iter().chain([&self.records.last]);
+        let whole = extents.rfind(|extent| extent.continues(LogPoint::default()));
+        whole.map_or(0, |extent| extent.state.last.index)
     }
 
     /// Opens the log for reading, beside a state that ends at `applied`. The start of the log moves

@@ -1,7 +1,7 @@
 //! Checks that the trees are complete and in order, and that their summaries are true.
 
 use super::{
-    super::{DurableRead, Result, Table},
+    super::{BackendError, DurableRead, Result, Table, table::meta},
     entry::{Summary, Tree},
     node::{HEADER_ID, damaged},
     read::{Node, header, root},
@@ -32,6 +32,28 @@ pub(crate) fn check_header(disk: &dyn DurableRead) -> Result<()> {
         last_record.is_none_or(|(_, tombstone)| tombstone)
     };
     if !is_sound {
+        return Err(damaged(HEADER_ID));
+    }
+    Ok(())
+}
+
+/// Checks that the stored revision and the index are as new as the last record.
+///
+/// Each flush writes all three. If a disk loses the write of a page, the page has valid rows from an
+/// earlier commit, which no checksum reveals.
+///
+/// # Errors
+/// [`BackendError::Damaged`] with the row that is too old.
+pub fn check_last_record(disk: &dyn DurableRead) -> Result<()> {
+    let last = disk.last(Table::Record)?;
+    let Some((last, is_tombstone)) = last.and_then(|(key, _)| Revision::from_record_key(key))
+    else {
+        return Ok(());
+    };
+    if meta::revision(disk, meta::CURRENT_REVISION)? < Some(last.main) {
+        return Err(BackendError::damaged(Table::Meta, meta::CURRENT_REVISION));
+    }
+    if !is_tombstone && Summary::of_tree(disk, Tree::Current)?.newest < last.main {
         return Err(damaged(HEADER_ID));
     }
     Ok(())

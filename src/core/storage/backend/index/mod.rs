@@ -43,7 +43,7 @@ mod write;
 
 pub use all_versions::AllVersions;
 pub(super) use check::check_header;
-pub use check::{check_all, check_from};
+pub use check::{check_all, check_from, check_last_record};
 pub use entry::{Entry, Summary, Tree, Version};
 pub use read::{Cursor, Item, Subtree, Visit, current_entry, newest_revision};
 pub use rebuild::{VersionList, replace_trees};

@@ -30,14 +30,20 @@ pub(crate) fn check_all(path: &Path) -> Result<()> {
     check_path(path, u64::MAX, u64::MAX)
 }
 
-/// Whether a file begins as an LMDB file.
+/// Whether either of a file's first two pages is a meta page of LMDB.
 pub fn is_state_file(file: &File) -> io::Result<bool> {
-    let mut head = [0; PAGE_HEAD + 4];
-    if file.metadata()?.len() < head.len() as u64 {
-        return Ok(false);
+    let length = file.metadata()?.len();
+    for start in [0, rustix::param::page_size()] {
+        let mut magic = [0; 4];
+        let at = (start + PAGE_HEAD) as u64;
+        if at + magic.len() as u64 <= length {
+            file.read_exact_at(&mut magic, at)?;
+        }
+        if number(&magic) == u64::from(MAGIC) {
+            return Ok(true);
+        }
     }
-    file.read_exact_at(&mut head, 0)?;
-    Ok(number(&head[PAGE_HEAD..]) == u64::from(MAGIC))
+    Ok(false)
 }
 
 fn check_path(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64) -> Result<()> {
@@ -126,6 +132,12 @@ fn check_commit(
     walk.tree(&head.free, "tree of free pages", &mut |row| {
         free_pages(row, &mut free)
     })?;
+    // LMDB would extend the file to the counted size. It leaves only free pages unwritten.
+    if pages.saturating_sub(held) > free.len() {
+        return damage(format!(
+            "its meta page counts {pages} pages, but it has {held}"
+        ));
+    }
     free.into_iter().try_for_each(|page| walk.take(page))?;
     Ok(applied)
 }
