@@ -97,7 +97,7 @@ fn prune_keeps_each_kept_moment_even_if_its_listing_misses_objects() {
                 .copied()
                 .filter(|_| seed % 2 == 0 || random.random_ratio(19, 20)),
         );
-        let unneeded: Vec<_> = listed.unneeded(cutoff).copied().collect();
+        let unneeded: Vec<_> = listed.unneeded(|_| cutoff).copied().collect();
         let before = catalog(objects.clone());
         let after = catalog(
             objects
@@ -136,10 +136,8 @@ fn prune_keeps_the_last_moment_of_each_history_that_no_other_continues() {
         let mut random = StdRng::seed_from_u64(seed);
         let objects = random_backup(&mut random);
         let before = catalog(objects.clone());
-        let unneeded: Vec<_> = before
-            .unneeded(random.random_range(50..1000))
-            .copied()
-            .collect();
+        let cutoff = random.random_range(50..1000);
+        let unneeded: Vec<_> = before.unneeded(|_| cutoff).copied().collect();
         let after = catalog(
             objects
                 .into_iter()
@@ -246,7 +244,7 @@ fn history_is_continued_only_by_one_that_followed_the_same_cluster_at_the_same_t
     let catalog = catalog([first.clone(), beside, vec![later]].concat());
     assert_eq!(
         catalog
-            .unneeded(100)
+            .unneeded(|_| 100)
             .filter(|object| object.run.history == 1)
             .count(),
         first.len()
@@ -475,7 +473,7 @@ fn prune_keeps_the_last_moment_that_is_ahead_of_the_newest_snapshot() {
     objects.push(run(ahead, &[(9, 1000)])[1]);
 
     let before = catalog(objects.clone());
-    objects.retain(|object| !before.unneeded(1_000_000).any(|gone| gone == object));
+    objects.retain(|object| !before.unneeded(|_| 1_000_000).any(|gone| gone == object));
     let after = catalog(objects);
     let goal = after.goal(Moment::Newest).unwrap();
     assert_eq!(goal.revision, 9);
@@ -549,7 +547,7 @@ fn prune_keeps_a_run_whose_end_no_other_run_has_seen() {
         let catalog = catalog([objects, second.clone()].concat());
         let deleted = |id| {
             catalog
-                .unneeded(30_000)
+                .unneeded(|_| 30_000)
                 .filter(|object| object.run.id == id)
                 .count()
         };
@@ -618,7 +616,7 @@ fn dead_end_with_the_moments_before_a_fork_is_released_only_after_their_prune() 
     };
     let before = catalog(objects.clone());
     assert!(!can_release(&before));
-    let unneeded: Vec<_> = before.unneeded(30_000).copied().collect();
+    let unneeded: Vec<_> = before.unneeded(|_| 30_000).copied().collect();
     assert!(can_release(&catalog(
         objects
             .into_iter()
@@ -641,51 +639,61 @@ fn segments_that_appear_during_a_listing_leave_no_hole() {
 #[test]
 fn age_of_a_moment_is_the_time_that_was_recorded_since() {
     const MONTH: Millis = 30 * 86_400_000;
-    let segment = |(began, ended)| Object {
-        began,
-        ended,
-        ..Object::default()
+    let run = |id, history, times: &[(Millis, Millis)]| -> Vec<_> {
+        let segment = |(&(began, ended), number)| Object {
+            run: Run {
+                id,
+                history,
+                ..Run::default()
+            },
+            number,
+            began,
+            ended,
+            ..Object::default()
+        };
+        times.iter().zip(0..).map(segment).collect()
     };
-    let start = |times: &[(Millis, Millis)], keep| {
-        catalog(times.iter().copied().map(segment)).start_of_last(keep, 0)
+    // The last object is that of the process that prunes.
+    let starts = |objects: &[Object], keep| {
+        catalog(objects.to_vec()).start_of_last(keep, objects.last().unwrap())
     };
+    let first = History::id_after(None, 0);
+    let start = |times: &[(Millis, Millis)], keep| starts(&run(1, first, times), keep)(first);
     let steady = [(0, 10_000), (10_000, 20_000), (21_000, 30_000)];
     assert_eq!(start(&steady, 15_000), 15_000);
-    assert_eq!(
-        start(&[steady, steady].concat(), 15_000),
-        15_000,
-        "two processes"
-    );
     assert_eq!(start(&steady, 31_000), Millis::MIN);
     let jumped = [&steady[..], &[(MONTH, MONTH + 10_000)]].concat();
     assert_eq!(start(&jumped, 15_000), 25_000);
     let jumped_within_segment = [&steady[..], &[(30_000, MONTH)]].concat();
     assert_eq!(start(&jumped_within_segment, 60_000), 10_000);
+    let beside_a_wrong_clock = [run(2, first, &jumped), run(1, first, &steady)].concat();
+    assert_eq!(starts(&beside_a_wrong_clock, 15_000)(first), 15_000);
 
-    // The clock was set back, which began this history, and is right again.
-    let mut earlier = segment((MONTH - 60_000, MONTH - 20_000));
-    earlier.run.history = 1;
-    let own = [(0, 10_000), (MONTH, MONTH + 1_000)].map(segment);
-    let both = catalog(own.into_iter().chain([earlier]));
-    assert_eq!(both.start_of_last(15_000, 0), Millis::MIN);
+    // The clock was set back, which began a second history.
+    let second = History::id_after(Some(first), 0);
+    let both = [run(1, first, &jumped), run(2, second, &steady)].concat();
+    let of_both = |keep| [first, second].map(starts(&both, keep));
+    assert_eq!(of_both(15_000), [Millis::MAX, 15_000]);
+    assert_eq!(of_both(35_000), [MONTH + 5_000, Millis::MIN]);
 }
 
 /// Regression: after the clock was set back, `--history newest` took the history that had ended.
 #[test]
-fn history_succeeds_an_earlier_one_unless_its_cluster_was_restored() {
-    let history = |id, last| {
-        let mut object = Object {
-            last,
-            ..Object::default()
-        };
-        object.run.history = id;
-        History::of(&object)
+fn newest_history_is_the_last_that_began_unless_the_times_disagree() {
+    const NOW: Millis = 1_000_000;
+    let first = History::id_after(None, u64::MAX);
+    let second = History::id_after(Some(first), 0);
+    let newest = |ends: [Millis; 2]| {
+        let histories = [(first, ends[0]), (second, ends[1])].map(|(id, ended)| History {
+            id,
+            times: [ended; 2],
+            ..History::of(&Object::default())
+        });
+        History::newest(&histories, NOW).map(|newest| newest.id)
     };
-    let first = history(History::id_after(None, u64::MAX), 10);
-    let next_id = History::id_after(Some(first.id), 0);
-    assert!(history(next_id, 10).succeeds(&first));
-    assert!(!history(next_id, 9).succeeds(&first));
-    assert!(!first.succeeds(&history(next_id, 9)));
+    assert_eq!(newest([10, 20]), Some(second));
+    assert_eq!(newest([100 * NOW, 20]), Some(second));
+    assert_eq!(newest([20, 10]), None);
 }
 
 /// Regression: two processes that had begun at once each ended with a snapshot, whose segments were

@@ -251,6 +251,10 @@ async fn mistyped_places_and_variables_are_refused_without_their_secrets() {
         "AccountName=backups;AccountKey=TOKEN",
         "az://TOKEN@backups.example/db",
         "s3://backups/empty//folder",
+        "s3://key:TOKEN/backups",
+        "az://backups/db&sig=TOKEN",
+        "az://AccountName=backups;AccountKey=TOKEN",
+        "key:TOKEN@backups/db",
     ];
     let mut commands = Vec::from(places.map(|place| (list(place), "is not a place for backups")));
     for (place, variable, value) in [

@@ -541,4 +541,21 @@ async fn owner_of_a_claim_is_not_deleted_behind_an_unreadable_object() {
         let keys = all_keys(&mut clients).await;
         assert!(code == 7 && keys.len() == 4, "{printed}");
     }
+
+    // An encrypted claim may have an owner outside of its namespace.
+    txn(&mut clients, [top, set].map(delete_op)).await.unwrap();
+    put(&mut clients, claim, "k8s:enc:aescbc:v1:key:any").await;
+    let tenant = "/registry/shops.example/tenants/first";
+    put(&mut clients, tenant, object("tenant", None)).await;
+    let args = [
+        "--prefix=/registry/",
+        "--into-cluster",
+        "--delete-added",
+        &moment,
+    ];
+    let (code, printed) = undo(&backup, &cluster, &args).await;
+    assert!(
+        code == 7 && all_keys(&mut clients).await.contains_key(tenant),
+        "{printed}"
+    );
 }

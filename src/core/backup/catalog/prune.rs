@@ -13,7 +13,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use super::{listing::Catalog, plan::Goal};
 use crate::{
     error::Result,
-    names::{Millis, Object, Run, UNRECORDED_MILLIS_MAX},
+    names::{Millis, Object, Run, UNRECORDED_MILLIS_MAX, ordinal},
     store::Store,
 };
 
@@ -38,9 +38,10 @@ impl Cutoffs {
 }
 
 impl Store {
-    /// Keeps all moments from `cutoff` on, and the last moment of each history that no other one
-    /// continues. Returns the number of deleted objects.
-    pub async fn prune(&self, catalog: &Catalog, cutoff: Millis) -> Result<usize> {
+    /// Keeps all moments from the `cutoff` of their history on, and the last moment of each history
+    /// that no other one continues.
+    /// Returns the number of deleted objects.
+    pub async fn prune(&self, catalog: &Catalog, cutoff: impl Fn(u64) -> Millis) -> Result<usize> {
         self.delete_all(catalog.unneeded(cutoff)).await
     }
 
@@ -86,51 +87,80 @@ impl Store {
 }
 
 impl Catalog {
-    /// Returns the time after which the segments of a history cover `keep` milliseconds, or
-    /// [`Millis::MIN`] if they cover less.
+    /// Returns for the id of a history the time before which its moments are older than `keep`
+    /// milliseconds. `newest` is the last segment of this process.
     ///
-    /// A jump of the clock ends a connection, so no segment covers it. Unlike the clock, this time
-    /// therefore never makes a moment seem older than it is. Other histories do not count, because
-    /// their clock may have been ahead of this one's.
-    pub(crate) fn start_of_last(&self, keep: Millis, history: u64) -> Millis {
-        let mut segments: Vec<_> = self.segments.iter().collect();
-        segments.retain(|segment| segment.run.history == history);
-        segments.sort_unstable_by_key(|segment| Reverse(segment.ended));
+    /// Their age is the time that its chain and the histories between have recorded since. A jump of
+    /// the clock ends a connection, so no segment covers it. Unlike the clock, this time therefore
+    /// never makes a moment seem older than it is.
+    pub(crate) fn start_of_last(
+        &self,
+        keep: Millis,
+        newest: &Object,
+    ) -> impl Fn(u64) -> Millis + use<> {
         let mut left = keep;
+        let own_start = self.go_back(Some(newest), &mut left);
+        let mut earlier = self.histories();
+        earlier.retain(|history| ordinal(history.id) < ordinal(newest.run.history));
+        earlier.sort_unstable_by_key(|history| Reverse(history.id));
+
+        let mut starts = HashMap::new();
+        // Histories with the same ordinal were recorded at the same time.
+        for parallel in earlier.chunk_by(|one, other| ordinal(one.id) == ordinal(other.id)) {
+            let left_before = left;
+            for history in parallel {
+                let segments = self
+                    .segments
+                    .iter()
+                    .filter(|it| it.run.history == history.id);
+                let last = segments.max_by_key(|segment| segment.ended);
+                left = left_before;
+                starts.insert(history.id, self.go_back(last, &mut left));
+            }
+        }
+        move |history| starts.get(&history).copied().unwrap_or(own_start)
+    }
+
+    /// Subtracts from `left` the time that `last` and the segments before it cover. Returns the time
+    /// at which nothing is left, or [`Millis::MIN`] if they cover less.
+    fn go_back(&self, last: Option<&Object>, left: &mut Millis) -> Millis {
+        if *left == 0 {
+            return Millis::MAX;
+        }
         let mut reached = Millis::MAX;
-        for segment in segments {
+        for segment in self.backwards(last) {
             let follows_pause = reached - segment.ended > UNRECORDED_MILLIS_MAX;
             if follows_pause {
                 reached = segment.ended;
             }
             let began = segment.began.max(segment.ended - SEGMENT_MILLIS_MAX);
-            let covered = (reached - began).max(0);
-            if covered >= left {
-                return reached - left;
-            }
-            left -= covered;
+            let covered = (reached - began).clamp(0, *left);
+            *left -= covered;
             reached -= covered;
+            if *left == 0 {
+                return reached;
+            }
         }
         Millis::MIN
     }
 
     /// Lowers the cutoff for each history to its newest snapshot, or to that of the history that
     /// continues it. A history without any snapshot has no cutoff.
-    fn cutoffs(&self, cutoff: Millis) -> Cutoffs {
+    fn cutoffs(&self, cutoff: impl Fn(u64) -> Millis) -> Cutoffs {
         let histories = self.histories();
         let mut cutoffs = HashMap::new();
         for history in &histories {
             let keeper_id = history.continued_by.unwrap_or(history.id);
             let keeper = histories.iter().find(|other| other.id == keeper_id);
             if let Some(snapshot_time) = keeper.and_then(|keeper| keeper.snapshot_time) {
-                cutoffs.insert(history.id, cutoff.min(snapshot_time));
+                cutoffs.insert(history.id, cutoff(keeper_id).min(snapshot_time));
             }
         }
         Cutoffs(cutoffs)
     }
 
     /// Returns the objects that [`Store::prune`] deletes.
-    pub(crate) fn unneeded(&self, cutoff: Millis) -> impl Iterator<Item = &Object> {
+    pub(crate) fn unneeded(&self, cutoff: impl Fn(u64) -> Millis) -> impl Iterator<Item = &Object> {
         let runs: HashMap<u64, Run> = self
             .objects()
             .map(|object| (object.run.id, object.run))

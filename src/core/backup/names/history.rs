@@ -2,10 +2,15 @@
 
 use std::fmt;
 
-use super::object::{Millis, Object, format_time};
+use super::object::{CLOCK_SKEW_MILLIS_MAX, Millis, Object, format_time};
 
 /// The bits of an id below its ordinal.
 const DIGEST_BITS: u32 = 48;
+
+/// Returns the place of a history in the order in which they were begun, given its id.
+pub(crate) fn ordinal(id: u64) -> u16 {
+    (id >> DIGEST_BITS) as u16
+}
 
 /// What the names of its objects reveal about a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,16 +34,18 @@ pub struct History {
 impl History {
     /// Returns the id of a history that follows the one with the highest id so far.
     pub(crate) fn id_after(highest: Option<u64>, digest: u64) -> u64 {
-        let ordinal = ((highest.unwrap_or(0) >> DIGEST_BITS) as u16).saturating_add(1);
-        u64::from(ordinal) << DIGEST_BITS | digest >> (u64::BITS - DIGEST_BITS)
+        let next = highest.map_or(0, ordinal).saturating_add(1);
+        u64::from(next) << DIGEST_BITS | digest >> (u64::BITS - DIGEST_BITS)
     }
 
-    /// Whether this history was begun after `other`, and its cluster has got at least as far. It is
-    /// then the newer one, whatever their times say.
-    pub(crate) fn succeeds(&self, other: &Self) -> bool {
-        self.id >> DIGEST_BITS > other.id >> DIGEST_BITS
-            && self.cluster == other.cluster
-            && self.revisions[1] >= other.revisions[1]
+    /// Returns the history that was begun last. `None` if another one seems to end later: either
+    /// that was continued afterwards, or a clock was behind. Times in the future do not count.
+    pub(crate) fn newest(all: &[Self], now: Millis) -> Option<&Self> {
+        let newest = all.iter().max_by_key(|it| (ordinal(it.id), it.times[1]))?;
+        let ends_later = |other: &Self| {
+            other.times[1] > newest.times[1] && other.times[1] <= now + CLOCK_SKEW_MILLIS_MAX
+        };
+        (!all.iter().any(ends_later)).then_some(newest)
     }
 
     /// Begins the summary with the ids of any of its objects.

@@ -116,11 +116,6 @@ impl Metrics {
         self.log(text);
     }
 
-    /// The id of the history that is being recorded, or 0.
-    pub(super) fn history(&self) -> u64 {
-        self.state.lock().history
-    }
-
     /// Notes which history is recorded. The snapshots of others are of no use for new moments.
     pub(super) fn set_history(&self, history: u64) {
         let mut state = self.state.lock();

@@ -166,8 +166,12 @@ async fn check_and_prune(store: &Store, keep: Duration, metrics: &Metrics) -> Re
     }
     metrics.set_ended_histories(catalog.distinct_histories().len().saturating_sub(1));
     let keep = keep.as_millis() as i64;
-    let cutoff = catalog
-        .start_of_last(keep, metrics.history())
-        .min(now() - keep);
-    store.prune(&catalog, cutoff).await
+    let Some(newest) = segment.as_ref().or(catalog.newest_segments(now()).next()) else {
+        return Ok(0);
+    };
+    let start = catalog.start_of_last(keep, newest);
+    let by_clock = now() - keep;
+    store
+        .prune(&catalog, |history| start(history).min(by_clock))
+        .await
 }

@@ -118,13 +118,9 @@ impl<'a> Backup<'a> {
             HistoryChoice::Id(id) => return Err(Error::NoHistory(id)),
             HistoryChoice::Newest => {
                 let all = self.catalog.distinct_histories();
-                let mut last = all.clone();
-                last.retain(|history| !all.iter().any(|other| other.succeeds(history)));
-                let newest = *last.last().ok_or_else(|| self.nothing_complete())?;
-                if last.len() > 1 && newest.times[1] > now() + CLOCK_SKEW_MILLIS_MAX {
-                    self.choose_only_history()?.id
-                } else {
-                    newest.id
+                match History::newest(&all, now()) {
+                    Some(newest) => newest.id,
+                    None => self.choose_only_history()?.id,
                 }
             }
         };

@@ -76,12 +76,19 @@ impl Store {
         }
         let (scheme, rest) = url.split_at(url.find("://").map_or(0, |at| at + 3));
         let host_at = rest.rfind('@').map_or(0, |at| at + 1);
-        let query_at = rest.find(['?', '#']).unwrap_or(rest.len());
+        let query_at = rest.find(['?', '#', '&']).unwrap_or(rest.len());
         let user = if host_at > 0 { "***@" } else { "" };
         let query = if query_at < rest.len() { "?***" } else { "" };
         // A query may have an `@`, and a password may have a `?`. Nothing is shown then.
         let public = rest.get(host_at..query_at).unwrap_or_default();
-        format!("{scheme}{user}{public}{query}")
+        // What looks like a port may be a password without its `@`.
+        match public
+            .split_once(':')
+            .filter(|(host, _)| !host.contains('/'))
+        {
+            Some((host, _)) => format!("{scheme}{user}{host}:***"),
+            None => format!("{scheme}{user}{public}{query}"),
+        }
     }
 
     /// Prepares the client, with the credentials in the environment. With `create`, a local folder
@@ -294,13 +301,21 @@ const AZURE_DOMAINS: [&str; 2] = [".core.windows.net", ".fabric.microsoft.com"];
 
 /// Parses the URL of a store. `None` if `place` is a local path.
 fn parse_url(place: &str) -> Result<Option<Url>> {
+    let has_query = place.contains(['?', '&']) && place.contains('=');
+    if has_query || is_connection_string(place) {
+        return Err(bad_url(place));
+    }
     if !Store::is_url(place) {
-        let scheme = place.split_once("//").map_or("", |(scheme, _)| scheme);
-        let has_query = place.contains('?') && place.contains('=');
-        if cloud::SCHEMES.contains(&scheme) || has_query || is_connection_string(place) {
-            return Err(bad_url(place));
-        }
-        return Ok(None);
+        let (first, rest) = place.split_once('/').unwrap_or((place, ""));
+        let lacks_colon = cloud::SCHEMES.contains(&first) && rest.starts_with('/');
+        let has_password = first
+            .rsplit_once('@')
+            .is_some_and(|(user, _)| user.contains(':'));
+        return if lacks_colon || has_password {
+            Err(bad_url(place))
+        } else {
+            Ok(None)
+        };
     }
     let url = Url::parse(place).map_err(|_| bad_url(place))?;
     let names_store = if url.scheme() == "file" {
@@ -327,7 +342,7 @@ fn parse_url(place: &str) -> Result<Option<Url>> {
 }
 
 fn is_connection_string(text: &str) -> bool {
-    text.contains(';') && text.contains('=')
+    text.contains("AccountKey=") || text.contains("SharedAccessSignature=")
 }
 
 fn bad_url(place: &str) -> Error {

@@ -243,7 +243,8 @@ impl<'a> Comparison<'a> {
         {
             self.client.warn(&format!(
                 "Warning: {} is left out, because it is an object of Kubernetes in a format that \
-                 this version cannot read",
+                 this version cannot read; if it is the key of another program, give the real \
+                 --kubernetes-prefix",
                 quote(key)
             ));
             self.plan.left_out_objects += 1;

@@ -44,9 +44,12 @@ impl Hazards<'_> {
         let (mut claims, opaque_claims) = self
             .read_objects(&Selection::Prefix(self.folder("persistentvolumeclaims/")))
             .await?;
-        // The owners of an opaque claim are unknown, so any likely owner in its namespace counts.
+        let namespaces = self.read_namespaces().await?;
+        // The owners of an opaque claim are unknown, so any likely owner counts.
         for claim in &opaque_claims {
-            if let Some(owner) = deleted.iter().find(|key| may_own(key, claim)) {
+            let may_own_it =
+                |key: &&&Bytes| namespaces.may_refer_to(claim, key) && objects::may_own_others(key);
+            if let Some(owner) = deleted.iter().find(may_own_it) {
                 return Err(volume_at_risk(claim, owner, rerun));
             }
         }
@@ -54,7 +57,8 @@ impl Hazards<'_> {
         if claims.is_empty() {
             return Ok(());
         }
-        self.check_owners(&claims, &deleted, rerun).await
+        self.check_owners(&claims, &deleted, &namespaces, rerun)
+            .await
     }
 
     /// Follows the owners of each claim upwards, and fails at one that is deleted.
@@ -62,6 +66,7 @@ impl Hazards<'_> {
         &self,
         claims: &[Owned],
         deleted: &HashSet<&Bytes>,
+        namespaces: &Namespaces,
         rerun: &str,
     ) -> Result<()> {
         // A prefix may have an owner without the objects between it and the claim.
@@ -73,18 +78,16 @@ impl Hazards<'_> {
         };
         let (present, unreadable) = self.read_objects(scope).await?;
         let by_uid: HashMap<_, _> = present.iter().map(|object| (&object.uid, object)).collect();
-        let readable: HashSet<_> = present.iter().map(|object| &object.key).collect();
-        let opaque = deleted
-            .iter()
-            .copied()
-            .find(|key| !readable.contains(key) && objects::may_own_others(key));
+        let unreadable: HashSet<_> = unreadable.into_iter().collect();
 
         for claim in claims.iter().filter(|claim| scope.contains(&claim.key)) {
-            // Behind an owner that cannot be read, any likely owner in the namespace counts.
-            let may_own_it = |key: &&Bytes| may_own(key, &claim.key);
-            let has_hidden_owners = unreadable.iter().any(|key| may_own_it(&key));
-            let hidden = deleted.iter().copied().find(may_own_it);
-            let hidden = hidden.filter(|_| has_hidden_owners);
+            // An owner that is not found may be an unreadable object, or be owned through one.
+            let is_near = |key: &Bytes| namespaces.may_refer_to(&claim.key, key);
+            let has_hidden_owners = unreadable.iter().any(is_near);
+            let hidden = deleted.iter().copied().find(|key| {
+                let may_own = unreadable.contains(*key) || objects::may_own_others(key);
+                has_hidden_owners && is_near(key) && may_own
+            });
 
             let mut owners: Vec<_> = claim.owner_uids.iter().collect();
             let mut visited = HashSet::new();
@@ -99,8 +102,7 @@ impl Hazards<'_> {
                         }
                         None
                     }
-                    // An owner that is not found may be an opaque object.
-                    None => opaque.or(hidden),
+                    None => hidden,
                 };
                 if let Some(owner) = deleted_owner {
                     return Err(volume_at_risk(&claim.key, owner, rerun));
@@ -158,6 +160,17 @@ impl Hazards<'_> {
         Ok(taken.len() as u64)
     }
 
+    async fn read_namespaces(&self) -> Result<Namespaces> {
+        let folder = self.folder("namespaces/");
+        let (readable, opaque) = self
+            .read_objects(&Selection::Prefix(folder.clone()))
+            .await?;
+        let keys = readable.into_iter().map(|it| it.key).chain(opaque);
+        Ok(Namespaces(
+            keys.map(|key| key.slice(folder.len()..)).collect(),
+        ))
+    }
+
     /// Reads the selected objects. Returns the readable ones with their owners, and the keys of the
     /// opaque ones.
     async fn read_objects(&self, selection: &Selection) -> Result<(Vec<Owned>, Vec<Bytes>)> {
@@ -202,7 +215,15 @@ fn volume_at_risk(claim: &[u8], owner: &[u8], rerun: &str) -> Error {
     Error::refused(text, hint)
 }
 
-/// Whether the key of an object suggests that it could own a claim.
-fn may_own(key: &[u8], claim: &[u8]) -> bool {
-    objects::namespace_of(key) == objects::namespace_of(claim) && objects::may_own_others(key)
+/// The names of the present namespaces.
+struct Namespaces(HashSet<Bytes>);
+
+impl Namespaces {
+    /// Whether the key of `owner` is that of an object in the claim's namespace, or outside of all
+    /// namespaces. A namespace itself does not count.
+    fn may_refer_to(&self, claim: &[u8], owner: &[u8]) -> bool {
+        let folder = objects::namespace_of(owner);
+        let is_outside = !self.0.contains(folder) && folder != b"namespaces";
+        folder == objects::namespace_of(claim) || is_outside
+    }
 }
