@@ -9,6 +9,10 @@ use std::{
 use quorate_proto::etcdserverpb::{
     AlarmRequest, AlarmType, LeaseGrantRequest, alarm_request::AlarmAction,
 };
+use quorate_storage::{
+    backend::{Batch, Durable, Table},
+    data_dir::DataDir,
+};
 
 use super::{corruption::corrupt_value, data_dir::on_etcds_files};
 use crate::common::{
@@ -69,6 +73,15 @@ async fn revision(member: &Member) -> i64 {
 
 async fn damage(member: &mut Member) {
     member.terminate().await;
+    // A start would otherwise repair the file from the commit before the last one.
+    let dir = DataDir::open(&member.data_dir, None).unwrap();
+    let state = dir.open_state().unwrap();
+    let mut change_nothing = |batch: &mut dyn Batch| {
+        batch.put(Table::Meta, b"test", b"")?;
+        batch.delete(Table::Meta, b"test").map(drop)
+    };
+    state.commit(&mut change_nothing).unwrap();
+    drop((state, dir));
     falsify(&member.data_dir.join(DATABASE), VALUE, WRONG_VALUE);
 }
 

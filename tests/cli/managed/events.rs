@@ -7,6 +7,7 @@ use tokio::process::Command;
 
 use super::group::Group;
 use crate::common::{
+    LONG_ELECTION_TIMEOUT,
     backup::Backup,
     command::{etcdctl, output, quorate, stdout},
     wait_for,
@@ -81,6 +82,27 @@ async fn member_with_an_older_copy_of_its_directory_serves_again() {
     group.wipe(2);
     fs::rename(copy, root).unwrap();
     group.start(2..3);
+    group.check(3).await;
+}
+
+/// Regression: after a restart, it voted with the log that lacks confirmed writes.
+#[tokio::test]
+async fn member_with_an_older_copy_is_marked_until_it_is_added_again() {
+    let mut group = Group::running(3, 3, &[LONG_ELECTION_TIMEOUT]).await;
+    let leader = group.cluster.leader().await;
+    let [lagging, copied] = [1, 2].map(|step| (leader + step) % 3);
+    let root = group.at(copied).data_dir.clone();
+    let copy = group.cluster.dir().join("copy");
+    stdout(Command::new("cp").arg("-a").args([&root, &copy])).await;
+    group.at(lagging).kill();
+    group.write(leader).await;
+
+    group.wipe(copied);
+    fs::rename(copy, &root).unwrap();
+    group.start(copied..copied + 1);
+    group.logs(copied, "this member cannot use its data").await;
+    assert!(root.join("member/damaged").exists());
+    group.start(lagging..lagging + 1);
     group.check(3).await;
 }
 

@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use quorate_raft::{DIVERGED, OLDER_COPY};
+use quorate_raft::DIVERGED;
 use quorate_storage::data_dir::{DataDirError, recovery_offer};
 use tokio_util::sync::CancellationToken;
 
@@ -32,10 +32,6 @@ pub(crate) enum Restart {
 impl Restart {
     /// Returns the restart that overcomes an error, if there is one.
     pub(crate) fn after(error: &ServeError) -> Option<Self> {
-        if matches!(error, ServeError::Fault(fault) if fault.contains(OLDER_COPY)) {
-            let reason = format!("its log lacks entries that it has acknowledged; {OLDER_COPY}");
-            return Some(Self::AsNewcomer(reason));
-        }
         if matches!(error, ServeError::Fault(fault) if fault.contains(DIVERGED)) {
             return Some(Self::AsNewcomer(DIVERGED.into()));
         }

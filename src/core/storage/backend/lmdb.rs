@@ -27,7 +27,7 @@ pub(super) mod rows;
 mod sound_tests;
 mod write;
 
-use std::{fs::File, path::Path, sync::Arc};
+use std::{fs::File, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
 
 use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls};
 use parking_lot::Mutex;
@@ -51,7 +51,7 @@ use super::{
     pages::page_error,
     table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE, meta},
 };
-use crate::{data_dir::private_file, revision::Revision};
+use crate::revision::Revision;
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
 const MAP_BYTES: usize = 1 << 40;
@@ -260,9 +260,13 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
 }
 
 impl Lmdb {
-    /// Writes a synced copy without unused pages to a new file.
+    /// Writes a synced copy without unused pages to a new, private file.
     pub fn copy_compacted(&self, target: &Path) -> Result<()> {
-        let created = private_file().create_new(true).open(target);
+        let created = File::options()
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(target);
         let mut copy = created.map_err(|source| BackendError::Io {
             path: target.display().to_string(),
             source,
