@@ -683,17 +683,22 @@ fn newest_history_is_the_last_that_began_unless_the_times_disagree() {
     const NOW: Millis = 1_000_000;
     let first = History::id_after(None, u64::MAX);
     let second = History::id_after(Some(first), 0);
-    let newest = |ends: [Millis; 2]| {
-        let histories = [(first, ends[0]), (second, ends[1])].map(|(id, ended)| History {
-            id,
-            times: [ended; 2],
-            ..History::of(&Object::default())
-        });
+    // Each history has its last time and revision.
+    let newest = |of_first: (Millis, i64), of_second| {
+        let histories =
+            [(first, of_first), (second, of_second)].map(|(id, (time, last))| History {
+                id,
+                times: [time; 2],
+                revisions: [last; 2],
+                ..History::of(&Object::default())
+            });
         History::newest(&histories, NOW).map(|newest| newest.id)
     };
-    assert_eq!(newest([10, 20]), Some(second));
-    assert_eq!(newest([100 * NOW, 20]), Some(second));
-    assert_eq!(newest([20, 10]), None);
+    assert_eq!(newest((10, 9), (20, 5)), Some(second));
+    assert_eq!(newest((20, 5), (10, 9)), None);
+    assert_eq!(newest((100 * NOW, 5), (20, 9)), Some(second));
+    assert_eq!(newest((100 * NOW, 9), (20, 5)), None);
+    assert_eq!(newest((100 * NOW, 5), (99 * NOW, 9)), None);
 }
 
 /// Regression: two processes that had begun at once each ended with a snapshot, whose segments were

@@ -559,3 +559,26 @@ async fn owner_of_a_claim_is_not_deleted_behind_an_unreadable_object() {
         "{printed}"
     );
 }
+
+/// Regression: the owner outside of the namespace was not found, so any secret counted as that.
+#[tokio::test]
+async fn encrypted_secret_is_deleted_beside_a_claim_whose_owners_are_known() {
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut clients = cluster.clients().await;
+    let tenant = "/registry/shops.example/tenants/first";
+    put(&mut clients, tenant, object("tenant", None)).await;
+    let claim = "/registry/persistentvolumeclaims/shop/data";
+    put(&mut clients, claim, object("claim", Some("tenant"))).await;
+    let revision = put(&mut clients, NAMESPACE, object("shop", None)).await;
+    let process = backup.follow(&cluster.endpoints(), &[]).await;
+    process.stop(&backup).await;
+
+    let secret = "/registry/secrets/shop/added";
+    put(&mut clients, secret, "k8s:enc:aescbc:v1:key:any").await;
+    let moment = format!("--rev={revision}");
+    let args = ["--kubernetes-namespace=shop", "--delete-added", &moment];
+    let (code, printed) = undo(&backup, &cluster, &args).await;
+    assert_eq!(code, 0, "{printed}");
+    assert!(!all_keys(&mut clients).await.contains_key(secret));
+}

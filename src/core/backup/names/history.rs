@@ -39,13 +39,18 @@ impl History {
     }
 
     /// Returns the history that was begun last. `None` if another one seems to end later: either
-    /// that was continued afterwards, or a clock was behind. Times in the future do not count.
+    /// that was continued afterwards, or a clock was behind. An end in the future does not count if
+    /// the revisions show that the last history has followed it.
     pub(crate) fn newest(all: &[Self], now: Millis) -> Option<&Self> {
         let newest = all.iter().max_by_key(|it| (ordinal(it.id), it.times[1]))?;
-        let ends_later = |other: &Self| {
-            other.times[1] > newest.times[1] && other.times[1] <= now + CLOCK_SKEW_MILLIS_MAX
+        let is_in_future = |history: &Self| history.times[1] > now + CLOCK_SKEW_MILLIS_MAX;
+        let has_ended_before = |other: &Self| {
+            let is_followed =
+                other.cluster == newest.cluster && other.revisions[1] <= newest.revisions[1];
+            let clock_was_ahead = is_in_future(other) && !is_in_future(newest);
+            other.times[1] <= newest.times[1] || (clock_was_ahead && is_followed)
         };
-        (!all.iter().any(ends_later)).then_some(newest)
+        all.iter().all(has_ended_before).then_some(newest)
     }
 
     /// Begins the summary with the ids of any of its objects.

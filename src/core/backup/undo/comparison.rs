@@ -187,7 +187,6 @@ impl<'a> Comparison<'a> {
         let hazards = Hazards {
             client,
             root: &undo.kubernetes_root,
-            selection: &undo.selection,
         };
         plan.left_out_objects += hazards
             .leave_out_taken_services(&mut plan.changes, &plan.keys)

@@ -26,7 +26,6 @@ pub(super) struct Hazards<'a> {
     pub client: &'a Client,
     /// The prefix of all keys of Kubernetes. It ends with a slash.
     pub root: &'a Bytes,
-    pub selection: &'a Selection,
 }
 
 impl Hazards<'_> {
@@ -53,7 +52,11 @@ impl Hazards<'_> {
                 return Err(volume_at_risk(claim, owner, rerun));
             }
         }
-        claims.retain(|claim| !claim.owner_uids.is_empty());
+        let is_reachable = |claim: &Owned| {
+            let may_own_it = |key: &&Bytes| namespaces.may_refer_to(&claim.key, key);
+            !claim.owner_uids.is_empty() && deleted.iter().any(may_own_it)
+        };
+        claims.retain(is_reachable);
         if claims.is_empty() {
             return Ok(());
         }
@@ -69,18 +72,13 @@ impl Hazards<'_> {
         namespaces: &Namespaces,
         rerun: &str,
     ) -> Result<()> {
-        // A prefix may have an owner without the objects between it and the claim.
+        // An owner may be outside of the selection.
         let everything = Selection::Prefix(self.root.clone());
-        let scope = if matches!(self.selection, Selection::Namespace(_)) {
-            self.selection
-        } else {
-            &everything
-        };
-        let (present, unreadable) = self.read_objects(scope).await?;
+        let (present, unreadable) = self.read_objects(&everything).await?;
         let by_uid: HashMap<_, _> = present.iter().map(|object| (&object.uid, object)).collect();
         let unreadable: HashSet<_> = unreadable.into_iter().collect();
 
-        for claim in claims.iter().filter(|claim| scope.contains(&claim.key)) {
+        for claim in claims {
             // An owner that is not found may be an unreadable object, or be owned through one.
             let is_near = |key: &Bytes| namespaces.may_refer_to(&claim.key, key);
             let has_hidden_owners = unreadable.iter().any(is_near);
