@@ -16,10 +16,10 @@ use crate::{
 /// good reason, or needs fewer, commit the new values.
 const COSTS: [(&str, [f64; 2]); 4] = [
     ("range --key-space-size 1000", [547_200.0, 14.6]),
-    ("put --val-size 256", [693_700.0, 32.6]),
+    ("put --val-size 256", [677_600.0, 30.5]),
     (
         "txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys",
-        [1_397_000.0, 78.6],
+        [1_342_000.0, 77.1],
     ),
     ("lease --ttl 3600", [594_500.0, 22.1]),
 ];
