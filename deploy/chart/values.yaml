@@ -7,15 +7,21 @@ image:
   repository: quorate
   # By default the version of the chart.
   tag: ""
+  # Names the image by its content, as sha256:..., in place of a tag.
+  digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Further flags of `quorate serve`.
+# Further flags of `quorate serve`. Your list replaces this one, so repeat the flag for compaction.
 extraArgs: [--auto-compaction-retention=1h]
+# Further variables of the members and the backup, such as {name: AWS_REGION, value: eu-west-1}.
+# Settings of the server belong in extraArgs, which can refer to a variable as $(VARIABLE).
+extraEnv: []
 
 # A pod delays its stop for at most this time while the others would have no quorum without it.
 stopWaitSeconds: 600
 
+# docs/kubernetes.md explains how to change these after the installation.
 storage:
   size: 10Gi
   # By default the cluster's default class.
@@ -27,10 +33,11 @@ storage:
 secrets: generated
 
 tls:
+  # It cannot be changed after the installation.
   enabled: true
   # If false, clients need only ca.crt.
   requireClientCertificates: true
-  # The users that get a certificate, besides root.
+  # The users that get a certificate, besides root. Without auth.enabled, each may do everything.
   clients: []
   # Further DNS names in the members' certificate.
   extraNames: []
@@ -95,15 +102,29 @@ disruptionBudget: true
 # No two members share a value of this node label. An empty text lets them share a node.
 spreadBy: kubernetes.io/hostname
 
+# The account of the members and the backup. It needs no permissions in Kubernetes.
+serviceAccount:
+  create: true
+  # By default NAME, or "default" if the chart makes no account.
+  name: ""
+  # For example, the role with which a cloud grants access to the bucket of the backup.
+  annotations: {}
+
+# These apply to the members. The backup gets only the nodeAffinity. spreadBy adds to the affinity.
 resources:
   requests: {cpu: "1", memory: 2Gi}
   limits: {memory: 4Gi}
+affinity: {}
+podAnnotations: {}
+
+# These apply to the members and the backup.
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
-podAnnotations: {}
+podLabels: {}
 podSecurityContext:
   runAsNonRoot: true
+  # On OpenShift, set this to null.
   fsGroup: 65532
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}

@@ -23,6 +23,41 @@ metadata:
 {{ .Values.auth.existingSecret | default (print .Release.Name "-users") }}
 {{- end }}
 
+{{- define "quorate.serviceAccount" -}}
+{{- $account := .Values.serviceAccount | default dict -}}
+{{ $account.name | default (and $account.create .Release.Name) | default "default" }}
+{{- end }}
+
+{{/* The values that decide the names in the members' certificate, as one text. */}}
+{{- define "quorate.certificateNames" -}}
+{{ concat (list .Values.tls.clusterDomain) (.Values.tls.extraNames | default list | sortAlpha) | join "," }}
+{{- end }}
+
+{{/* Converts a quantity such as 10Gi or 100m to a number. */}}
+{{- define "quorate.quantity" -}}
+{{- $factors := dict "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 }}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .) }}
+{{- mulf (toString . | trimSuffix $unit) (get $factors $unit | default 1) }}
+{{- end }}
+
+{{/* Takes the root context and the name of the template with the labels of the selector. */}}
+{{- define "quorate.podLabels" -}}
+{{ merge (include (last .) (first .) | fromYaml) ((first .).Values.podLabels | default dict) | toJson }}
+{{- end }}
+
+{{/* The value `affinity`, with the rule of `spreadBy` added. */}}
+{{- define "quorate.memberAffinity" -}}
+{{- $affinity := .Values.affinity | default dict | deepCopy }}
+{{- with .Values.spreadBy }}
+{{- $selector := dict "matchLabels" (include "quorate.memberLabels" $ | fromYaml) }}
+{{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
+{{- $apart := $affinity.podAntiAffinity | default dict }}
+{{- $rules := append (get $apart $required | default list) (dict "topologyKey" . "labelSelector" $selector) }}
+{{- $_ := set $affinity "podAntiAffinity" (set $apart $required $rules) }}
+{{- end }}
+{{- toJson $affinity }}
+{{- end }}
+
 {{/* Not empty if clients are identified by certificates. */}}
 {{- define "quorate.hasClientCertificates" -}}
 {{ if and .Values.tls.enabled .Values.tls.requireClientCertificates }}yes{{ end }}
@@ -30,6 +65,7 @@ metadata:
 
 {{/* What the pods of the members and of the backup share. */}}
 {{- define "quorate.pod" -}}
+serviceAccountName: {{ include "quorate.serviceAccount" . | quote }}
 automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext: {{ toJson .Values.podSecurityContext }}
@@ -44,7 +80,11 @@ imagePullSecrets: {{ toJson . }}
 {{- end }}
 
 {{- define "quorate.container" -}}
+{{- if .Values.image.digest -}}
+image: {{ print .Values.image.repository "@" .Values.image.digest | quote }}
+{{- else -}}
 image: {{ print .Values.image.repository ":" (.Values.image.tag | default .Chart.AppVersion) | quote }}
+{{- end }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext:
   allowPrivilegeEscalation: false
@@ -61,6 +101,6 @@ securityContext:
 {{- end }}
 {{- if and .Values.auth.enabled (not (include "quorate.hasClientCertificates" .)) }}
 - name: ETCDCTL_USER
-  valueFrom: {secretKeyRef: {name: {{ include "quorate.usersSecret" . }}, key: root-login}}
+  valueFrom: {secretKeyRef: {name: {{ include "quorate.usersSecret" . | quote }}, key: root-login}}
 {{- end }}
 {{- end }}

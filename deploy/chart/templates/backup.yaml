@@ -9,9 +9,13 @@ spec:
     matchLabels: {{ include "quorate.backupLabels" . }}
   template:
     metadata:
-      labels: {{ include "quorate.backupLabels" . }}
+      labels: {{ include "quorate.podLabels" (list . "quorate.backupLabels") }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
+      {{- with (.Values.affinity).nodeAffinity }}
+      affinity:
+        nodeAffinity: {{ toJson . }}
+      {{- end }}
       containers:
         - name: backup
           {{- include "quorate.container" . | nindent 10 }}
@@ -19,9 +23,12 @@ spec:
             - name: ETCDCTL_ENDPOINTS
               value: {{ include "quorate.scheme" . }}://{{ .Release.Name }}.{{ .Release.Namespace }}.svc:2379
             {{- include "quorate.clientEnv" . | trim | nindent 12 }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           {{- with .Values.backupStore.envSecret }}
           envFrom:
-            - secretRef: {name: {{ . }}}
+            - secretRef: {name: {{ quote . }}}
           {{- end }}
           args:
             - backup

@@ -34,20 +34,15 @@ spec:
     matchLabels: {{ include "quorate.memberLabels" . }}
   template:
     metadata:
-      labels: {{ include "quorate.memberLabels" . }}
+      labels: {{ include "quorate.podLabels" (list . "quorate.memberLabels") }}
       {{- with .Values.podAnnotations }}
       annotations: {{ toJson . }}
       {{- end }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ add .Values.stopWaitSeconds 30 }}
-      {{- with .Values.spreadBy }}
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: {{ . }}
-              labelSelector:
-                matchLabels: {{ include "quorate.memberLabels" $ }}
+      {{- if or .Values.spreadBy .Values.affinity }}
+      affinity: {{ include "quorate.memberAffinity" . }}
       {{- end }}
       containers:
         - name: quorate
@@ -56,9 +51,12 @@ spec:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ETCDCTL_ENDPOINTS, value: "{{ $scheme }}://localhost:2379"}
             {{- include "quorate.clientEnv" . | trim | nindent 12 }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           {{- if and $restore.url .Values.backupStore.envSecret }}
           envFrom:
-            - secretRef: {name: {{ .Values.backupStore.envSecret }}}
+            - secretRef: {name: {{ quote .Values.backupStore.envSecret }}}
           {{- end }}
           args:
             - serve
@@ -94,7 +92,7 @@ spec:
             {{- end }}
             {{- if $restore.url }}
             - {{ print "--initial-restore=" $restore.url | quote }}
-            - {{ print "--initial-restore-history=" $restore.history | quote }}
+            - {{ print "--initial-restore-history=" ($restore.history | default "") | quote }}
             {{- end }}
             {{- if $secrets.restore }}
             - --initial-restore-identity=/etc/quorate/restore/identity
@@ -109,7 +107,7 @@ spec:
           lifecycle:
             # The Service stops sending new clients before the member closes its port.
             preStop: {sleep: {seconds: 2}}
-          {{- if contains "--auto-repair" (join " " .Values.extraArgs) }}
+          {{- if contains "-auto-repair" (join " " .Values.extraArgs) }}
           # It allows an hour, because a member does not answer during a repair in place.
           startupProbe:
             httpGet: {path: /livez, port: metrics}
@@ -145,7 +143,7 @@ spec:
               - configMap: {name: {{ $name }}-members}
               - configMap: {name: {{ $name }}-rolled-back, optional: true}
         {{- range $folder, $secret := $secrets }}
-        - {name: {{ $folder }}, secret: {secretName: {{ $secret }}}}
+        - {name: {{ $folder }}, secret: {secretName: {{ quote $secret }}}}
         {{- end }}
         {{- if and $restore.url .Values.backupStore.volume }}
         - {{ merge (dict "name" "backup") .Values.backupStore.volume | toJson }}

@@ -7,7 +7,11 @@ another one. The Secrets are immutable, so that applying it fails and the old on
 apiVersion: v1
 kind: Secret
 {{ include "quorate.metadata" (list .root .suffix) }}
-  annotations: {helm.sh/resource-policy: keep}
+  annotations:
+    helm.sh/resource-policy: keep
+    {{- if eq .suffix "-member" }}
+    quorate/names: {{ include "quorate.certificateNames" .root | quote }}
+    {{- end }}
 immutable: true
 data: {{ (lookup "v1" "Secret" .root.Release.Namespace (print .root.Release.Name .suffix)).data | default .data | toJson }}
 {{- end }}
@@ -21,19 +25,19 @@ data: {{ (lookup "v1" "Secret" .root.Release.Namespace (print .root.Release.Name
 {{- range until (include "quorate.membersMax" . | int) }}
 {{- $services = append $services (print $name "-" .) }}
 {{- end }}
-{{- $hosts := prepend $tls.extraNames "localhost" }}
+{{- $hosts := prepend ($tls.extraNames | default list) "localhost" }}
 {{- range $services }}
 {{- $long := print . "." $namespace ".svc" }}
 {{- $hosts = concat $hosts (list . (print . "." $namespace) $long (print $long "." $tls.clusterDomain)) }}
 {{- end }}
-{{- $subjects := dict "-member" (dict "name" "quorate-member" "hosts" $hosts "addresses" (list "127.0.0.1")) }}
-{{- range append $tls.clients "root" }}
+{{- $subjects := dict "-member" (dict "name" "quorate-member" "hosts" $hosts "addresses" (list "127.0.0.1" "::1")) }}
+{{- range append ($tls.clients | default list) "root" }}
 {{- $_ := set $subjects (print "-client-" .) (dict "name" . "hosts" list "addresses" list) }}
 {{- end }}
 
 {{- if eq .Values.secrets "cert-manager" }}
-{{- if not (and $tls.enabled $tls.issuerRef.name) }}
-{{- fail "secrets=cert-manager needs tls.enabled and tls.issuerRef.name" }}
+{{- if not (and $tls.enabled ($tls.issuerRef).name) }}
+{{- fail "secrets=cert-manager needs TLS and an issuer. Set tls.enabled=true and tls.issuerRef.name" }}
 {{- end }}
 {{- range $suffix, $subject := $subjects }}
 ---

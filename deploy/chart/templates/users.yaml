@@ -6,9 +6,6 @@ kind: Secret
 data:
   users.yaml: {{ toYaml $auth.users | b64enc }}
   {{- if not (include "quorate.hasClientCertificates" .) }}
-  {{- range $name, $user := $auth.users }}
-  {{- $_ := required (printf "without client certificates, set auth.users.%s.password" $name) $user.password }}
-  {{- end }}
   root-login: {{ print "root:" $auth.users.root.password | b64enc }}
   {{- end }}
 {{- end }}

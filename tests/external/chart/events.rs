@@ -214,7 +214,8 @@ impl<'a> Release<'a> {
 
 /// Installs without Helm's state, and with a password instead of TLS.
 fn apply_template_twice(node: &Node) {
-    let values = "replicas=1,backup.url=,tls.enabled=false,\
+    let values = "replicas=1,backup.url=,backupStore.volume=null,\
+                  tls.enabled=false,tls.clients=null,\
                   auth.users.root.password=a,auth.users.app.password=b";
     let apply =
         |more| format!("helm template plain {CHART} --set {values}{more} | kubectl apply -f -");

@@ -5,6 +5,7 @@
 
 mod events;
 mod node;
+mod values;
 mod writer;
 
 use serde::Deserialize;
@@ -15,8 +16,13 @@ use crate::{common::command::output, programs};
 
 /// Returns the objects for these values, or Helm's error.
 async fn render(values: &str) -> Result<Vec<Value>, String> {
+    render_release("db", values).await
+}
+
+/// Like [`render`], for a release with this name.
+async fn render_release(name: &str, values: &str) -> Result<Vec<Value>, String> {
     let mut helm = Command::new(programs::kubernetes_node().await.join("helm"));
-    helm.args(["template", "db", "deploy/chart", "--set", values]);
+    helm.args(["template", name, "deploy/chart", "--set", values]);
     let done = output(helm.current_dir(env!("CARGO_MANIFEST_DIR"))).await;
     if !done.status.success() {
         return Err(String::from_utf8(done.stderr).unwrap());
