@@ -12,12 +12,33 @@ pub fn address(endpoint: &str, tls_by_default: bool) -> Result<String, Error> {
         return Ok(endpoint.to_owned());
     }
     let (scheme, host) = match endpoint.split_once("://") {
-        Some((scheme @ ("http" | "https"), host)) => (scheme, host),
-        _ => (if tls_by_default { "https" } else { "http" }, endpoint),
+        // Like etcd's client, it ignores a user and a path in a URL.
+        Some((scheme, rest)) => {
+            let authority = rest
+                .split_once('/')
+                .map_or(rest, |(authority, _)| authority);
+            let host = authority
+                .rsplit_once('@')
+                .map_or(authority, |(_, host)| host);
+            (scheme.to_ascii_lowercase(), host)
+        }
+        None => {
+            let scheme = if tls_by_default { "https" } else { "http" };
+            (
+                scheme.to_owned(),
+                endpoint.strip_suffix('/').unwrap_or(endpoint),
+            )
+        }
     };
-    let host = host.strip_suffix('/').unwrap_or(host);
-    if host.is_empty() || host.contains(['/', ' ', '@']) {
+    if !matches!(&*scheme, "http" | "https") || host.is_empty() || host.contains(['/', ' ', '@']) {
         return Err(Error::BadEndpoint(endpoint.to_owned()));
+    }
+    // In Go, a port alone means this machine.
+    if host
+        .strip_prefix(':')
+        .is_some_and(|port| port.parse::<u16>().is_ok())
+    {
+        return Ok(format!("{scheme}://localhost{host}"));
     }
     Ok(format!("{scheme}://{host}"))
 }
@@ -36,6 +57,8 @@ mod tests {
             "unix:///run/quorate.sock"
         );
         assert_eq!(plain("https://a:1"), "https://a:1");
+        assert_eq!(plain("HTTP://user:secret@a:1/v3"), "http://a:1");
+        assert_eq!(plain(":1"), "http://localhost:1");
         assert_eq!(address("a:1", true).unwrap(), "https://a:1");
         assert_eq!(address("http://a:1", true).unwrap(), "http://a:1");
     }

@@ -112,6 +112,8 @@ impl Args {
             discovery_srv: String::new(),
             // A short restart of the destination must not end the mirror.
             fails_fast: false,
+            // The destination refuses what is too large, and the mirror then splits it.
+            max_request_bytes: i32::MAX.into(),
             ..context.global.clone()
         };
         let destination = destination

@@ -56,6 +56,7 @@ mod managed;
 mod member_commands;
 mod monitoring;
 mod networks;
+mod promises;
 mod recover;
 mod regressions;
 mod robust;

@@ -145,6 +145,8 @@ pub(crate) struct Watching {
     pub compacted_percent: u32,
     /// Percentage of actions on a stream that request progress.
     pub progress_percent: u32,
+    /// Whether the only action is a GET of Kubernetes 1.38, which waits for the watch cache.
+    pub has_cached_gets: bool,
     /// Longest pause between actions on a stream.
     pub act: Nanos,
 }
@@ -214,6 +216,7 @@ impl Plan {
                 future_percent: 10,
                 compacted_percent: 10,
                 progress_percent: 40,
+                has_cached_gets: false,
                 act: 2 * SECONDS,
             },
             operators: 0,

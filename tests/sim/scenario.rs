@@ -79,10 +79,13 @@ pub enum Scenario {
     /// Clients give up calls of `Lock` and `Campaign`, and repeat them with the same lease. In etcd,
     /// the clean-up of the first call can delete the key with which the second has won.
     Locks,
+    /// Not an etcd bug: each GET of Kubernetes 1.38 waits until its watch has reached the current
+    /// revision, and requests progress meanwhile. It must never wait until its fallback.
+    WatchCache,
 }
 
 impl Scenario {
-    pub(crate) const ALL: [Self; 28] = [
+    pub(crate) const ALL: [Self; 29] = [
         Self::Issue13766,
         Self::Issue14370,
         Self::Issue14685,
@@ -111,6 +114,7 @@ impl Scenario {
         Self::Failover,
         Self::Pauses,
         Self::Locks,
+        Self::WatchCache,
     ];
 
     /// Returns the name on the command line.
@@ -144,6 +148,7 @@ impl Scenario {
             Self::Failover => "failover",
             Self::Pauses => "pauses",
             Self::Locks => "locks",
+            Self::WatchCache => "watch-cache",
         }
     }
 
@@ -175,6 +180,7 @@ impl Scenario {
             Self::Failover => &["power lost with unsynced entries applied"],
             Self::Pauses => &["pause checked"],
             Self::Locks => &["won after giving up"],
+            Self::WatchCache => &["get waited for progress"],
         }
     }
 
@@ -287,6 +293,16 @@ impl Scenario {
             Self::Issue14685 => {
                 plan.weights = vec![(3, Kind::Defragment), (2, Kind::Crash)];
                 plan.flush = MILLIS..100 * MILLIS;
+            }
+            Self::WatchCache => {
+                *watching = Watching {
+                    slow_percent: 0,
+                    future_percent: 0,
+                    has_cached_gets: true,
+                    act: 100 * MILLIS,
+                    ..*watching
+                };
+                plan.weights = vec![(1, Kind::Defragment)];
             }
             Self::Issue15220 => {
                 *watching = Watching {

@@ -11,6 +11,7 @@ use quorate_core::{
     parts::{LeaderFuture, LeaderLink, Transport},
 };
 use quorate_proto::peer as wire;
+use quorate_state::auth::Author;
 use tokio::sync::oneshot;
 
 /// Replaces the links to other members. The cluster's event loop delivers what is collected here.
@@ -43,7 +44,11 @@ pub(crate) struct LeaderCall {
 /// The request and where its result goes. Dropping the sender reports that the leader is
 /// unreachable.
 pub(crate) enum LeaderRequest {
-    RenewLeases(Vec<i64>, oneshot::Sender<Result<Vec<i64>, tonic::Status>>),
+    RenewLeases(
+        Vec<i64>,
+        Author,
+        oneshot::Sender<Result<Vec<i64>, tonic::Status>>,
+    ),
     PromoteMember(
         u64,
         oneshot::Sender<Result<wire::PromoteVerdict, tonic::Status>>,
@@ -128,8 +133,15 @@ impl Transport for SimulatedTransport {
 }
 
 impl LeaderLink for SimulatedTransport {
-    fn lease_keep_alive(&self, leader: u64, ids: Vec<i64>) -> LeaderFuture<Vec<i64>> {
-        self.call(leader, |reply| LeaderRequest::RenewLeases(ids, reply))
+    fn lease_keep_alive(
+        &self,
+        leader: u64,
+        ids: Vec<i64>,
+        author: Author,
+    ) -> LeaderFuture<Vec<i64>> {
+        self.call(leader, |reply| {
+            LeaderRequest::RenewLeases(ids, author, reply)
+        })
     }
 
     fn lease_time_to_live(

@@ -1,13 +1,22 @@
 //! A watch stream that decodes its responses and counts their events.
 
-use std::time::Duration;
+use std::{
+    cell::{Cell, RefCell},
+    rc::Rc,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use prost::Message;
+use quorate_client::watcher::last_revision;
 use quorate_proto::etcdserverpb::{
-    WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
+    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
+    watch_request::RequestUnion,
 };
-use tokio::time::timeout;
+use tokio::{
+    sync::Notify,
+    time::{Instant, timeout, timeout_at},
+};
 
 use crate::connection::{
     failure::Failure,
@@ -19,7 +28,7 @@ use crate::connection::{
 
 /// One stream with any number of watchers.
 pub(crate) struct WatchStream {
-    outgoing: Outgoing,
+    progress: Rc<Progress>,
     incoming: Incoming,
     time_limit: Duration,
     /// Numbers of confirmed watchers and of received events.
@@ -32,7 +41,12 @@ impl WatchStream {
     pub(crate) async fn open(pool: &Pool, n: usize) -> Result<Self, Failure> {
         let (outgoing, incoming) = pool.method_client(n, method::WATCH).open().await?;
         Ok(Self {
-            outgoing,
+            progress: Rc::new(Progress {
+                outgoing: RefCell::new(outgoing),
+                revision: Cell::new(0),
+                advanced: Notify::new(),
+                next_request: Cell::new(Instant::now()),
+            }),
             incoming,
             time_limit: pool.timeout,
             watchers: 0,
@@ -42,14 +56,17 @@ impl WatchStream {
 
     /// Creates a watcher and waits for the confirmation.
     pub(crate) async fn create(&mut self, request: WatchCreateRequest) -> Result<(), Failure> {
-        self.outgoing.send(frame(&WatchRequest {
-            request_union: Some(RequestUnion::CreateRequest(request)),
-        }))?;
+        self.progress.send(RequestUnion::CreateRequest(request))?;
         let before = self.watchers;
         while self.watchers == before {
             self.receive_in_time().await?;
         }
         Ok(())
+    }
+
+    /// Returns a handle that waits for this stream, while another task receives from it.
+    pub(crate) fn progress(&self) -> Rc<Progress> {
+        Rc::clone(&self.progress)
     }
 
     /// Waits until the stream has received `total` events since it was opened.
@@ -88,6 +105,8 @@ impl WatchStream {
             }
             if response.created {
                 self.watchers += 1;
+            } else {
+                self.progress.advance(last_revision(&response));
             }
             self.events += response.events.len() as u64;
             response
@@ -97,5 +116,43 @@ impl WatchStream {
                 .for_each(|kv| each(kv.mod_revision));
         }
         Ok(())
+    }
+}
+
+/// How far a stream with one watcher has come.
+pub(crate) struct Progress {
+    outgoing: RefCell<Outgoing>,
+    /// The stream has received all events up to this revision.
+    revision: Cell<i64>,
+    advanced: Notify,
+    next_request: Cell<Instant>,
+}
+
+impl Progress {
+    /// Waits until the stream has reached `revision`. All who wait share one progress request in
+    /// each `interval`.
+    pub(crate) async fn reach(&self, revision: i64, interval: Duration) -> Result<(), Failure> {
+        while self.revision.get() < revision {
+            let now = Instant::now();
+            if now >= self.next_request.get() {
+                self.next_request.set(now + interval);
+                self.send(RequestUnion::ProgressRequest(WatchProgressRequest {}))?;
+            }
+            // After a timeout, the next request is due.
+            let _ = timeout_at(self.next_request.get(), self.advanced.notified()).await;
+        }
+        Ok(())
+    }
+
+    fn advance(&self, revision: i64) {
+        self.revision.set(revision);
+        self.advanced.notify_waiters();
+    }
+
+    fn send(&self, request: RequestUnion) -> Result<(), Failure> {
+        let request_union = Some(request);
+        self.outgoing
+            .borrow_mut()
+            .send(frame(&WatchRequest { request_union }))
     }
 }

@@ -141,7 +141,9 @@ impl Client {
     pub fn connector(&self, endpoint: &str) -> Result<Connector, String> {
         let address =
             address(endpoint, self.options.tls_by_default).map_err(|error| error.to_string())?;
-        Connector::new(&address, self.tls.as_ref()).map_err(|error| error.to_string())
+        Connector::new(&address, self.tls.as_ref())
+            .map(Connector::with_proxy_for_any_scheme)
+            .map_err(|error| error.to_string())
     }
 
     /// Gives a channel this client's token and limits.

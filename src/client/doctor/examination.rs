@@ -6,7 +6,7 @@ use super::{
     cluster_checks,
     facts::Facts,
     finding::{Finding, Verdict},
-    measure, member_checks,
+    measure, member_checks, state,
 };
 use crate::{
     client::Client,
@@ -52,8 +52,27 @@ pub async fn examine(client: &Client, hashing: Hashing) -> Result<(View, Vec<Fin
     if members.iter().any(has_failed) {
         add_new_failures(&mut view, &settled_view(&mut collector).await);
     }
-    let findings = diagnose(&mut view, &members);
+    let mut findings = diagnose(&mut view, &members);
+    if matches!(hashing, Hashing::On { .. }) && !members.is_empty() {
+        let after_hashes = findings
+            .iter()
+            .position(|finding| finding.check == "alarms");
+        let state = compare_state(client, &view).await?.of("state", None);
+        findings.insert(after_hashes.unwrap_or(findings.len()), state);
+    }
     Ok((view, findings))
+}
+
+/// Compares the state beside the keys, on the voters that are healthy.
+async fn compare_state(client: &Client, view: &View) -> Result<Verdict, Error> {
+    let mut voters = Vec::new();
+    for voter in view.voters().filter(|voter| view.is_healthy(voter)) {
+        if let Some(status) = voter.status() {
+            voters.push((voter.name.as_str(), client.for_endpoint(&status.endpoint)?));
+        }
+    }
+    voters.sort_by_key(|(name, _)| *name);
+    Ok(Box::pin(state::compare(&voters)).await)
 }
 
 /// Returns the facts of the members that answer, in the order of their names.

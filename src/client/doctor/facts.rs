@@ -66,3 +66,15 @@ impl Facts {
         result.ok()
     }
 }
+
+/// Returns the last value of `--name=value` or `--name value`.
+pub(super) fn flag_value<'a>(command_line: &'a [String], name: &str) -> Option<&'a str> {
+    let words: Vec<_> = command_line
+        .iter()
+        .flat_map(|word| word.split('='))
+        .collect();
+    let pair = words
+        .windows(2)
+        .rfind(|pair| pair[0].trim_start_matches('-') == name)?;
+    Some(pair[1])
+}

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use quorate_proto::etcdserverpb::HashKvResponse;
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::{HashKvResponse, RangeRequest};
 
 use super::{
     facts::Facts,
     finding::{Finding, Verdict},
 };
-use crate::cluster::view::View;
+use crate::{cluster::view::View, connection::Connection, keys::requests::with_prefix};
 
-const DIFFERS: &str =
+pub(super) const DIFFERS: &str =
     "Save a snapshot of each member. Then replace the one that differs from the majority.";
 
 /// Compares the hashes. Returns `None` if [`unhashed_etcd`] explains that no two were compared.
@@ -72,6 +73,23 @@ pub(super) fn unhashed_etcd(members: &[Facts]) -> Option<Finding> {
     );
     let remedy = "Run with --hash-etcd when a pause of 1 to 2 seconds per GB of data does no harm.";
     (!names.is_empty()).then(|| Verdict::unknown(&reason, remedy).of("hashes of etcd", None))
+}
+
+/// Whether etcd may have included compacted records in a hash. It does that if no key exists at the
+/// hashed revision, until it has deleted them. `hash_revision` must be set.
+///
+/// Source: etcd 3.5 to 3.7, `WriteKeyValue` in `server/storage/mvcc/hash.go`.
+pub async fn may_be_wrong_in_etcd(connection: &Connection, hash: &HashKvResponse) -> bool {
+    if hash.compact_revision <= 0 {
+        return false;
+    }
+    let all_keys = RangeRequest {
+        count_only: true,
+        serializable: true,
+        ..with_prefix(&Bytes::new(), hash.hash_revision)
+    };
+    let found = connection.clone().kv().range(all_keys).await;
+    !found.is_ok_and(|found| found.get_ref().count > 0)
 }
 
 /// Describes the differing hashes of the members with these names.

@@ -1,17 +1,18 @@
 //! Collects the facts about a member. Times are in seconds.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join_all;
 use quorate_net::tls::connect::Connector;
 use quorate_proto::etcdserverpb::{
     HashKvRequest, HashKvResponse, LeaseRevokeRequest, RangeRequest, StatusRequest,
 };
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::{Code, Status};
 
 use super::{
     facts::{Certificate, ClockOffset, Facts},
+    hashes::may_be_wrong_in_etcd,
     links,
     metrics::{Metrics, label},
 };
@@ -39,7 +40,6 @@ const TIMED_OUT: &str = "etcdserver: request timed out";
 /// Takes all measurements of a member except for its hash. Failures become part of the facts.
 pub(crate) async fn member(
     client: &Client,
-
     view: &View,
     member: &MemberView,
     status: &MemberStatus,
@@ -84,7 +84,7 @@ pub(crate) async fn member(
         sleep(METRICS_INTERVAL).await;
     }
 
-    let flags = command_line(&connector, within).await;
+    let flags = command_line(client, &status.endpoint).await;
     facts.command_line = facts.or_record_failure("flags", flags).unwrap_or_default();
     let certificates = certificates(&connector, &facts.metrics, within).await;
     facts.certificates = facts
@@ -136,6 +136,19 @@ pub(crate) async fn hashes(members: Vec<(&Client, &mut Facts)>) {
             hashes = newest;
         }
     }
+    let distinct: BTreeSet<_> = hashes.iter().flatten().map(|hash| hash.hash).collect();
+    for ((client, facts), hash) in members.iter().zip(&mut hashes) {
+        if distinct.len() > 1
+            && !facts.status.is_quorate
+            && let Ok(found) = hash
+            && let Ok(connection) = client.connection(client.deadline()).await
+            && let Ok(true) =
+                timeout_at(client.deadline(), may_be_wrong_in_etcd(&connection, found)).await
+        {
+            *hash =
+                Err("without keys, etcd's hash is wrong until its compaction has ended".to_owned());
+        }
+    }
     for ((_, facts), hash) in members.into_iter().zip(hashes) {
         facts.hash = Some(hash);
     }
@@ -173,15 +186,13 @@ async fn latencies(client: &Client, may_write: bool, facts: &mut Facts) -> anyho
     let end = Instant::now() + SAMPLING_TIME;
     loop {
         let sent = Instant::now();
-        let status =
-            tokio::time::timeout_at(client.deadline(), maintenance.status(StatusRequest {}))
-                .await??;
+        let status = timeout_at(client.deadline(), maintenance.status(StatusRequest {})).await??;
         facts.status.applied = status.get_ref().raft_applied_index;
         facts.round_trips.push(sent.elapsed().as_secs_f64());
         if may_write {
             // No lease has the id 0. The request is written to the log, and then changes nothing.
             let sent = Instant::now();
-            let reply = tokio::time::timeout_at(
+            let reply = timeout_at(
                 client.deadline(),
                 leases.lease_revoke(LeaseRevokeRequest { id: 0 }),
             )
@@ -241,10 +252,20 @@ async fn read_metrics(connector: &Connector, within: Duration, facts: &mut Facts
     }
 }
 
-async fn command_line(connector: &Connector, within: Duration) -> anyhow::Result<Vec<String>> {
-    let page = fetch_page(connector, "/debug/vars", within).await?;
-    let variables: serde_json::Value = serde_json::from_str(page.body())?;
-    Ok(serde_json::from_value(variables["cmdline"].clone())?)
+async fn command_line(client: &Client, endpoint: &str) -> anyhow::Result<Vec<String>> {
+    Ok(serde_json::from_value(
+        variables(client, endpoint).await?["cmdline"].take(),
+    )?)
+}
+
+/// Reads the page `/debug/vars`.
+pub(super) async fn variables(
+    client: &Client,
+    endpoint: &str,
+) -> anyhow::Result<serde_json::Value> {
+    let connector = client.connector(endpoint).map_err(anyhow::Error::msg)?;
+    let page = fetch_page(&connector, "/debug/vars", client.options().request_timeout).await?;
+    Ok(serde_json::from_str(page.body())?)
 }
 
 /// Returns the time until each certificate expires. Quorate reports all its TLS files. Of etcd,

@@ -3,7 +3,7 @@
 use quorate_net::tls::check::relative_time;
 
 use super::{
-    facts::{Certificate, Facts},
+    facts::{Certificate, Facts, flag_value},
     finding::{Finding, Verdict, millis},
     links,
     metrics::Metrics,
@@ -179,10 +179,14 @@ fn network(member: &Facts) -> Option<Verdict> {
 /// Rates the heartbeat and the election timeout against the latencies of network and disk.
 fn timeouts(member: &Facts) -> Option<Verdict> {
     let setting = |metric, flag| {
-        member
-            .metrics
-            .value(metric)
-            .or_else(|| Some(flag_value(&member.command_line, flag)? / 1000.0))
+        member.metrics.value(metric).or_else(|| {
+            Some(
+                flag_value(&member.command_line, flag)?
+                    .parse::<f64>()
+                    .ok()?
+                    / 1000.0,
+            )
+        })
     };
     let heartbeat = setting("quorate_heartbeat_interval_seconds", "heartbeat-interval");
     let election = setting("quorate_election_timeout_seconds", "election-timeout");
@@ -266,19 +270,6 @@ fn sync_time(member: &Facts) -> Option<(f64, &'static str)> {
     }
     let time = member.metrics.mean_since(&Metrics::default(), SYNC, "")?;
     Some((time, "since the start"))
-}
-
-/// Returns the last value of `--name=value` or `--name value`.
-fn flag_value(command_line: &[String], name: &str) -> Option<f64> {
-    let words: Vec<_> = command_line
-        .iter()
-        .flat_map(|word| word.split('='))
-        .collect();
-    words
-        .windows(2)
-        .rfind(|pair| pair[0].trim_start_matches('-') == name)?[1]
-        .parse()
-        .ok()
 }
 
 fn median(times: &[f64]) -> Option<f64> {

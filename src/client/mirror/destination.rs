@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::{
-        DeleteRangeRequest, PutRequest, TxnRequest, TxnResponse, request_op::Request as Operation,
+        DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, request_op::Request as Operation,
     },
     mvccpb::{KeyValue, event::EventType},
     storage::{TreeEntry, WriteTreeRequest},
@@ -18,6 +18,7 @@ use crate::{
     error::Error,
     gotext::quote,
     keys::{
+        parts::Parts,
         requests::{self, BATCH_KEYS_MAX},
         tree,
     },
@@ -83,7 +84,7 @@ impl Destination {
     }
 
     /// Writes keys, and then the source's directories under their new names. The last keys share a
-    /// transaction with the first directories.
+    /// transaction with the first directories. A transaction that is too large is split.
     pub(super) async fn write(
         &self,
         writes: Vec<Write>,
@@ -93,15 +94,17 @@ impl Destination {
             .iter()
             .filter_map(|entry| self.renamed_entry(entry))
             .collect();
-        let mut parts = writes.chunks(self.operations_max).peekable();
-        let mut directories = directories.chunks(BATCH_KEYS_MAX);
-        while let Some(part) = parts.next() {
-            let with_part = if parts.peek().is_none() {
-                directories.next()
-            } else {
-                None
-            };
-            self.send(part, with_part.unwrap_or_default()).await?;
+        let mut directories = directories.chunks(BATCH_KEYS_MAX).peekable();
+        let mut parts = Parts::new(&writes, self.operations_max);
+        let mut unsent = writes.len();
+        while let Some(part) = parts.current() {
+            let is_last = part.len() == unsent;
+            let with_part = directories.peek().copied().filter(|_| is_last);
+            let sent = self.send(part, with_part.unwrap_or_default()).await;
+            if parts.record(sent)?.is_some() {
+                unsent -= part.len();
+                directories.next_if(|_| is_last);
+            }
         }
         for rest in directories {
             self.send(&[], rest).await?;
@@ -118,7 +121,7 @@ impl Destination {
 
         while !writes.is_empty() || !entries.is_empty() {
             match self.send_once(txn.clone(), entries.clone()).await {
-                Ok(_) => break,
+                Ok(()) => break,
                 // Only connecting has a deadline, so nothing was sent.
                 Err(error @ Error::Deadline { .. }) => {
                     self.client
@@ -141,25 +144,33 @@ impl Destination {
 
     /// Sends a write at most once. Otherwise a delayed first attempt could overwrite a later
     /// change.
-    async fn send_once(
-        &self,
-        txn: TxnRequest,
-        entries: Vec<TreeEntry>,
-    ) -> Result<TxnResponse, Error> {
-        if entries.is_empty() {
-            return call!(self.client, AtMostOnce, kv.txn(txn), until = None).await;
+    async fn send_once(&self, txn: TxnRequest, entries: Vec<TreeEntry>) -> Result<(), Error> {
+        if !entries.is_empty() {
+            let request = WriteTreeRequest {
+                txn: Some(txn),
+                entries,
+            };
+            call!(
+                self.client,
+                AtMostOnce,
+                storage.write_tree(request),
+                until = None
+            )
+            .await?;
+            return Ok(());
         }
-        let request = WriteTreeRequest {
-            txn: Some(txn),
-            entries,
-        };
-        call!(
-            self.client,
-            AtMostOnce,
-            storage.write_tree(request),
-            until = None
-        )
-        .await
+        // The largest put that a server accepts does not fit into a transaction.
+        if let [
+            RequestOp {
+                request: Some(Operation::RequestPut(put)),
+            },
+        ] = &txn.success[..]
+        {
+            call!(self.client, AtMostOnce, kv.put(put.clone()), until = None).await?;
+        } else {
+            call!(self.client, AtMostOnce, kv.txn(txn), until = None).await?;
+        }
+        Ok(())
     }
 
     /// Reports the first TTL that the destination does not get.

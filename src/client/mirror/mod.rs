@@ -6,7 +6,7 @@
 mod destination;
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     convert::Infallible,
     num::NonZeroUsize,
     sync::atomic::{AtomicBool, AtomicUsize, Ordering},
@@ -139,13 +139,12 @@ impl Mirror {
     async fn copy_page(&self, page: &[KeyValue], tree: &Tree) -> Result<(), Error> {
         let largest = page.iter().map(Message::encoded_len).max().unwrap_or(1);
         let batch_keys = BATCH_BYTES / (largest + self.destination.new_prefix.len());
-        let mut parts = Parts::new(page, batch_keys.min(self.destination.operations_max));
-        while let Some(batch) = parts.current() {
+        for batch in page.chunks(batch_keys.max(1)) {
             let writes = batch
                 .iter()
                 .map(|kv| self.destination.copy_of(EventType::Put, kv, tree.ttl(kv)))
                 .collect();
-            parts.record(self.destination.write(writes, &[]).await)?;
+            self.destination.write(writes, &[]).await?;
         }
         Ok(())
     }
@@ -254,10 +253,8 @@ impl Mirror {
             .into_iter()
             .filter_map(|file| Some((file.key, file.expires_millis?)))
             .collect();
-        let pairs = events
-            .iter()
-            .filter_map(|event| Some((event.r#type(), event.kv.as_ref()?)));
-        let writes = pairs
+        let writes = last_changes(events)
+            .into_iter()
             .map(|(kind, pair)| {
                 self.destination
                     .copy_of(kind, pair, ttls.get(&pair.key).copied())
@@ -276,6 +273,20 @@ impl Mirror {
         }
         Ok(())
     }
+}
+
+/// Returns the last change of each key, in the order of the events. One revision can put and delete
+/// a key, but a server refuses a transaction that names it twice.
+fn last_changes(events: &[Event]) -> Vec<(EventType, &KeyValue)> {
+    let mut seen = HashSet::new();
+    let mut changes: Vec<_> = events
+        .iter()
+        .rev()
+        .filter_map(|event| Some((event.r#type(), event.kv.as_ref()?)))
+        .filter(|(_, pair)| seen.insert(&pair.key))
+        .collect();
+    changes.reverse();
+    changes
 }
 
 fn revision_of(event: &Event) -> i64 {

@@ -4,7 +4,7 @@
 
 mod report;
 
-use quorate_client::doctor::{Finding, Hashing, Severity, examine};
+use quorate_client::doctor::{Finding, Hashing, Severity, examine, examine_ports};
 use quorate_core::config::limits::ETCD_HASH_BYTES_MAX;
 pub(super) use report::print;
 
@@ -58,7 +58,9 @@ impl Args {
         } else {
             self.hash_etcd.hashing()
         };
-        let (_, findings) = examine(&context.global.client()?, hashing).await?;
+        let client = context.global.client()?;
+        let (view, mut findings) = examine(&client, hashing).await?;
+        findings.extend(examine_ports(&client, &view).await?);
         print(&output, &findings)?;
         outcome(&findings)
     }

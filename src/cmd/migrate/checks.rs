@@ -1,28 +1,26 @@
 //! The checks before a member of etcd is replaced: some of `doctor`, and some of their own.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use http::{Response, StatusCode};
 use quorate_client::{
-    Client, call,
+    Client,
     cluster::view::{MemberStatus, MemberView, View},
     doctor::{self, Finding, Hashing, Severity, Verdict},
     fetch_page,
 };
 use quorate_core::config::etcd_releases::check_etcd_release;
-use quorate_proto::etcdserverpb::MemberListRequest;
 use serde_json::Value;
 
 use crate::cmd::support::error::{CliError, Kind};
 
 /// The checks of `doctor` that must pass before a member is stopped.
-const CHECKS: [&str; 8] = [
+const CHECKS: [&str; 9] = [
     "access",
     "member",
     "links",
     "lag",
     "hashes",
     "hashes of etcd",
+    "state",
     "alarms",
     "space",
 ];
@@ -34,17 +32,15 @@ pub(super) async fn examine(
 ) -> Result<(View, Vec<Finding>), CliError> {
     let (view, mut findings) = doctor::examine(client, hashing).await?;
     findings.retain(|finding| CHECKS.contains(&finding.check));
-    // No member should be stopped while the hashes cannot be compared.
-    for finding in findings
-        .iter_mut()
-        .filter(|finding| finding.check == "hashes" && finding.verdict.severity == Severity::Note)
-    {
+    // No member should be stopped while the data cannot be compared.
+    for finding in findings.iter_mut().filter(|finding| {
+        matches!(finding.check, "hashes" | "state") && finding.verdict.severity == Severity::Note
+    }) {
         finding.verdict.severity = Severity::Warning;
     }
     if etcd_members(&view).next().is_some() {
         findings.push(spare(&view).of("quorum", None));
     }
-    findings.push(member_lists(client, &view).await?.of("members", None));
     for (member, status) in etcd_members(&view) {
         let version = release(status).warning_if(
             is_ahead_of_cluster(client, status).await?,
@@ -53,6 +49,8 @@ pub(super) async fn examine(
         );
         findings.push(version.of("version", Some(&member.name)));
         findings.push(v2_keys(client, status).await?.of("v2", Some(&member.name)));
+        let route = doctor::check_peer_urls(client, &member.peer_urls).await;
+        findings.push(route.of("peer URL", Some(&member.name)));
     }
     Ok((view, findings))
 }
@@ -86,53 +84,6 @@ fn spare(view: &View) -> Verdict {
             tally.voters == 1,
             "The cluster is unavailable while its only voter is replaced.",
         )
-}
-
-/// Compares the lists of members that the voters have. No hash covers them.
-async fn member_lists(client: &Client, view: &View) -> Result<Verdict, CliError> {
-    let mut lists: BTreeMap<_, Vec<&str>> = BTreeMap::new();
-    for (voter, status) in view
-        .voters()
-        .filter_map(|voter| Some((voter, voter.status()?)))
-    {
-        let client = client.for_endpoint(&status.endpoint)?;
-        let members = match call!(
-            client,
-            AtMostOnce,
-            cluster.member_list(MemberListRequest { linearizable: true })
-        )
-        .await
-        {
-            Ok(list) => list.members,
-            Err(error) => {
-                return Ok(Verdict::unknown(
-                    &format!("{}: {error}", voter.name),
-                    "Run again when all voters are healthy.",
-                ));
-            }
-        };
-        let list: BTreeSet<_> = members
-            .into_iter()
-            .map(|member| {
-                (
-                    member.id,
-                    member.is_learner,
-                    member.name,
-                    BTreeSet::from_iter(member.peer_ur_ls),
-                )
-            })
-            .collect();
-        lists.entry(list).or_default().push(&voter.name);
-    }
-    let groups: Vec<_> = lists.values().map(|names| names.join(", ")).collect();
-    if groups.len() <= 1 {
-        return Ok(Verdict::ok("the voters have the same list"));
-    }
-    let evidence = format!("the lists differ between {}", groups.join(" and "));
-    Ok(Verdict::ok(evidence).critical(
-        "Compare `quorate member list` on each. If that stays so, replace the members that \
-         differ from the majority.",
-    ))
 }
 
 /// Whether etcd 3.7 runs in a cluster of an earlier version. It applies entries by its own version,

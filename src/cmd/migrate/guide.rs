@@ -20,8 +20,8 @@ use crate::cmd::{
 
 /// Examine a running etcd cluster before its members are replaced
 ///
-/// Checks versions, v2 keys, alarms, space, hashes, and whether the cluster can spare a member. No
-/// data is changed. The exit code is 0 without problems, 1 for warnings and 2 for critical
+/// Checks versions, v2 keys, alarms, space, the peer URLs, whether the members agree on all data,
+/// and whether the cluster can spare a member. No data is changed. The exit code is 0 without problems, 1 for warnings and 2 for critical
 /// findings.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate migrate check [options]")]
@@ -30,7 +30,7 @@ pub(crate) struct Check {
     hash_etcd: HashEtcd,
 }
 
-/// Show what each member runs, whether their hashes agree, and the next safe step
+/// Show what each member runs, whether their data agrees, and the next safe step
 ///
 /// The exit code is 0 if that step can be taken. Otherwise it is that of `quorate migrate check`.
 #[derive(Clone, Debug, clap::Args)]

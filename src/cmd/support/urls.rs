@@ -7,6 +7,7 @@ use std::{
 
 pub(crate) use quorate_core::config::parse_url as parse;
 use quorate_core::config::{ListenAddress, ListenUrl, ParsedUrl, UrlAddress, UrlError as NoUrl};
+use quorate_net::dns::HostsFile;
 use thiserror::Error;
 
 /// Why a text is not a valid URL for a flag. Every message contains the URL.
@@ -39,7 +40,12 @@ pub(crate) fn to_listen(text: &str) -> Result<ListenUrl, UrlError> {
     let address = match parsed.address {
         UrlAddress::Unix(path) => ListenAddress::Unix(path),
         UrlAddress::Tcp { host, port } if host == "localhost" => {
-            ListenAddress::Tcp((Ipv4Addr::LOCALHOST, port).into())
+            // Like Go, it takes IPv6 only if the name has no other address.
+            let listed = HostsFile::read()
+                .addresses_of(&host)
+                .into_iter()
+                .min_by_key(IpAddr::is_ipv6);
+            ListenAddress::Tcp((listed.unwrap_or(Ipv4Addr::LOCALHOST.into()), port).into())
         }
         UrlAddress::Tcp { host, port } => {
             let ip: IpAddr = host

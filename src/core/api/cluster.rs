@@ -78,7 +78,7 @@ impl ClusterService {
             &self.server,
             credentials,
             change,
-            credentials.require_root(&self.server),
+            credentials.require_current_root(&self.server),
             adding,
         )
         .await?;
@@ -107,7 +107,7 @@ impl ClusterService {
             &self.server,
             credentials,
             change,
-            credentials.require_root(&self.server),
+            credentials.require_current_root(&self.server),
             removing,
         )
         .await?;
@@ -152,7 +152,7 @@ impl ClusterService {
             &self.server,
             credentials,
             change,
-            credentials.require_root(&self.server),
+            credentials.require_current_root(&self.server),
             promoting,
         )
         .await?;
@@ -289,7 +289,7 @@ impl cluster_server::Cluster for ClusterService {
             &self.server,
             &credentials,
             change,
-            credentials.require_root(&self.server),
+            credentials.require_current_root(&self.server),
         )
         .await?;
         audited::propose(&self.server, &credentials, caller, command).await?;

@@ -2,7 +2,6 @@
 
 use std::{
     fs, io,
-    net::SocketAddr,
     os::unix::{fs::FileTypeExt, net},
     path::{Path, PathBuf},
     sync::Arc,
@@ -13,12 +12,9 @@ use quorate_net::{
     tls::{ServerTls, TlsError},
 };
 use thiserror::Error;
-use tokio::net::{TcpListener, TcpSocket, UnixListener};
+use tokio::net::UnixListener;
 
 use crate::config::{ListenAddress, ListenUrl, ServerConfig};
-
-/// Connections that may wait in the kernel to be accepted.
-const BACKLOG: u32 = 4096;
 
 /// Why listening on an address failed.
 #[derive(Debug, Error)]
@@ -130,7 +126,8 @@ impl Listener {
         };
         match &url.address {
             ListenAddress::Tcp(address) => {
-                let listener = bind_tcp(*address, config).map_err(failed)?;
+                let listener =
+                    accept::bind_tcp(*address, config.socket_reuse_port).map_err(failed)?;
                 let port = listener.local_addr().map_err(failed)?.port();
                 let text = match url.text.strip_suffix(":0") {
                     Some(rest) => format!("{rest}:{port}"),
@@ -161,23 +158,9 @@ impl Listener {
 
     /// The bound TCP address. `None` for a unix socket.
     #[cfg(test)]
-    pub(crate) fn local_addr(&self) -> Option<SocketAddr> {
+    pub(crate) fn local_addr(&self) -> Option<std::net::SocketAddr> {
         self.socket.local_addr()
     }
-}
-
-fn bind_tcp(address: SocketAddr, config: &ServerConfig) -> io::Result<TcpListener> {
-    let socket = if address.is_ipv4() {
-        TcpSocket::new_v4()?
-    } else {
-        TcpSocket::new_v6()?
-    };
-    // Go sets this option too. Without it, a restart would fail while old connections are in
-    // TIME_WAIT. A port with another listener is still refused.
-    socket.set_reuseaddr(true)?;
-    socket.set_reuseport(config.socket_reuse_port)?;
-    socket.bind(address)?;
-    socket.listen(BACKLOG)
 }
 
 /// Removes a socket file that has no listener.

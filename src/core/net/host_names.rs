@@ -9,7 +9,7 @@
 use std::{
     collections::HashMap,
     io,
-    net::{IpAddr, ToSocketAddrs},
+    net::{IpAddr, SocketAddr, ToSocketAddrs},
     sync::{Arc, LazyLock},
     thread,
     time::Duration,
@@ -17,6 +17,8 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::timeout};
+
+use crate::dns::HostsFile;
 
 /// Timeout of a first lookup: enough for two unreachable name servers with two attempts each.
 const FIRST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -27,8 +29,8 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Hosts in the cache. When it is full, an arbitrary idle host is evicted.
 const HOSTS_MAX: usize = 1024;
 
-/// Addresses of a host; never empty.
-pub type Addresses = Arc<[IpAddr]>;
+/// Addresses of a host; never empty. Their port is 0, but one of IPv6 may have a zone.
+pub type Addresses = Arc<[SocketAddr]>;
 
 /// Result of a lookup; `None` while it runs.
 type Outcome = Option<Result<Addresses, String>>;
@@ -48,7 +50,7 @@ static HOSTS: LazyLock<Mutex<HashMap<String, Host>>> = LazyLock::new(Mutex::defa
 /// Otherwise the resolver's error.
 pub async fn look_up(host: &str) -> io::Result<Addresses> {
     if let Ok(address) = host.parse::<IpAddr>() {
-        return Ok([address].into());
+        return Ok([(address, 0).into()].into());
     }
     let (known, running) = begin(host, resolve)?;
     let limit = if known.is_some() {
@@ -137,10 +139,20 @@ fn begin(
 }
 
 fn resolve(host: &str) -> io::Result<Addresses> {
-    let found: Addresses = (host, 0)
-        .to_socket_addrs()?
-        .map(|address| address.ip())
-        .collect();
+    let found: Addresses = match (host, 0).to_socket_addrs() {
+        Ok(found) => found.collect(),
+        Err(error) => {
+            // Unlike the C library, Go ignores a dot at the end of the names in the hosts file.
+            let listed = HostsFile::read().addresses_of(host);
+            if listed.is_empty() {
+                return Err(error);
+            }
+            listed
+                .into_iter()
+                .map(|address| (address, 0).into())
+                .collect()
+        }
+    };
     if found.is_empty() {
         Err(io::Error::other("the host has no address"))
     } else {
@@ -168,11 +180,11 @@ pub mod tests {
                 .await
                 .unwrap()
                 .iter()
-                .all(IpAddr::is_loopback)
+                .all(|address| address.ip().is_loopback())
         );
         assert_eq!(
             *look_up("::1").await.unwrap(),
-            ["::1".parse::<IpAddr>().unwrap()]
+            ["[::1]:0".parse::<SocketAddr>().unwrap()]
         );
         assert!(look_up("no such host").await.is_err());
     }
@@ -183,7 +195,7 @@ pub mod tests {
     async fn slow_lookup_is_shared_and_old_addresses_serve_meanwhile() {
         let host = "slow.test";
         let (answer, answered) = mpsc::channel::<io::Result<Addresses>>();
-        let addresses: Addresses = ["192.0.2.1".parse::<IpAddr>().unwrap()].into();
+        let addresses: Addresses = ["192.0.2.1:0".parse::<SocketAddr>().unwrap()].into();
         let (known, first) = begin(host, move |_| answered.recv().unwrap()).unwrap();
         assert_eq!(known, None);
         drop(first);

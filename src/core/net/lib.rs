@@ -4,7 +4,9 @@
 //! |---|---|
 //! | [`accept`] | the accept loop of all ports |
 //! | [`tls`] | certificates, trust, handshakes, and outgoing connections by URL |
+//! | `tcp` | outgoing TCP connections: several addresses, and `HTTPS_PROXY` |
 //! | [`host_names`] | lookups through the system's resolver, with a cache |
+//! | [`dns`] | lookups of SRV records, and of the names of an address |
 //! | [`http_limits`] | the settings of all HTTP connections |
 //! | [`joined_writes`] | joins small HTTP/2 frames into one system call |
 //! | [`file_changes`] | detects when certificate and key files have changed |
@@ -18,9 +20,11 @@
 
 pub mod accept;
 pub mod clock;
+pub mod dns;
 pub mod file_changes;
 pub mod host_names;
 pub mod http_limits;
 pub mod joined_writes;
 pub mod log_limiter;
+mod tcp;
 pub mod tls;

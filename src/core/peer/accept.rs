@@ -23,6 +23,7 @@ use quorate_net::{
         check_address,
     },
 };
+use tokio::io::AsyncWriteExt;
 use tokio::{
     io::{AsyncRead, ReadBuf},
     runtime::Handle,
@@ -197,7 +198,7 @@ impl Opener {
             .as_ref()
             .is_some_and(|tls| !tls.settings().skip_client_san);
         let handshake = accepted.handshake(&self.handshakes, &mut half_open, Offer::Both);
-        let io = match handshake.await {
+        let mut io = match handshake.await {
             Ok(io) => io,
             Err(HandshakeError::Gone) => return None,
             Err(error) => {
@@ -213,6 +214,8 @@ impl Opener {
             let check = self.check_caller(&certificate, address.ip(), &mut half_open);
             if let Err(reason) = check.await {
                 self.warn_rejected(remote, &reason);
+                // The caller takes an orderly end for a rejection. This fails if it has gone.
+                let _ = tokio::time::timeout(self.limits.half_open_timeout, io.shutdown()).await;
                 return None;
             }
         }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_proto::peer as wire;
+use quorate_state::auth::Author;
 
 use super::{
     calls::traits::{HashScope, LeaderFuture, RepairStep},
@@ -50,7 +51,7 @@ pub trait Inbound: Send + Sync + 'static {
     fn begin_snapshot(&self, header: &wire::Message) -> Option<Box<dyn SnapshotSink>>;
     /// Renews leases if this member is the leader. Returns the TTL of each lease in seconds, or 0
     /// if the lease does not exist.
-    fn lease_keep_alive(&self, ids: Vec<i64>) -> LeaderFuture<Vec<i64>>;
+    fn lease_keep_alive(&self, ids: Vec<i64>, author: Option<Author>) -> LeaderFuture<Vec<i64>>;
     /// Returns the remaining and the granted TTL of a lease in seconds, and with `keys` its keys.
     /// The remaining TTL is -1 if the lease does not exist.
     fn lease_time_to_live(&self, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply>;

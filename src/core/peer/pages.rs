@@ -10,6 +10,7 @@ use http::{HeaderValue, Method, Request, Response, StatusCode, Version, header};
 use tonic::body::Body;
 use tower_service::Service;
 
+use super::etcd::client::QUORATE;
 use super::{
     etcd::{
         client::CLUSTER_ID,
@@ -72,7 +73,7 @@ impl<S: Service<Request<Body>, Response = Response<Body>>> Service<Request<Body>
             // The pages are those of etcd, so only this header shows which program answers.
             response
                 .headers_mut()
-                .insert(header::SERVER, HeaderValue::from_static("quorate"));
+                .insert(QUORATE, HeaderValue::from_static("1"));
             Ok(response)
         }))
     }

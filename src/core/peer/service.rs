@@ -11,6 +11,7 @@ use quorate_proto::{
     peer as wire,
     peer::peer_server::{Peer, PeerServer},
 };
+use quorate_state::auth::Author;
 use tokio::{
     runtime::Handle,
     sync::{mpsc, watch},
@@ -125,6 +126,14 @@ impl PeerService {
                 warn!(peer = %format_args!("{from:x}"), "refused a call from a removed member");
             }
             return Err(removed_status(&*self.inbound));
+        }
+        // The caller may not know yet that this member rejects its certificate.
+        let is_rejected =
+            |outbox: &Outbox| outbox.peer(from).is_some_and(|peer| peer.is_rejected());
+        if relay_of(metadata).is_some() && self.outbox.as_deref().is_some_and(is_rejected) {
+            return Err(Status::unavailable(
+                "the direct connection is rejected, so a relay is too",
+            ));
         }
         Ok(from)
     }
@@ -298,10 +307,19 @@ impl Peer for PeerService {
         request: Request<wire::LeaseId>,
     ) -> Result<Response<wire::LeaseKeepAliveReply>, Status> {
         self.admit(request.metadata())?;
-        let wire::LeaseId { id, others } = request.into_inner();
+        let wire::LeaseId {
+            id,
+            others,
+            user,
+            auth_revision,
+        } = request.into_inner();
+        let author = Author {
+            user,
+            revision: auth_revision,
+        };
         let mut renewed = self
             .inbound
-            .lease_keep_alive([vec![id], others].concat())
+            .lease_keep_alive([vec![id], others].concat(), Some(author))
             .await?
             .into_iter();
         let ttl_secs = renewed.next().unwrap_or_default();

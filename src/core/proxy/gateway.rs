@@ -9,7 +9,8 @@ use std::{
 use anyhow::{bail, ensure};
 use parking_lot::Mutex;
 use quorate_net::tls::Socket;
-use tokio::{io::copy_bidirectional, net::TcpStream, time::timeout};
+use quorate_net::tls::{Stream, connect::Connector};
+use tokio::{io::copy_bidirectional, time::timeout};
 
 use crate::{
     endpoints::{DIAL_TIMEOUT, MemberAddress},
@@ -116,9 +117,7 @@ impl TcpGateway {
     }
 }
 
-async fn connect(address: &str) -> io::Result<Socket> {
-    let socket = Socket::Tcp(timeout(DIAL_TIMEOUT, TcpStream::connect(address)).await??);
-    socket.set_nodelay()?;
-    socket.set_keepalive()?;
-    Ok(socket)
+async fn connect(address: &str) -> io::Result<Stream> {
+    let connector = Connector::new(&format!("http://{address}"), None).map_err(io::Error::other)?;
+    timeout(DIAL_TIMEOUT, connector.connect()).await?
 }

@@ -1,6 +1,6 @@
 //! The port of a proxy: its address, and its limit of connections.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use anyhow::Context;
 use futures_util::future::BoxFuture;
@@ -9,7 +9,11 @@ use quorate_net::{
     tls::{ServerTls, Socket},
 };
 use rustix::process::{Resource, getrlimit};
-use tokio::{net::TcpListener, sync::Notify, task::JoinSet};
+use tokio::{
+    net::{TcpListener, lookup_host},
+    sync::Notify,
+    task::JoinSet,
+};
 
 /// Limit of connections. It is lower if file descriptors are scarce. Further clients wait.
 const CONNECTIONS_MAX: u64 = 1 << 20;
@@ -38,7 +42,12 @@ impl Listener {
         } else {
             address.to_owned()
         };
-        let socket = TcpListener::bind(complete)
+        let bind = async {
+            // Like Go, it prefers IPv4 if a name has several addresses.
+            let found = lookup_host(complete).await?.min_by_key(SocketAddr::is_ipv6);
+            accept::bind_tcp(found.ok_or(io::ErrorKind::AddrNotAvailable)?, false)
+        };
+        let socket = bind
             .await
             .with_context(|| format!("cannot listen on {address}"))?;
         Ok(Self {

@@ -6,6 +6,8 @@
 //! - A request is logged even if its client disconnects before the response.
 //! - A line that cannot be written is reported in the server's log, and the server continues. The
 //!   next line starts on a new line.
+//! - Each member also logs the changes of users and members that were requested elsewhere, when it
+//!   applies them. These lines have the `index` of their log entry.
 //! - A stopping server writes all queued lines first.
 //!
 //! [`change`] describes the change in a line, [`mod@file`] writes the lines.
@@ -16,17 +18,19 @@ mod file;
 use std::{io, path::PathBuf, sync::Arc, thread};
 
 pub(crate) use change::Change;
-use quorate_state::auth::Author;
+use quorate_raft::Committed;
+use quorate_state::{apply::Applied, auth::Author};
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use self::file::{AuditFile, Lines};
 use crate::runtime::clock;
 
-/// Lines that may wait in the queue. When it is full, requests wait.
-const LINES_MAX: usize = 4096;
-/// Total size of the lines that may wait, in KiB.
+/// Total size of the lines of requests that may wait, in KiB. Each line counts as at least one.
+/// When the queue is full, requests wait.
 const KIB_MAX: usize = 16 * 1024;
+/// Lines of applied entries that may wait. Apply never waits, so further ones are lost.
+const APPLIED_LINES_MAX: usize = 16 * 1024;
 
 /// The user who makes a request, and the client's address.
 #[derive(Clone, Debug, Default)]
@@ -65,8 +69,10 @@ struct Line<'a> {
 
 /// The audit log. Dropping it ends its thread after the queued lines are written.
 pub struct AuditLog {
-    queue: mpsc::Sender<Queued>,
+    /// The two semaphores limit it.
+    queue: mpsc::UnboundedSender<Queued>,
     capacity: Arc<Semaphore>,
+    capacity_for_applied: Arc<Semaphore>,
 }
 
 enum Out {
@@ -99,7 +105,7 @@ impl AuditLog {
     /// # Errors
     /// If the file cannot be opened, or the thread cannot be started.
     pub fn open(target: &AuditTarget) -> Result<Self, AuditError> {
-        let (queue, queued) = mpsc::channel(LINES_MAX);
+        let (queue, queued) = mpsc::unbounded_channel();
         let out = match target {
             AuditTarget::Stderr => Out::Stderr(Lines::new(io::stderr())),
             AuditTarget::File(path) => {
@@ -117,13 +123,14 @@ impl AuditLog {
         Ok(Self {
             queue,
             capacity: Arc::new(Semaphore::new(KIB_MAX)),
+            capacity_for_applied: Arc::new(Semaphore::new(APPLIED_LINES_MAX)),
         })
     }
 
     /// Waits until all queued lines are written or have failed.
     pub(crate) async fn flushed(&self) {
         let (reached, mark) = oneshot::channel();
-        if self.queue.send(Queued::Mark(reached)).await.is_ok() {
+        if self.queue.send(Queued::Mark(reached)).is_ok() {
             // An error means that the thread has ended, so there is nothing to wait for.
             let _ = mark.await;
         }
@@ -131,34 +138,57 @@ impl AuditLog {
 
     /// Logs a change and its result. Waits for capacity in the queue.
     pub async fn record(&self, caller: &Caller, change: &Change, verdict: &str) {
-        let line = Line {
-            unix_millis: clock::unix_millis(),
-            user: &caller.author.user,
-            address: caller.address.as_deref().unwrap_or_default(),
-            change,
-            verdict,
-        };
-        let mut text = serde_json::to_vec(&line).expect("strings and numbers have a JSON form");
-        text.push(b'\n');
+        let text = line(caller, change, verdict);
         // A line larger than the whole queue takes all of its capacity.
         let kib =
             u32::try_from((text.len() / 1024 + 1).min(KIB_MAX)).expect("it is at most KIB_MAX");
         let Ok(capacity) = Arc::clone(&self.capacity).acquire_many_owned(kib).await else {
             return;
         };
+        self.send(text, capacity);
+    }
+
+    /// Logs the change of users or members in an entry that was applied, if it has one.
+    pub(crate) fn record_applied(&self, entry: &Committed, applied: &Applied) {
+        let Some((author, change)) = Change::of_applied(entry, applied) else {
+            return;
+        };
+        let caller = Caller {
+            author,
+            address: None,
+        };
+        match Arc::clone(&self.capacity_for_applied).try_acquire_owned() {
+            Ok(capacity) => self.send(line(&caller, &change, "ok"), capacity),
+            Err(_) => tracing::error!(index = entry.index, "a line of the audit log is lost"),
+        }
+    }
+
+    fn send(&self, text: Vec<u8>, capacity: OwnedSemaphorePermit) {
         let queued = Queued::Line {
             text,
             _permit: capacity,
         };
-        let sent = self.queue.send(queued).await;
-        if sent.is_err() {
+        if self.queue.send(queued).is_err() {
             tracing::error!("the audit log has ended");
         }
     }
 }
 
+fn line(caller: &Caller, change: &Change, verdict: &str) -> Vec<u8> {
+    let line = Line {
+        unix_millis: clock::unix_millis(),
+        user: &caller.author.user,
+        address: caller.address.as_deref().unwrap_or_default(),
+        change,
+        verdict,
+    };
+    let mut text = serde_json::to_vec(&line).expect("strings and numbers have a JSON form");
+    text.push(b'\n');
+    text
+}
+
 /// Writes the lines of the queue until the log is dropped.
-fn write_queued(mut queue: mpsc::Receiver<Queued>, mut out: Out) {
+fn write_queued(mut queue: mpsc::UnboundedReceiver<Queued>, mut out: Out) {
     while let Some(next) = queue.blocking_recv() {
         match next {
             Queued::Line { text, _permit } => {

@@ -42,6 +42,7 @@ use super::{
     metrics::{Metrics, stages::Stage},
     unavailable::Unavailable,
 };
+use crate::security::{audit::Change, users::Caller};
 use crate::{
     config::limits,
     peer::SharedTransport,
@@ -225,6 +226,13 @@ impl ServerHandle {
             }
         }
         Ok(outcome)
+    }
+
+    /// Writes a change to the audit log that this member has made without a client's request.
+    pub(crate) async fn audit_own_change(&self, change: Option<Change>) {
+        if let (Some(audit), Some(change)) = (self.auth.audit(), change) {
+            audit.record(&Caller::default(), &change, "ok").await;
+        }
     }
 
     /// Proposes a change of membership, and waits until it is applied here or refused.

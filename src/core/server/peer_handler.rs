@@ -8,6 +8,7 @@ use std::{
 use prost::Message;
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer as wire};
 use quorate_raft::AppliedState;
+use quorate_state::auth::Author;
 use quorate_state::{alarm::AlarmKind, apply::Command, refusal::Refusal};
 
 use super::{
@@ -23,6 +24,7 @@ use super::{
     },
     unavailable::Unavailable,
 };
+use crate::security::audit::Change;
 use crate::{
     config::limits::SERVER_VERSION,
     peer::{
@@ -124,10 +126,10 @@ impl Inbound for PeerHandler {
         }))
     }
 
-    fn lease_keep_alive(&self, ids: Vec<i64>) -> LeaderFuture<Vec<i64>> {
+    fn lease_keep_alive(&self, ids: Vec<i64>, author: Option<Author>) -> LeaderFuture<Vec<i64>> {
         let server = self.server.clone();
         Box::pin(async move {
-            renew_leases_here(&server, &ids)
+            renew_leases_here(&server, &ids, author.as_ref())
                 .await
                 .map_err(status)?
                 .ok_or_else(|| status(Unavailable::NoLeader))
@@ -149,7 +151,11 @@ impl Inbound for PeerHandler {
         let server = self.server.clone();
         Box::pin(async move {
             Ok(match promote_member_here(&server, id).await {
-                Ok(()) => Verdict::Promoted,
+                Ok(()) => {
+                    let change = Change::of("member promote", format!("{id:x}"));
+                    server.audit_own_change(Some(change)).await;
+                    Verdict::Promoted
+                }
                 Err(ChangeError::NotLeader) => Verdict::NotLeader,
                 Err(ChangeError::LearnerNotReady) => Verdict::LearnerNotReady,
                 Err(ChangeError::Refused(Refusal::MemberNotLearner)) => Verdict::MemberNotLearner,

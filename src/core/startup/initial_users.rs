@@ -20,6 +20,7 @@ use quorate_state::{
     refusal::{AuthRefusal, Refusal},
 };
 
+use crate::security::audit::Change;
 use crate::{
     config::InitialUser,
     server::{ServerHandle, login::hash_password},
@@ -91,9 +92,16 @@ async fn commands_for(
 
 /// Like the publishing of a member, it waits for as long as the cluster has no quorum.
 async fn propose(server: &ServerHandle, command: AuthCommand) -> Result<(), String> {
+    let command = Command::Auth(command);
     loop {
-        match server.propose(Command::Auth(command.clone())).await {
-            Ok(Ok(_) | Err(Refusal::Auth(AuthRefusal::UserExists | AuthRefusal::RoleExists))) => {
+        match server.propose(command.clone()).await {
+            Ok(Ok(reply)) => {
+                server
+                    .audit_own_change(Change::done(&command, &reply))
+                    .await;
+                return Ok(());
+            }
+            Ok(Err(Refusal::Auth(AuthRefusal::UserExists | AuthRefusal::RoleExists))) => {
                 return Ok(());
             }
             // Another member has finished first.

@@ -221,7 +221,8 @@ impl BoundPorts {
         connections.requests_ended = Some(serving.requests_ended.clone());
         jobs.spawn(connections.enforce_limits().boxed());
         let mut http = HttpRouter {
-            endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line),
+            endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line)
+                .with_listen_urls(config),
             gateway: None,
             keys: None,
             log_level: None,

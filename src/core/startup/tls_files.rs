@@ -63,7 +63,7 @@ impl MemberTls {
         }
         let peer_calls = match &peers {
             // These settings include the self-signed certificate, if one was created.
-            Some(peers) => Some(Arc::new(ClientTls::of_member(peers.settings())?)),
+            Some(peers) => for_calls(peers.settings())?,
             None => peer_calls(config)?,
         };
         let servers = clients.iter().chain(&peers).map(|server| server.watched());
@@ -140,7 +140,16 @@ pub(crate) fn peer_calls(config: &ServerConfig) -> Result<Option<Arc<ClientTls>>
     if config.peer_tls == TlsSettings::default() && !has_tls_url {
         return Ok(None);
     }
-    ClientTls::of_member(&config.peer_tls)
-        .map(Arc::new)
-        .map(Some)
+    for_calls(&config.peer_tls)
+}
+
+/// Like etcd, a member starts although it can trust no peer. It may have none that uses TLS.
+fn for_calls(settings: &TlsSettings) -> Result<Option<Arc<ClientTls>>, TlsError> {
+    match ClientTls::of_member(settings) {
+        Err(error @ TlsError::NoSystemAuthorities(_)) => {
+            tracing::warn!(%error, "peers with TLS cannot be called; set --peer-trusted-ca-file");
+            Ok(None)
+        }
+        tls => Ok(Some(Arc::new(tls?))),
+    }
 }

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use prost::Message;
 use prost::encoding::{decode_varint, encoded_len_varint};
+use quorate_proto::{etcdserverpb::WatchResponse, mvccpb::Event};
 
 /// Field number and wire type of `WatchResponse.events`.
 pub(super) const EVENT_TAG: u8 = 11 << 3 | 2;
@@ -87,6 +89,17 @@ impl Events {
     /// Encoded size in bytes.
     pub fn encoded_len(&self) -> usize {
         self.parts().iter().map(Bytes::len).sum()
+    }
+
+    /// Decodes the events. They share their keys and values with the encoded parts.
+    pub fn decode(&self) -> Vec<Event> {
+        let mut response = WatchResponse::default();
+        for part in self.parts() {
+            response
+                .merge(part.clone())
+                .expect("the hub encoded these events");
+        }
+        response.events
     }
 
     /// Returns each event separately, still encoded.

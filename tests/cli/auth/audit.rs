@@ -16,8 +16,8 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::common::{
-    Cluster,
-    auth::{BAD_TOKEN, DENIED, NO_USER, cluster, log_in, put, range, refused, with_token},
+    Clients, Cluster, ServerCommand,
+    auth::{BAD_TOKEN, DENIED, NO_USER, cluster, enable, log_in, put, range, refused, with_token},
     wait_for,
 };
 
@@ -469,4 +469,40 @@ async fn writes_of_disconnected_clients_are_audited() {
         missing.len(),
         stored.len()
     );
+}
+
+#[tokio::test]
+async fn member_logs_the_changes_of_users_and_members_that_were_made_elsewhere() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 2, &["--bcrypt-cost=4"]);
+    let path = cluster.dir().join("audit.jsonl");
+    cluster.members[1].add_flags(&[&format!("--audit-log={}", path.display())]);
+    cluster.members.iter_mut().for_each(|member| member.start());
+    cluster.all_ready().await.unwrap();
+    let mut clients = Clients::to(&cluster.members[0].endpoint()).await;
+    enable(&mut clients, &[]).await;
+    let root = log_in(&mut clients, "root").await;
+    let delete = AuthUserDeleteRequest { name: "bob".into() };
+    clients
+        .auth
+        .user_delete(with_token(&root, delete))
+        .await
+        .unwrap();
+
+    let has = |operation: &str| {
+        lines(&path)
+            .into_iter()
+            .find(|line| line["operation"] == operation)
+    };
+    let deleted = wait_for("the change is logged", async || has("user delete")).await;
+    assert!(deleted["user"] == "root" && deleted["subject"] == "bob" && deleted["index"].is_u64());
+
+    // The member becomes a cluster of its own, which no client has asked for.
+    cluster.members[1].terminate().await;
+    cluster.members[1].add_flags(&["--force-new-cluster"]);
+    cluster.members[1].restart().await;
+    wait_for("the removal is logged", async || has("member remove")).await;
+    let added = lines(&path)
+        .into_iter()
+        .filter(|line| line["operation"] == "user add");
+    assert_eq!(added.count(), 3);
 }

@@ -13,7 +13,7 @@ use tonic::{Request, Status};
 use super::{Clients, Cluster, wait_for};
 
 /// The password of all three users. It must not occur in any file or log.
-pub const PASSWORD: &str = "a-password-that-is-nowhere";
+pub use quorate_verify::generator::PASSWORD;
 
 /// Adds a token to a request, unless the token is empty.
 pub fn with_token<Q>(token: &str, request: Q) -> Request<Q> {

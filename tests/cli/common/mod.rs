@@ -8,12 +8,13 @@
 //! | `cluster` | members in one temporary directory |
 //! | `member` | one server process: start, pause, kill, restart |
 //! | `connect` | gRPC clients for one member |
+//! | `calls` | sends the requests of the reference models |
 //! | `ports` | free loopback ports |
 //! | `wait` | polling, and the deadline of all waits |
 //! | `environment` | variables, temporary directories and the limit of open files |
 //! | `command`, `backup`, `blocking`, `shell`, `proxy`, `doctor` | commands as processes |
 //! | `auth`, `tls`, `certificate_users`, `issued` | members with users and certificates |
-//! | `http` | requests over HTTP/1.1 |
+//! | `http`, `http_1_proxy` | requests over HTTP/1.1, and a proxy that takes nothing else |
 //! | `installers` | checks of log lines and of the peer port |
 //! | `storage`, `migration` | data for the tests of these subjects |
 //! | `remedies` | follows the advice of errors |
@@ -28,6 +29,7 @@
 pub mod auth;
 pub mod backup;
 pub mod blocking;
+pub mod calls;
 pub mod certificate_users;
 mod cluster;
 pub mod command;
@@ -36,6 +38,7 @@ pub mod doctor;
 mod environment;
 pub mod faults;
 pub mod http;
+pub mod http_1_proxy;
 pub mod installers;
 pub mod issued;
 mod member;

@@ -266,3 +266,12 @@ async fn initial_users_exist_before_the_first_request() {
         stdout(&mut command(line)).await;
     }
 }
+
+#[tokio::test]
+async fn member_that_joins_is_in_the_audit_log_of_the_leader() {
+    let mut group = Group::running(2, 1, &["--audit-log=stderr"]).await;
+    group.list(2);
+    group.start(1..2);
+    group.logs(0, r#""operation":"member add""#).await;
+    group.logs(0, r#""operation":"member promote""#).await;
+}

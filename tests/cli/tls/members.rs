@@ -1,5 +1,7 @@
 //! TLS between members.
 
+use std::time::Duration;
+
 use crate::common::{
     Cluster, ServerCommand,
     command::stdout,
@@ -228,4 +230,41 @@ async fn discovery_works_over_tls() {
         .await
         .unwrap_or_else(|text| panic!("{text}"));
     put(&mut cluster.clients().await, "a", "1").await;
+}
+
+/// In TLS 1.3, the caller's handshake succeeds before its certificate is rejected.
+#[tokio::test]
+async fn rejected_leader_is_not_routed_around() {
+    let kit = Kit::new();
+    kit.put(
+        "revoked",
+        &Leaf {
+            serial: 44,
+            ..Leaf::default()
+        },
+    );
+    kit.files()
+        .write("strict.pem", &kit.authority.revoke(&[44]));
+    let mut cluster = prepare(&kit, Some((2, "revoked")), &["--election-timeout=3000"]);
+    cluster.all_ready().await.unwrap();
+    cluster.move_leader(2).await;
+    let [strict, _, leader] = &mut cluster.members[..] else {
+        unreachable!()
+    };
+    strict.terminate().await;
+    strict.add_flags(&[&format!("--peer-crl-file={}", kit.text("strict.pem"))]);
+    strict.start();
+
+    wait_until("the leader knows why it is refused", async || {
+        leader.log_text().contains("remote error: tls: ")
+    })
+    .await;
+    // A relay would be in use within a second, and the member would then catch up and serve.
+    let serves = tokio::time::timeout(Duration::from_secs(3), strict.ready()).await;
+    assert!(serves.is_err(), "{}", leader.log_text());
+    let log = leader.log_text();
+    assert!(
+        log.rfind("silent; using a relay") <= log.rfind("no longer using a relay"),
+        "{log}"
+    );
 }

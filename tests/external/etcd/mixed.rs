@@ -26,9 +26,10 @@ use crate::{
             plan::Class,
             run::{Mixed, RunConfig, run},
         },
-        http,
+        header_revision, http,
+        http_1_proxy::cluster_behind_proxies,
         migration::{text, write_randomly},
-        retry,
+        put, retry,
         storage::put_op,
         tls::{self, Kit},
         wait_for, wait_until,
@@ -130,7 +131,7 @@ async fn id_of(member: &Member) -> u64 {
         .member_id
 }
 
-async fn lead(cluster: &Cluster, target: usize) {
+pub(super) async fn lead(cluster: &Cluster, target: usize) {
     let target_id = id_of(&cluster.members[target]).await;
     let token = as_root(&cluster.members[target]).await.1;
     retry("the leadership moves", async || {
@@ -196,7 +197,7 @@ async fn tokens_and_leases_work_everywhere(members: &[Member]) {
 }
 
 /// Runs `quorate migrate`, and returns its exit code with all that it printed.
-async fn migrate(member: &Member, args: &[&str]) -> (i32, String) {
+pub(super) async fn migrate(member: &Member, args: &[&str]) -> (i32, String) {
     let user = format!("--user=root:{}", auth::PASSWORD);
     let mut migrate = tls::quorate(&["migrate", "--endpoints", &member.endpoint(), &user]);
     let Output {
@@ -823,6 +824,11 @@ async fn member_that_is_ahead_stops_itself_without_an_alarm() {
     .unwrap();
     member.set_command(quorate().and(&["--compact-hash-check-time=1s"]));
     member.restart().await;
+    let (code, report) = migrate(member, &["status"]).await;
+    assert!(
+        code == 2 && report.contains(r#"role "r" differs between m2, m3 and m1"#),
+        "{report}"
+    );
     let alice = auth::log_in(&mut clients, "alice").await;
     let root = auth::log_in(&mut clients, "root").await;
     assert_eq!(
@@ -851,4 +857,64 @@ async fn member_that_is_ahead_stops_itself_without_an_alarm() {
             .is_ok()
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn check_finds_a_proxy_before_the_peer_ports() {
+    for release in ETCD_RELEASES {
+        let mut cluster = cluster_behind_proxies(&etcd(release).await).await;
+        cluster.members.iter_mut().for_each(Member::start);
+        cluster.all_ready().await.unwrap();
+        let (code, report) = migrate(&cluster.members[0], &["check"]).await;
+        assert!(
+            code == 2 && report.contains("leads through a proxy for HTTP"),
+            "{report}"
+        );
+    }
+}
+
+/// etcd's hash of a store without keys includes the records that it has not deleted yet.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn store_without_keys_is_no_damage() {
+    let slow = [
+        "--compaction-batch-limit=10",
+        "--compaction-sleep-interval=200s",
+    ];
+    let mut cluster = Cluster::start_with(&etcd(ETCD_RELEASES[2]).await.and(&slow), 3, &[]).await;
+    let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
+    for i in 0..50 {
+        put(&mut clients, format!("k{i}"), "v").await;
+    }
+    let delete = DeleteRangeRequest {
+        key: "k".into(),
+        range_end: "l".into(),
+        prev_kv: false,
+    };
+    let revision = header_revision(
+        &clients
+            .kv
+            .delete_range(delete)
+            .await
+            .unwrap()
+            .get_ref()
+            .header,
+    );
+    clients
+        .kv
+        .compact(CompactionRequest {
+            revision,
+            physical: false,
+        })
+        .await
+        .unwrap();
+
+    // A member compares its data before it serves clients.
+    cluster.members[0].kill();
+    cluster.members[0].set_command(quorate().and(&["--feature-gates=InitialCorruptCheck=true"]));
+    cluster.members[0].restart().await;
+    let (_, report) = migrate(&cluster.members[0], &["status"]).await;
+    assert!(
+        report.contains("until its compaction has ended"),
+        "{report}"
+    );
 }

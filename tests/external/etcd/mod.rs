@@ -4,6 +4,7 @@
 mod answers;
 mod certificates;
 mod commands;
+mod differential;
 mod etcdctl;
 mod harmless;
 mod kubernetes;

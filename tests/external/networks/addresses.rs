@@ -1,5 +1,7 @@
 //! Members that change their addresses while clients use the cluster.
 
+use std::net::SocketAddr;
+
 use std::process::Stdio;
 
 use tokio::process::Command;
@@ -27,7 +29,10 @@ fn change_addresses(scenario: &mut Scenario<'_>, members: &[usize], moves: &mut 
 }
 
 async fn update_urls(scenario: &Scenario<'_>, i: usize, moves: [u8; 3]) {
-    let urls = format!("--peer-urls=http://{}:{PEER_PORT}", address(i, moves[i]));
+    let urls = format!(
+        "--peer-urls=http://{}",
+        SocketAddr::new(address(i, moves[i]), PEER_PORT)
+    );
     let id = format!("{:x}", scenario.ids[i]);
     wait_for("the member's URLs are changed", async || {
         let mut update = Command::new(env!("CARGO_BIN_EXE_quorate"));

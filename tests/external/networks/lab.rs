@@ -8,11 +8,14 @@
 //!
 //! The [`router`] is in this process. Members can change their first address. Clients use the
 //! second one, which stays.
+//!
+//! With `QUORATE_TEST_IPV6`, the network has only IPv6: `10.77.A.B` becomes `fd77::A:B`. Members then
+//! listen on `0.0.0.0`, as most charts say.
 
 use std::{
     fs::{self, File},
     io,
-    net::Ipv4Addr,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     os::fd::AsFd,
     panic,
     process::Command,
@@ -31,8 +34,6 @@ use crate::{
 
 pub const CLIENT_PORT: u16 = 2379;
 pub const PEER_PORT: u16 = 2380;
-pub const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 254);
-pub const DEAD_NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 253);
 
 /// The network namespaces. Dropping it removes them.
 pub struct TestNetwork {
@@ -67,23 +68,67 @@ fn ip(arguments: &str) -> io::Result<()> {
     )))
 }
 
+fn is_ipv6() -> bool {
+    std::env::var_os("QUORATE_TEST_IPV6").is_some()
+}
+
+/// Returns an address of the test network, by its last two parts.
+fn in_network(subnet: u8, host: u8) -> IpAddr {
+    if is_ipv6() {
+        Ipv6Addr::new(0xfd77, 0, 0, 0, 0, 0, subnet.into(), host.into()).into()
+    } else {
+        Ipv4Addr::new(10, 77, subnet, host).into()
+    }
+}
+
+pub fn name_server() -> IpAddr {
+    in_network(0, 254)
+}
+
+pub fn dead_name_server() -> IpAddr {
+    in_network(0, 253)
+}
+
 /// Returns the address at which the others reach a member, after a number of address changes.
-pub fn address(host: usize, moves: u8) -> Ipv4Addr {
-    Ipv4Addr::new(10, 77, 0, u8::try_from(host).unwrap() + 1 + 10 * moves)
+pub fn address(host: usize, moves: u8) -> IpAddr {
+    in_network(0, u8::try_from(host).unwrap() + 1 + 10 * moves)
 }
 
 /// Returns the address at which clients reach a member.
-fn client_address(host: usize) -> Ipv4Addr {
-    Ipv4Addr::new(10, 77, 1, u8::try_from(host).unwrap() + 1)
+fn client_address(host: usize) -> IpAddr {
+    in_network(1, u8::try_from(host).unwrap() + 1)
 }
 
 /// Returns the index of the device for an address: 0 is the test's, 1 that of member 0.
-fn device_of(address: [u8; 4]) -> Option<usize> {
-    match address {
-        [10, 77, 0, 250..=255] => Some(0),
-        [10, 77, 0 | 1, last @ 1..=255] => Some(usize::from(last - 1) % 10 + 1),
+fn device_of(address: IpAddr) -> Option<usize> {
+    let parts = match address {
+        IpAddr::V4(address) if let [10, 77, subnet, host] = address.octets() => (subnet, host),
+        IpAddr::V6(address) if let [0xfd, 0x77, .., subnet, 0, host] = address.octets() => {
+            (subnet, host)
+        }
+        _ => return None,
+    };
+    match parts {
+        (0, 250..=255) => Some(0),
+        (0 | 1, host @ 1..=255) => Some(usize::from(host - 1) % 10 + 1),
         _ => None,
     }
+}
+
+/// Returns `host:port`, with brackets around an address of IPv6.
+fn with_port(host: &str, port: u16) -> String {
+    match host.parse() {
+        Ok(address) => SocketAddr::new(address, port).to_string(),
+        Err(_) => format!("{host}:{port}"),
+    }
+}
+
+/// Gives the device of a namespace an address, which can be used at once.
+fn add_address(namespace: &str, address: IpAddr) -> io::Result<()> {
+    let option = if is_ipv6() { "nodad" } else { "" };
+    ip(&format!(
+        "-n {namespace} address add {address} dev eth0 {option}"
+    ))
 }
 
 /// Runs `work` in a network namespace.
@@ -130,7 +175,7 @@ impl TestNetwork {
     fn build(&mut self) -> io::Result<()> {
         let mut devices = vec![Self::add_host(
             &self.hub(),
-            &[NAME_SERVER, DEAD_NAME_SERVER],
+            &[name_server(), dead_name_server()],
         )?];
         for i in 0..self.hosts {
             devices.push(Self::add_host(
@@ -139,26 +184,31 @@ impl TestNetwork {
             )?);
         }
         self.router = router::start(devices, &self.links, device_of);
-        self.set_name_servers(&[NAME_SERVER])
+        self.set_name_servers(&[name_server()])
     }
 
     /// Creates a namespace with a device that has these addresses.
-    fn add_host(name: &str, addresses: &[Ipv4Addr]) -> io::Result<File> {
+    fn add_host(name: &str, addresses: &[IpAddr]) -> io::Result<File> {
         ip(&format!("netns add {name}"))?;
         let device = run_in(name, router::create_device)??;
-        for address in addresses {
-            ip(&format!("-n {name} address add {address}/32 dev eth0"))?;
-        }
         ip(&format!("-n {name} link set lo up"))?;
         ip(&format!("-n {name} link set eth0 up"))?;
+        for address in addresses {
+            add_address(name, *address)?;
+        }
         Self::set_route(name, addresses[0])?;
         Ok(device)
     }
 
     /// Routes packets to other members. They come from `source`.
-    fn set_route(name: &str, source: Ipv4Addr) -> io::Result<()> {
+    fn set_route(name: &str, source: IpAddr) -> io::Result<()> {
+        let network = if is_ipv6() {
+            "fd77::/64"
+        } else {
+            "10.77.0.0/16"
+        };
         ip(&format!(
-            "-n {name} route replace 10.77.0.0/16 dev eth0 src {source}"
+            "-n {name} route replace {network} dev eth0 src {source}"
         ))
     }
 
@@ -171,7 +221,7 @@ impl TestNetwork {
     }
 
     /// Sets the name servers, in order, for members that start from now on.
-    pub fn set_name_servers(&self, servers: &[Ipv4Addr]) -> io::Result<()> {
+    pub fn set_name_servers(&self, servers: &[IpAddr]) -> io::Result<()> {
         let lines: Vec<_> = servers
             .iter()
             .map(|server| format!("nameserver {server}"))
@@ -185,14 +235,10 @@ impl TestNetwork {
     /// Replaces a member's address with the one after `moves` changes.
     pub fn change_address(&self, i: usize, moves: u8) {
         let host = self.host(i);
-        ip(&format!(
-            "-n {host} address add {}/32 dev eth0",
-            address(i, moves)
-        ))
-        .unwrap();
+        add_address(&host, address(i, moves)).unwrap();
         Self::set_route(&host, address(i, moves)).unwrap();
         ip(&format!(
-            "-n {host} address del {}/32 dev eth0",
+            "-n {host} address del {} dev eth0",
             address(i, moves - 1)
         ))
         .unwrap();
@@ -309,18 +355,28 @@ pub fn set_urls(member: &mut Member, i: usize, moves: u8, hosts: &[String], sche
     let list: Vec<_> = hosts
         .iter()
         .enumerate()
-        .map(|(i, host)| format!("m{}={scheme}://{host}:{PEER_PORT}", i + 1))
+        .map(|(i, host)| format!("m{}={scheme}://{}", i + 1, with_port(host, PEER_PORT)))
         .collect();
+    let listen_on = |address| {
+        if is_ipv6() {
+            Ipv4Addr::UNSPECIFIED.into()
+        } else {
+            address
+        }
+    };
     member.add_flags(&[
-        &format!("--listen-client-urls=http://{}", endpoint(i)),
+        &format!(
+            "--listen-client-urls=http://{}:{CLIENT_PORT}",
+            listen_on(client_address(i))
+        ),
         &format!("--advertise-client-urls=http://{}", endpoint(i)),
         &format!(
             "--listen-peer-urls={scheme}://{}:{PEER_PORT}",
-            address(i, moves)
+            listen_on(address(i, moves))
         ),
         &format!(
-            "--initial-advertise-peer-urls={scheme}://{}:{PEER_PORT}",
-            hosts[i]
+            "--initial-advertise-peer-urls={scheme}://{}",
+            with_port(&hosts[i], PEER_PORT)
         ),
         &format!("--initial-cluster={}", list.join(",")),
     ]);
@@ -328,5 +384,5 @@ pub fn set_urls(member: &mut Member, i: usize, moves: u8, hosts: &[String], sche
 
 /// Returns the client endpoint of a member.
 pub fn endpoint(i: usize) -> String {
-    format!("{}:{CLIENT_PORT}", client_address(i))
+    SocketAddr::new(client_address(i), CLIENT_PORT).to_string()
 }

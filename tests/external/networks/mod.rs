@@ -9,7 +9,8 @@
 //! | `mixed` | all of these, in clusters in which some members run etcd |
 //!
 //! The tests run in network namespaces ([`lab`]), under load ([`scenario`]). They need root,
-//! `/dev/net/tun` and iproute2. `QUORATE_TEST_NETWORK_SECS` sets how long each step lasts.
+//! `/dev/net/tun` and iproute2. `QUORATE_TEST_NETWORK_SECS` sets how long each step lasts, and
+//! `QUORATE_TEST_IPV6` runs them over IPv6.
 
 mod addresses;
 mod detours;

@@ -1,23 +1,23 @@
 //! Clusters whose members address each other by host name, with a name server that does not
 //! respond.
 
-use std::{collections::BTreeMap, fs, net::Ipv4Addr, sync::Arc};
+use std::{collections::BTreeMap, fs, net::IpAddr, sync::Arc};
 
 use hickory_proto::{
     op::{Message, ResponseCode},
-    rr::{RData, Record, RecordType, rdata::A},
+    rr::{RData, Record},
 };
 use parking_lot::Mutex;
 use tokio::{net::UdpSocket, task::JoinHandle};
 
 use super::{
-    lab::{DEAD_NAME_SERVER, NAME_SERVER, TestNetwork, address, endpoint, set_addresses},
+    lab::{TestNetwork, address, dead_name_server, endpoint, name_server, set_addresses},
     scenario::Scenario,
 };
 use crate::common::{Member, wait_for, wait_until_writable};
 
 /// Addresses by host name.
-type Hosts = Arc<Mutex<BTreeMap<String, Ipv4Addr>>>;
+type Hosts = Arc<Mutex<BTreeMap<String, IpAddr>>>;
 
 fn names() -> Vec<String> {
     (1..=3).map(|i| format!("m{i}.test")).collect()
@@ -34,7 +34,7 @@ fn hosts() -> Hosts {
 
 /// Runs a name server with the addresses of these hosts.
 async fn serve_names(hosts: Hosts) -> JoinHandle<()> {
-    let socket = UdpSocket::bind((NAME_SERVER, 53)).await.unwrap();
+    let socket = UdpSocket::bind((name_server(), 53)).await.unwrap();
     tokio::spawn(async move {
         let mut buffer = vec![0; 4096];
         while let Ok((len, from)) = socket.recv_from(&mut buffer).await {
@@ -47,12 +47,8 @@ async fn serve_names(hosts: Hosts) -> JoinHandle<()> {
                 .lock()
                 .get(query.name().to_ascii().trim_end_matches('.'))
             {
-                Some(address) if query.query_type() == RecordType::A => {
-                    answer.add_answer(Record::from_rdata(
-                        query.name().clone(),
-                        60,
-                        RData::A(A(*address)),
-                    ));
+                Some(&address) if query.query_type() == RData::from(address).record_type() => {
+                    answer.add_answer(Record::from_rdata(query.name().clone(), 60, address.into()));
                 }
                 Some(_) => {}
                 None => answer.metadata.response_code = ResponseCode::NXDomain,
@@ -79,7 +75,7 @@ fn unresponsive_name_server_only_delays_members() {
 pub fn unresponsive_name_server(network: &TestNetwork) {
     let delay_lookups = || {
         network
-            .set_name_servers(&[DEAD_NAME_SERVER, NAME_SERVER])
+            .set_name_servers(&[dead_name_server(), name_server()])
             .unwrap();
     };
     if network.mix.is_none() {
@@ -90,7 +86,7 @@ pub fn unresponsive_name_server(network: &TestNetwork) {
         let _names = serve_names(hosts()).await;
         // This socket receives queries and never responds. Without it, clients would get an error
         // immediately.
-        let _dead = UdpSocket::bind((DEAD_NAME_SERVER, 53)).await.unwrap();
+        let _dead = UdpSocket::bind((dead_name_server(), 53)).await.unwrap();
         let mut cluster = network.cluster(&[]);
         for (i, member) in cluster.members.iter_mut().enumerate() {
             set_addresses(member, i, 0, &names);

@@ -8,6 +8,7 @@ use std::{
     collections::{BTreeMap, BinaryHeap},
     fs::File,
     io::{self, Read, Write},
+    net::IpAddr,
     os::fd::AsRawFd,
     sync::{
         Arc,
@@ -116,8 +117,11 @@ impl Links {
 
 /// Whether this is a TCP packet with SYN and without ACK to a peer port.
 fn opens_peer_connection(packet: &[u8]) -> bool {
-    let header_bytes = usize::from(packet[0] & 0xf) * 4;
-    packet[9] == TCP
+    let (header_bytes, protocol) = match packet[0] >> 4 {
+        4 => (usize::from(packet[0] & 0xf) * 4, packet[9]),
+        _ => (40, packet[6]),
+    };
+    protocol == TCP
         && packet
             .get(header_bytes..header_bytes + 14)
             .is_some_and(|tcp| {
@@ -168,7 +172,7 @@ struct Delayed {
 pub fn start(
     devices: Vec<File>,
     links: &Links,
-    receiver_of: fn([u8; 4]) -> Option<usize>,
+    receiver_of: fn(IpAddr) -> Option<usize>,
 ) -> Vec<JoinHandle<()>> {
     let devices = Arc::new(devices);
     let (delayed, receiver) = channel();
@@ -188,18 +192,15 @@ fn forward(
     from: usize,
     devices: &[File],
     links: &Links,
-    receiver_of: fn([u8; 4]) -> Option<usize>,
+    receiver_of: fn(IpAddr) -> Option<usize>,
     delayed: &Sender<(Instant, usize, Vec<u8>)>,
 ) {
     let mut buffer = vec![0; PACKET_BYTES_MAX];
     // Reading fails when the device is deleted.
     while let Ok(len) = (&devices[from]).read(&mut buffer) {
         let packet = &buffer[..len];
-        // IPv4 only; the header has 20 bytes or more.
-        if len < 20 || packet[0] >> 4 != 4 {
-            continue;
-        }
-        let Some(to) = receiver_of([packet[16], packet[17], packet[18], packet[19]])
+        let Some(to) = destination(packet)
+            .and_then(receiver_of)
             .filter(|to| *to < devices.len())
         else {
             continue;
@@ -245,4 +246,12 @@ fn deliver_delayed(devices: &[File], receiver: &Receiver<(Instant, usize, Vec<u8
 fn deliver(device: &File, packet: &[u8]) {
     // A device that is full or deleted loses the packet, as a network card does.
     let _ = { device }.write(packet);
+}
+
+/// Returns the address to which a packet of IPv4 or IPv6 goes.
+fn destination(packet: &[u8]) -> Option<IpAddr> {
+    match packet.first()? >> 4 {
+        4 => Some(<[u8; 4]>::try_from(packet.get(16..20)?).ok()?.into()),
+        _ => Some(<[u8; 16]>::try_from(packet.get(24..40)?).ok()?.into()),
+    }
 }

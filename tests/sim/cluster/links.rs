@@ -521,7 +521,9 @@ impl Cluster {
             let inbound = Arc::clone(&process.assembly.inbound);
             process.pool.spawn(async move {
                 match call.request {
-                    LeaderRequest::RenewLeases(ids, _) => drop(inbound.lease_keep_alive(ids).await),
+                    LeaderRequest::RenewLeases(ids, author, _) => {
+                        drop(inbound.lease_keep_alive(ids, Some(author)).await);
+                    }
                     LeaderRequest::LeaseTimeToLive(id, keys, _) => {
                         drop(inbound.lease_time_to_live(id, keys).await);
                     }
@@ -534,8 +536,8 @@ impl Cluster {
         let replies = Rc::clone(&self.replies);
         process.pool.spawn(async move {
             let reply: Box<dyn FnOnce()> = match call.request {
-                LeaderRequest::RenewLeases(ids, reply) => {
-                    let answer = inbound.lease_keep_alive(ids).await;
+                LeaderRequest::RenewLeases(ids, author, reply) => {
+                    let answer = inbound.lease_keep_alive(ids, Some(author)).await;
                     Box::new(move || drop(reply.send(answer)))
                 }
                 LeaderRequest::PromoteMember(id, reply) => {

@@ -32,6 +32,10 @@ const PIECE_BYTES: usize = 600;
 const RESPONSES_PER_READ: u64 = 12;
 /// Most watches of a client.
 const WATCHES: usize = 3;
+/// While a GET waits for its cache, an API server requests progress this often.
+const PROGRESS_INTERVAL: Nanos = 100 * MILLIS;
+/// After this time, it gives up on the cache. Source: `k8s.io/apiserver` 0.38.0.
+const CACHE_TIMEOUT: Nanos = 3 * SECONDS;
 
 pub(super) enum WatcherEvent {
     Connect,
@@ -70,6 +74,16 @@ struct OpenStream {
     responses: WatchResponses,
     /// Longest pause between reads.
     read_interval: Nanos,
+    /// The revision of the last answer to a progress request.
+    progress: i64,
+    get: Option<CachedGet>,
+}
+
+/// A GET that waits until the stream has reached a revision.
+#[derive(Clone, Copy, Debug)]
+struct CachedGet {
+    revision: i64,
+    began: Nanos,
 }
 
 impl Watcher {
@@ -225,6 +239,8 @@ impl Cluster {
             requests,
             responses,
             read_interval,
+            progress: 0,
+            get: None,
         });
         let stream = watcher.streams;
         self.settle(member);
@@ -252,7 +268,11 @@ impl Cluster {
     }
 
     fn act_later(&mut self, at: usize, stream: u64) {
-        let delay = self.random.skewed(10 * MILLIS..self.plan.watching.act);
+        let delay = if self.plan.watching.has_cached_gets {
+            PROGRESS_INTERVAL
+        } else {
+            self.random.skewed(10 * MILLIS..self.plan.watching.act)
+        };
         self.schedule_after(
             delay,
             Event::Watcher {
@@ -340,6 +360,9 @@ impl Cluster {
                         let response = WatchResponse::decode(bytes.as_slice())
                             .expect("the server encodes what clients decode");
                         update_positions(&mut watcher.watches, &response);
+                        if response.watch_id == -1 && !response.created {
+                            open.progress = response.header.unwrap_or_default().revision;
+                        }
                         self.trace.record(
                             self.now,
                             "watched",
@@ -365,7 +388,40 @@ impl Cluster {
         self.read_later(at, stream);
     }
 
+    /// Ends the GET of a watcher if its stream has reached the revision, and then begins the next.
+    fn advance_cached_get(&mut self, at: usize) {
+        // A linearizable range returns at most the revision of the member that is furthest ahead.
+        let processes = self
+            .members
+            .iter()
+            .filter_map(|member| member.process.as_ref());
+        let revisions =
+            processes.map(|process| process.assembly.server.state.store.current_revision());
+        let next = CachedGet {
+            revision: revisions.max().unwrap_or(0),
+            began: self.now,
+        };
+        let Some(open) = &mut self.watchers[at].open else {
+            return;
+        };
+        let get = *open.get.get_or_insert(next);
+        if open.progress >= get.revision {
+            open.get = Some(next);
+            self.trace
+                .record(self.now, "get waited for progress", &[at as u64]);
+        } else if self.now - get.began > CACHE_TIMEOUT {
+            open.get = None;
+            self.finding(format!(
+                "the cache of watcher {at} was too late for {get:?}"
+            ));
+        }
+    }
+
     fn act_on_stream(&mut self, at: usize) {
+        let has_cached_gets = self.plan.watching.has_cached_gets;
+        if has_cached_gets {
+            self.advance_cached_get(at);
+        }
         let watcher = &mut self.watchers[at];
         let stream = watcher.streams;
         let Some(open) = &mut watcher.open else {
@@ -380,7 +436,7 @@ impl Cluster {
             return;
         }
         match watcher.random.below(12) {
-            _ if watcher.random.percent(self.plan.watching.progress_percent) => {
+            _ if has_cached_gets || watcher.random.percent(self.plan.watching.progress_percent) => {
                 self.history.streams[open.at]
                     .progress_requests
                     .push(self.now);

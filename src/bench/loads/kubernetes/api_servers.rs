@@ -5,9 +5,12 @@
 //! 3. The clients send the requests of [`MIX`]. Every write is a transaction that compares the
 //!    revision of its key. A pod is created, bound, started, marked for deletion and deleted.
 //! 4. The prefix is deleted.
+//!
+//! Source of [`KubernetesLoad::has_cached_gets`]: `k8s.io/apiserver` 0.38.0, `pkg/storage/cacher`.
 
 use std::{
     cell::{Cell, RefCell},
+    rc::Rc,
     time::{Duration, Instant},
 };
 
@@ -18,10 +21,16 @@ use quorate_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, RangeRequest, RangeResponse,
     TxnRequest, TxnResponse, WatchCreateRequest, compare::CompareResult,
 };
-use tokio::sync::Mutex;
+use tokio::{sync::Mutex, time::timeout};
 
 use crate::{
-    connection::{failure::Failure, method, pool::Pool, requests, watch_stream::WatchStream},
+    connection::{
+        failure::Failure,
+        method,
+        pool::Pool,
+        requests,
+        watch_stream::{Progress, WatchStream},
+    },
     data::random::draw,
     driver::{
         clients::{drive_steps, prepare},
@@ -74,6 +83,10 @@ pub(crate) const PAGE_KEYS: i64 = 500;
 /// As in Kubernetes, event objects live for an hour, and those of one minute share a lease.
 const EVENT_TTL: Duration = Duration::from_secs(3660);
 const LEASE_REUSE: Duration = Duration::from_secs(60);
+/// While a GET waits for the cache, the API server requests progress this often.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
+/// After this time, it reads the object from the store instead.
+const CACHE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Clients that create the first objects.
 const SETUP_CLIENTS: usize = 64;
 /// Upper limits that catch typing errors.
@@ -89,6 +102,9 @@ pub struct KubernetesLoad {
     pub pods: usize,
     /// API servers, each of which watches all pods and node leases.
     pub api_servers: usize,
+    /// Act as Kubernetes 1.38 does. A GET reads only the current revision, and waits until the
+    /// watch has reached it. Watches get no previous values, and writes have no else branch.
+    pub has_cached_gets: bool,
     /// Prefix for the objects; it must have no keys.
     pub prefix: String,
     /// Keep the objects instead of deleting the prefix afterwards.
@@ -125,6 +141,8 @@ struct Cluster<'a> {
     /// The unexpired leases of event objects, oldest first.
     leases: Mutex<Vec<(Instant, i64)>>,
     delays: Delays,
+    /// The progress of each API server's watch of pods.
+    pod_caches: RefCell<Vec<Rc<Progress>>>,
 }
 
 impl KubernetesLoad {
@@ -161,6 +179,7 @@ impl KubernetesLoad {
             node_revisions: (0..self.nodes).map(|_| Mutex::new(0)).collect(),
             leases: Mutex::default(),
             delays: Delays::default(),
+            pod_caches: RefCell::default(),
         };
         let report = self
             .compaction
@@ -269,12 +288,15 @@ impl Cluster<'_> {
                     key,
                     range_end,
                     start_revision,
-                    prev_kv: true,
+                    prev_kv: !self.load.has_cached_gets,
                     progress_notify: true,
                     ..Default::default()
                 };
                 let mut stream = WatchStream::open(self.pool, server).await?;
                 stream.create(watch).await?;
+                if kind == "pods" {
+                    self.pod_caches.borrow_mut().push(stream.progress());
+                }
                 streams.push(stream);
             }
         }
@@ -310,15 +332,7 @@ impl Cluster<'_> {
                 .await
                 .map(drop)
             }
-            RequestKind::GetPod => {
-                self.pool
-                    .send(
-                        client,
-                        method::RANGE,
-                        &requests::one_key(self.key(&pod.path())),
-                    )
-                    .await
-            }
+            RequestKind::GetPod => self.get_pod(client, pod).await,
             RequestKind::ListPods => {
                 let range = requests::with_prefix(&format!(
                     "{}pods/{}/",
@@ -330,6 +344,21 @@ impl Cluster<'_> {
                     .map(drop)
             }
         }
+    }
+
+    async fn get_pod(&self, client: usize, pod: Pod) -> Result<(), Failure> {
+        if self.load.has_cached_gets {
+            let server = client % self.load.api_servers;
+            let cache = Rc::clone(&self.pod_caches.borrow()[server]);
+            let absent = requests::one_key(self.key("pods"));
+            let current: RangeResponse = self.pool.call(server, method::RANGE, &absent).await?;
+            let is_fresh = cache.reach(requests::revision(&current.header), PROGRESS_INTERVAL);
+            if let Ok(reached) = timeout(CACHE_TIMEOUT, is_fresh).await {
+                return reached;
+            }
+        }
+        let get = requests::one_key(self.key(&pod.path()));
+        self.pool.send(client, method::RANGE, &get).await
     }
 
     async fn renew_node(&self, client: usize, node: usize) -> Result<i64, Failure> {
@@ -372,23 +401,28 @@ impl Cluster<'_> {
     ) -> Result<i64, Failure> {
         let key = self.key(path);
         let is_put = value.is_some();
-        let txn = TxnRequest {
+        let get = requests::one_key(key.clone());
+        let mut txn = TxnRequest {
             compare: vec![requests::modified(
                 key.clone(),
                 CompareResult::Equal,
                 *known,
             )],
-            failure: vec![requests::get(requests::one_key(key.clone()))],
+            failure: Vec::new(),
             success: vec![match value {
                 Some(value) => requests::put(key, value, lease),
                 None => requests::delete(key),
             }],
         };
+        if !self.load.has_cached_gets {
+            txn.failure.push(requests::get(get.clone()));
+        }
         let response: TxnResponse = self.pool.call(client, method::TXN, &txn).await?;
         if !response.succeeded {
-            *known = requests::ranges(&response)
-                .next()
-                .map_or(0, requests::mod_revision);
+            *known = match requests::ranges(&response).next() {
+                Some(found) => requests::mod_revision(found),
+                None => requests::mod_revision(&self.pool.call(client, method::RANGE, &get).await?),
+            };
             return Err(Failure::Other(
                 "an object has an unexpected revision".to_owned(),
             ));

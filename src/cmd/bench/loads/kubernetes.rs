@@ -19,6 +19,9 @@ pub(crate) struct KubernetesArgs {
     /// API servers, each of which watches all pods and node leases
     #[arg(long, default_value_t = 3)]
     api_servers: usize,
+    /// Answer GETs from the watch cache, with progress requests, as Kubernetes 1.38 does
+    #[arg(long)]
+    cached_gets: bool,
     /// Prefix for the objects; it must have no keys
     #[arg(long, default_value = "/quorate-bench/")]
     prefix: String,
@@ -35,6 +38,7 @@ impl From<KubernetesArgs> for quorate_bench::KubernetesLoad {
             nodes: args.nodes,
             pods: args.pods,
             api_servers: args.api_servers,
+            has_cached_gets: args.cached_gets,
             prefix: args.prefix,
             keep: args.keep,
             compaction: args.compaction.into(),

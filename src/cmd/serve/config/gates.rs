@@ -6,8 +6,8 @@ use quorate_client::gotext::parse_bool;
 
 use crate::cmd::serve::error::ConfigError;
 
-/// All gates of etcd 3.6 and 3.7. Those that [`Gates`] lacks have no effect here.
-const GATES: [&str; 11] = [
+/// All gates of etcd 3.6 to 3.8. Those that [`Gates`] lacks have no effect here.
+const GATES: [&str; 12] = [
     "AllAlpha",
     "AllBeta",
     "CompactHashCheck",
@@ -15,6 +15,7 @@ const GATES: [&str; 11] = [
     "InitialCorruptCheck",
     "LeaseCheckpoint",
     "LeaseCheckpointPersist",
+    "NonBlockingDefrag",
     "PriorityRequest",
     "SetMemberLocalAddr",
     "StopGRPCServiceOnDefrag",
@@ -98,6 +99,11 @@ mod tests {
     fn all_alpha_turns_on_the_gates_that_are_not_named() {
         let gates = parse("InitialCorruptCheck=false,AllAlpha=true").unwrap();
         assert!(gates.set_member_local_addr && !gates.initial_corrupt_check);
+    }
+
+    #[test]
+    fn gate_of_etcd_3_8_is_accepted() {
+        assert_eq!(parse("NonBlockingDefrag=false"), parse(""));
     }
 
     #[test]

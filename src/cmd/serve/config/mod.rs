@@ -5,6 +5,7 @@
 
 mod discovery;
 mod gates;
+mod ineffective;
 mod join;
 mod logging;
 mod tls;
@@ -60,6 +61,7 @@ pub(crate) fn server_config(
         check_bootstrap(&server)?;
     }
     refuse_v2_features(settings, &server)?;
+    ineffective::warn(settings, &server, warnings);
     Ok(server)
 }
 

@@ -318,3 +318,72 @@ fn mangled_rotation_always_has_a_file_size() {
         );
     });
 }
+
+#[test]
+fn settings_that_can_never_take_effect_cause_warnings() {
+    // Each row has such flags, and another one with which they take effect.
+    for (given, remedy, text) in [
+        (
+            "--auto-compaction-mode=revision --auto-compaction-retention=5m",
+            "--auto-compaction-retention=5",
+            "history is never compacted",
+        ),
+        (
+            "--auto-compaction-mode=revision",
+            "--auto-compaction-retention=5",
+            "without --auto-compaction-retention",
+        ),
+        (
+            "--feature-gates=CompactHashCheck=false --compact-hash-check-time=5s",
+            "--feature-gates=CompactHashCheck=true",
+            "without the feature gate",
+        ),
+        (
+            "--grpc-keepalive-interval=0 --grpc-keepalive-timeout=1s",
+            "--grpc-keepalive-interval=1s",
+            "without --grpc-keepalive-interval",
+        ),
+        (
+            "--log-rotation-config-json={}",
+            "--enable-log-rotation",
+            "without --enable-log-rotation",
+        ),
+        (
+            "--auth-token=jwt,priv-key=k,sign-method=HS256 --auth-token-ttl=9",
+            "--auth-token=simple",
+            "have the option ttl",
+        ),
+        (
+            "--distributed-tracing-address=a:1",
+            "--enable-distributed-tracing",
+            "without --enable-distributed-tracing",
+        ),
+        (
+            "--discovery-srv-name=a",
+            "--discovery-srv=lan",
+            "without --discovery-srv",
+        ),
+        (
+            "--discovery-dial-timeout=1s",
+            "--discovery-token=t --discovery-endpoints=a:1",
+            "without --discovery-endpoints",
+        ),
+        (
+            "--tls-min-version=TLS1.3",
+            "--auto-tls --listen-metrics-urls=https://localhost:1",
+            "without a certificate",
+        ),
+        (
+            "--self-signed-cert-validity=5",
+            "--auto-tls --listen-metrics-urls=https://localhost:1",
+            "without --auto-tls",
+        ),
+    ] {
+        let warns = |flags: &str| {
+            let plan = plan_of(&flags.split(' ').collect::<Vec<_>>()).unwrap();
+            plan.warnings.iter().any(|warning| warning.contains(text))
+        };
+        assert!(warns(given), "{given}");
+        assert!(!warns(&format!("{given} {remedy}")), "{given} {remedy}");
+    }
+}

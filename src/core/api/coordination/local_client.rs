@@ -7,7 +7,7 @@ use prost::Message;
 use quorate_proto::{
     etcdserverpb::{
         DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, RangeResponse,
-        ResponseHeader, TxnRequest, WatchResponse, response_op::Response,
+        ResponseHeader, TxnRequest, response_op::Response,
     },
     mvccpb::{Event, KeyValue},
 };
@@ -20,6 +20,7 @@ use crate::{
         grpc::{
             audited::audited,
             credentials::{RequestCredentials, check_metadata},
+            watch_permission::WatchPermission,
         },
         kv::local::{delete_range, local_range, local_txn},
         lease::LeaseService,
@@ -32,7 +33,7 @@ use crate::{
             stream::{WatchRequests, WatchResponses},
         },
     },
-    watch::{Events, Filters, Notice, WatchSpec},
+    watch::{Filters, Notice, WatchSpec},
 };
 
 /// TTL in seconds of the lease for a caller without one. Clients do not renew it. Source: etcd 3.7,
@@ -272,8 +273,9 @@ impl CallerClient {
         start_revision: i64,
         filters: Filters,
     ) -> Result<KeyWatch, WatchEnd> {
-        self.current_credentials()
-            .check_watch(self.server(), &key, &range_end)
+        let permission = WatchPermission::default();
+        permission
+            .check_range(self.server(), &self.current_credentials(), &key, &range_end)
             .await
             .map_err(|_| WatchEnd::Refused)?;
         let (requests, responses) = self.local.0.hub.open_stream();
@@ -288,6 +290,7 @@ impl CallerClient {
             .await;
         Ok(KeyWatch {
             client: self.clone(),
+            permission,
             _requests: requests,
             responses,
         })
@@ -302,6 +305,7 @@ impl CallerClient {
 /// A watcher with its own stream. It ends on drop.
 pub(crate) struct KeyWatch {
     client: CallerClient,
+    permission: WatchPermission,
     _requests: WatchRequests,
     responses: WatchResponses,
 }
@@ -327,8 +331,13 @@ impl KeyWatch {
                 .await
                 .map_err(|_| WatchEnd::Stopped)?;
             match delivery.notice {
+                Notice::Events(events)
+                    if !self.permission.allows(self.client.server(), &events) =>
+                {
+                    return Err(WatchEnd::Refused);
+                }
                 Notice::Events(events) => {
-                    return Ok((self.client.header(delivery.revision), decoded(&events)));
+                    return Ok((self.client.header(delivery.revision), events.decode()));
                 }
                 Notice::Canceled { compact_revision } if compact_revision != 0 => {
                     return Err(WatchEnd::Compacted);
@@ -338,15 +347,4 @@ impl KeyWatch {
             }
         }
     }
-}
-
-/// Decodes events, which the watch hub stores as encoded fields of a response.
-fn decoded(events: &Events) -> Vec<Event> {
-    let mut response = WatchResponse::default();
-    for part in events.parts() {
-        response
-            .merge(part.clone())
-            .expect("the hub encoded these events");
-    }
-    response.events
 }

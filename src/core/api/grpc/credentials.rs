@@ -9,7 +9,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use bytes::Bytes;
 use http::{Extensions, HeaderMap, HeaderValue};
 use quorate_net::tls::PeerCertificate;
 use quorate_state::{
@@ -28,7 +27,7 @@ use crate::{
     runtime::background::spawn_task,
     security::users::{Caller, Source},
     server::{
-        Account, Charge, ServerHandle, Stage, Writer,
+        Account, Charge, ServerHandle, Stage, Unavailable, Writer,
         login::{Credentials, identify},
     },
 };
@@ -330,24 +329,24 @@ impl RequestCredentials {
         self.authorize(server, AuthStore::check_root).await
     }
 
-    /// Checks that the user may watch a range. `range_end` is as in the request.
+    /// Like [`Self::require_root`], for a change of members. Its entry names no user, so the role is
+    /// checked again after this member has applied all confirmed changes.
     ///
     /// # Errors
-    /// "Invalid auth token", "user name is empty", or "permission denied".
-    pub(crate) async fn check_watch(
+    /// Those of [`Self::require_root`], and "unhealthy cluster" if this member is cut off.
+    pub(crate) async fn require_current_root(
         &self,
         server: &ServerHandle,
-        key: &Bytes,
-        range_end: &Bytes,
-    ) -> Result<(), Status> {
-        if server.state.auth.is_enabled() {
-            // The future is boxed, because it would enlarge the task of every watch stream.
-            Box::pin(self.authorize(server, |auth, author| {
-                auth.check_range(author, key, range_end)
-            }))
-            .await?;
+    ) -> Result<Caller, Status> {
+        let caller = self.require_root(server).await?;
+        if !server.state.auth.is_enabled() {
+            return Ok(caller);
         }
-        Ok(())
+        match server.linearizable_or_refused(Some(Duration::ZERO)).await {
+            Ok(()) => self.require_root(server).await,
+            Err(Unavailable::NoLeader) => Err(ApiError::Unhealthy.into()),
+            Err(error) => Err(error.into()),
+        }
     }
 }
 

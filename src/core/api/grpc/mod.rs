@@ -3,7 +3,7 @@
 //! - [`router`] passes each call to its service. [`unary`] and [`streaming`] serve the frequent
 //!   calls without tonic, and share [`framing`]. [`response_body`] encodes unary responses.
 //! - Before the work, [`credentials`] checks the metadata and identifies the user, and
-//!   [`space_quota`] checks that a write fits.
+//!   [`space_quota`] checks that a write fits. [`watch_permission`] checks watchers and events.
 //! - Around the work, [`audited`] writes the audit log, [`reads`] waits for memory and turns,
 //!   [`blocking`] moves long work to another thread, and [`leader_loss`] ends streams when there is
 //!   no leader.
@@ -23,3 +23,4 @@ pub(crate) mod router;
 pub(crate) mod space_quota;
 pub(crate) mod streaming;
 pub(crate) mod unary;
+pub(crate) mod watch_permission;

@@ -5,7 +5,7 @@
 //! | `/version` | versions of server, cluster and storage |
 //! | `/health`, `/livez`, `/readyz` | [health probes](crate::api::health) |
 //! | `/metrics` | metrics for Prometheus |
-//! | `/debug/vars` | command line and Raft status |
+//! | `/debug/vars` | command line, open ports and Raft status |
 //! | other | 404 |
 //!
 //! Bodies and headers are identical to those of etcd 3.7, since load balancers and scripts compare
@@ -17,6 +17,7 @@ use bytes::Bytes;
 use http::{HeaderMap, Method, Request, Response, StatusCode};
 use http_body_util::{Either, Full};
 
+use crate::config::ServerConfig;
 use crate::{
     api::health::{
         facts::HealthFacts,
@@ -38,6 +39,9 @@ pub(crate) struct HttpService {
     metrics: Arc<Metrics>,
     /// The command line as JSON, for `/debug/vars`. The caller must remove passwords.
     command_line: Arc<str>,
+    /// The URLs of the open ports as JSON. Unlike the command line, they include settings from a
+    /// file or from the environment.
+    listen_urls: Arc<str>,
     /// Scrapes run one at a time, and other tasks run between them.
     scrape: Arc<tokio::sync::Mutex<()>>,
 }
@@ -55,7 +59,24 @@ impl HttpService {
             facts,
             metrics,
             command_line: format!("[{}]", quoted.join(",")).into(),
+            listen_urls: "{}".into(),
             scrape: Arc::default(),
+        }
+    }
+
+    /// Adds the URLs on which the member listens for clients and for peers.
+    pub(crate) fn with_listen_urls(self, config: &ServerConfig) -> Self {
+        let clients = config
+            .listen_client
+            .iter()
+            .chain(&config.listen_client_http);
+        let listen_urls = serde_json::json!({
+            "client": clients.map(|url| &url.text).collect::<Vec<_>>(),
+            "peer": config.listen_peer.iter().map(|url| &url.text).collect::<Vec<_>>(),
+        });
+        Self {
+            listen_urls: listen_urls.to_string().into(),
+            ..self
         }
     }
 
@@ -102,10 +123,11 @@ impl HttpService {
 
     fn variables(&self) -> String {
         format!(
-            "{{\n\"cmdline\": {},\n\"file_descriptor_limit\": {},\n\"memstats\": \
-             {{}},\n\"raft.status\": {}\n}}\n",
+            "{{\n\"cmdline\": {},\n\"file_descriptor_limit\": {},\n\"listen_urls\": {},\n\
+             \"memstats\": {{}},\n\"raft.status\": {}\n}}\n",
             self.command_line,
             crate::server::metrics::fd_limit(),
+            self.listen_urls,
             self.facts.raft_status(),
         )
     }

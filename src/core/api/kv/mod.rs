@@ -26,7 +26,7 @@
 //! - `Unavailable` if the member stops or the request times out. The write may still be applied.
 
 mod answer;
-mod duplicate_keys;
+pub(crate) mod duplicate_keys;
 pub(crate) mod encoding;
 pub(crate) mod local;
 pub(crate) mod range;

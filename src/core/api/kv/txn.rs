@@ -84,8 +84,7 @@ async fn write_txn(
 
 /// Serves a transaction that contains only ranges.
 ///
-/// It is linearizable unless all of its ranges are serializable. A transaction without operations
-/// counts as serializable. Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
+/// It is linearizable unless it [asks for a serializable read](is_serializable).
 async fn read_txn(
     server: ServerHandle,
     credentials: RequestCredentials,
@@ -95,7 +94,7 @@ async fn read_txn(
     validate::txn(&request, server.limits.txn_ops_max)?;
     let _charge = charge_decoded(&server, &credentials, &request)?;
     server.metrics.activity.txn(credentials.address(), &request);
-    if !operations(&request).all(is_serializable_range) {
+    if !is_serializable(&request) {
         server.linearizable().await?;
     }
     // An empty lease table is enough, because only puts name leases. A long write may hold the lock
@@ -256,8 +255,12 @@ fn operations(request: &TxnRequest) -> impl Iterator<Item = &RequestOp> {
     request.success.iter().chain(&request.failure)
 }
 
-fn is_serializable_range(op: &RequestOp) -> bool {
-    matches!(&op.request, Some(OpRequest::RequestRange(range)) if range.serializable)
+/// Whether all ranges of a transaction are serializable. Only a range can ask for that, so compares
+/// alone are linearizable. etcd 3.7 answers them from the member's own, possibly stale, data.
+fn is_serializable(request: &TxnRequest) -> bool {
+    let has_only_compares = !request.compare.is_empty() && operations(request).next().is_none();
+    let is_serializable_range = |op: &RequestOp| matches!(&op.request, Some(OpRequest::RequestRange(range)) if range.serializable);
+    !has_only_compares && operations(request).all(is_serializable_range)
 }
 
 fn reads_only(request: &TxnRequest) -> bool {

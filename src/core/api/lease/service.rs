@@ -30,7 +30,9 @@ use crate::{
     security::{audit::Change, users::Caller},
     server::{
         ServerHandle, Unavailable,
-        leases::renewals::{has_many_keys, lease_time_left_here, read_lessor, renew_leases_here},
+        leases::renewals::{
+            count_renewable, has_many_keys, lease_time_left_here, read_lessor, renew_leases_here,
+        },
     },
 };
 
@@ -151,12 +153,16 @@ impl LeaseService {
         credentials: &RequestCredentials,
         ids: &[i64],
     ) -> Result<Vec<LeaseKeepAliveResponse>, Status> {
-        let caller = credentials.require_user(&self.server).await?;
-        let permitted = count_renewable(&self.server, &caller.author, ids)?;
-        let ids = &ids[..permitted];
         // As in etcd, the header shows the revision before the renewal.
         let header = self.server.header_at(0);
-        let ttls = self.renew(ids, credentials.moves_on()).await?;
+        let mut ttls = self.renew(credentials, ids).await?;
+        while ttls.len() < ids.len() {
+            // After an error, the caller gets it when it asks for the remaining leases.
+            let Ok(further) = self.renew(credentials, &ids[ttls.len()..]).await else {
+                break;
+            };
+            ttls.extend(further);
+        }
         Ok(ids
             .iter()
             .zip(ttls)
@@ -176,6 +182,10 @@ impl LeaseService {
         request: LeaseTimeToLiveRequest,
     ) -> Result<LeaseTimeToLiveResponse, Status> {
         let LeaseTimeToLiveRequest { id, keys } = request;
+        if keys {
+            // This member may not know yet that a permission was withdrawn.
+            self.server.linearizable().await?;
+        }
         // The check below compares with this revision of users, not with that in the caller's
         // token. Source: etcd 3.7, `server/etcdserver/v3_server.go`.
         let auth_revision = self.server.state.auth.revision();
@@ -197,9 +207,13 @@ impl LeaseService {
         } else {
             None
         };
-        let here = || lease_time_left_here(&self.server, id, keys);
-        let there = |leader| self.link.lease_time_to_live(leader, id, keys);
-        let reply = self.ask_leader(here, there, false).await?;
+        let attempt = || {
+            let here = lease_time_left_here(&self.server, id, keys);
+            self.ask_leader(here, |leader| {
+                self.link.lease_time_to_live(leader, id, keys)
+            })
+        };
+        let reply = self.until_answered(attempt, false).await?;
         if keys && self.server.state.auth.is_enabled() {
             // The leader may return keys that were attached after the first check, or are not yet
             // applied here.
@@ -235,26 +249,40 @@ impl LeaseService {
         })
     }
 
-    /// Renews leases at the leader. Returns the TTL of each in seconds, or 0 if there is no such
-    /// lease.
-    async fn renew(&self, ids: &[i64], fails_early: bool) -> Result<Vec<i64>, Status> {
-        let mut ttls = Vec::with_capacity(ids.len());
-        while ttls.len() < ids.len() {
-            let left = &ids[ttls.len()..];
-            let here = || renew_leases_here(&self.server, left);
-            let there = |leader| Box::pin(self.forward_renewal(leader, left));
-            ttls.extend(self.ask_leader(here, there, fails_early).await?);
-        }
-        Ok(ttls)
+    /// Renews the first of the leases at the leader, and as many further ones as one call can.
+    /// Returns the TTL of each in seconds, or 0 if there is no such lease.
+    async fn renew(
+        &self,
+        credentials: &RequestCredentials,
+        ids: &[i64],
+    ) -> Result<Vec<i64>, Status> {
+        // The wait for a leader may be long, so each attempt checks the permission again.
+        let attempt = || async {
+            let author = credentials.require_user(&self.server).await?.author;
+            let permitted = count_renewable(&self.server, &author, ids).map_err(ApiError::from)?;
+            let ids = &ids[..permitted];
+            let here = renew_leases_here(&self.server, ids, Some(&author));
+            let there = |leader| Box::pin(self.forward_renewal(leader, ids, &author));
+            self.ask_leader(here, there).await
+        };
+        self.until_answered(attempt, credentials.moves_on()).await
     }
 
     /// Forwards renewals, and repeats the call after each half of an election timeout. The first
     /// result counts. A call over a link that was just cut fails too late for a short lease.
-    async fn forward_renewal(&self, leader: u64, ids: &[i64]) -> Result<Vec<i64>, Status> {
+    async fn forward_renewal(
+        &self,
+        leader: u64,
+        ids: &[i64],
+        author: &Author,
+    ) -> Result<Vec<i64>, Status> {
         let pause = self.server.limits.election_timeout / 2;
         let mut calls = FuturesUnordered::new();
         loop {
-            calls.push(self.link.lease_keep_alive(leader, ids.to_vec()));
+            calls.push(
+                self.link
+                    .lease_keep_alive(leader, ids.to_vec(), author.clone()),
+            );
             let may_repeat = calls.len() <= REPEATS_MAX;
             tokio::select! {
                 biased;
@@ -264,32 +292,34 @@ impl LeaseService {
         }
     }
 
-    /// Asks the leader until it responds or the request times out: with `here` if it is this
-    /// member, else with `there`.
-    ///
-    /// If the leader loses its leadership or its connection, the next leader is asked. With
-    /// `fails_early`, a member that cannot reach any leader fails without waiting for the timeout.
-    async fn ask_leader<T, H, F>(
+    /// Asks the leader once: with `here` if it is this member, else with `there`. Returns `None` if
+    /// there is no leader, or if it has lost its leadership or its connection.
+    async fn ask_leader<T, F: Future<Output = Result<T, Status>>>(
         &self,
-        here: impl Fn() -> H,
-        there: impl Fn(u64) -> F,
+        here: impl Future<Output = Result<Option<T>, Unavailable>>,
+        there: impl FnOnce(u64) -> F,
+    ) -> Result<Option<T>, Status> {
+        match here.await {
+            Ok(None) | Err(Unavailable::NoLeader) => {}
+            answer => return Ok(answer?),
+        }
+        match self.server.call_leader(there).await {
+            Some(Err(status)) if status.code() == tonic::Code::Unavailable => Ok(None),
+            answer => answer.transpose(),
+        }
+    }
+
+    /// Repeats an attempt to ask the leader until that responds or the request times out. With
+    /// `fails_early`, a member that cannot reach any leader fails without waiting for the timeout.
+    async fn until_answered<T, F: Future<Output = Result<Option<T>, Status>>>(
+        &self,
+        attempt: impl Fn() -> F,
         fails_early: bool,
-    ) -> Result<T, Status>
-    where
-        H: Future<Output = Result<Option<T>, Unavailable>>,
-        F: Future<Output = Result<T, Status>>,
-    {
+    ) -> Result<T, Status> {
         let deadline = self.server.clock.now() + self.server.limits.request_timeout;
         loop {
-            match here().await {
-                Ok(Some(answer)) => return Ok(answer),
-                Ok(None) | Err(Unavailable::NoLeader) => {}
-                Err(error) => return Err(error.into()),
-            }
-            match self.server.call_leader(&there).await {
-                Some(Err(status)) if status.code() == tonic::Code::Unavailable => {}
-                Some(answer) => return answer,
-                None => {}
+            if let Some(answer) = attempt().await? {
+                return Ok(answer);
             }
             self.server.clock.sleep(LEADER_POLL).await;
 
@@ -321,18 +351,6 @@ impl LeaseService {
         let mut others = members.voters().filter(|voter| voter.id != own);
         !detours.is_empty() && !self.server.is_leader() && others.all(|voter| is_one_way(voter.id))
     }
-}
-
-/// Returns the number of leases before the first one that `author` may not renew, or the refusal
-/// if that number is 0.
-fn count_renewable(server: &ServerHandle, author: &Author, ids: &[i64]) -> Result<usize, ApiError> {
-    if !server.state.auth.is_enabled() {
-        return Ok(ids.len());
-    }
-    let auth = server.state.auth.read();
-    let check = |id| auth.check_renewal(author, server.leases.attached_keys(id).as_ref());
-    check(ids[0])?;
-    Ok(1 + ids[1..].iter().take_while(|id| check(**id).is_ok()).count())
 }
 
 impl PlainResponse for LeaseGrantResponse {}

@@ -257,7 +257,10 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let server = self.server.clone();
         let reports_revision = !server.state.is_etcd_mode_before("3.6");
         let shown = |revision| if reports_revision { revision } else { 0 };
-        if let Some((hash, compact_revision)) = server.compact_hashes.get_full(revision).await {
+        // 0 means the current revision, also after a compaction at 0.
+        if revision != 0
+            && let Some((hash, compact_revision)) = server.compact_hashes.get_full(revision).await
+        {
             let header = server.header_at(0);
             return Ok(Response::new(HashKvResponse {
                 header,

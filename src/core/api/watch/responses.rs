@@ -17,8 +17,9 @@ use tonic::Status;
 
 use super::message::WatchMessage;
 use crate::{
-    api::grpc::streaming::StreamMessage,
+    api::grpc::{streaming::StreamMessage, watch_permission::WatchPermission},
     server::{Account, Phase, ServerHandle, watch::stream::WatchResponses},
+    watch::Notice,
 };
 
 /// How often a stream checks whether its connection is still congested.
@@ -32,6 +33,7 @@ pub(crate) struct ResponseStream {
     pieces: VecDeque<WatchMessage>,
     task: AbortHandle,
     memory: Arc<Account>,
+    permission: Arc<WatchPermission>,
     pause: Option<Pin<Box<Sleep>>>,
     /// The queue has refused events for lack of memory, and the hub waits for a notification.
     must_resume: bool,
@@ -44,6 +46,7 @@ impl ResponseStream {
         responses: WatchResponses,
         task: AbortHandle,
         memory: Arc<Account>,
+        permission: Arc<WatchPermission>,
     ) -> Self {
         Self {
             server,
@@ -51,6 +54,7 @@ impl ResponseStream {
             pieces: VecDeque::new(),
             task,
             memory,
+            permission,
             pause: None,
             must_resume: false,
         }
@@ -90,6 +94,14 @@ impl Stream for ResponseStream {
                 self.resume_refused(cx);
                 return Poll::Pending;
             };
+            if let Notice::Events(events) = &delivery.notice
+                && !self.permission.allows(&self.server, events)
+            {
+                // After this code, clients create their watchers again. Those that are still
+                // permitted then continue, and the others are refused.
+                let text = "quorate: the permissions of this watch stream have changed";
+                return Poll::Ready(Some(Err(Status::unavailable(text))));
+            }
             let may_fragment = delivery.may_fragment;
             let message = WatchMessage::new(self.server.header(), delivery);
             if may_fragment {

@@ -1,6 +1,6 @@
 //! Opens watch streams and serves the requests on them: create, cancel and progress.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Request, Response};
@@ -16,6 +16,7 @@ use crate::{
         credentials::{RequestCredentials, requires_leader},
         error::ApiError,
         streaming::{Requests, respond_with_stream},
+        watch_permission::WatchPermission,
     },
     listener::body::ByteBody,
     runtime::{background::spawn_task, clock},
@@ -56,9 +57,11 @@ impl WatchService {
         let memory = credentials.memory(&self.server).clone();
         let (hub, responses) = self.hub.open_stream();
         responses.queue().charge_to(memory.clone());
+        let permission = Arc::new(WatchPermission::default());
         let task = spawn_task(serve_requests(
             self.server.clone(),
             credentials,
+            Arc::clone(&permission),
             incoming,
             hub,
             self.progress_interval,
@@ -68,6 +71,7 @@ impl WatchService {
             responses,
             task.abort_handle(),
             memory,
+            permission,
         ))
     }
 }
@@ -77,6 +81,7 @@ impl WatchService {
 async fn serve_requests(
     server: ServerHandle,
     credentials: RequestCredentials,
+    permission: Arc<WatchPermission>,
     mut incoming: Requests<impl ByteBody>,
     hub: WatchRequests,
     progress_interval: Duration,
@@ -104,7 +109,7 @@ async fn serve_requests(
         };
         match request {
             Some(RequestUnion::CreateRequest(create)) => {
-                match check_permission(&server, &credentials, &create).await {
+                match check_permission(&server, &credentials, &permission, &create).await {
                     Ok(()) => {
                         wants_progress |= create.progress_notify;
                         hub.create(spec(create)).await;
@@ -119,7 +124,7 @@ async fn serve_requests(
     }
 }
 
-/// Checks that the caller may read the watched keys. Done once, when the watcher is created.
+/// Checks that the caller may read the watched keys.
 ///
 /// As in etcd, `range_end` is checked as it is in the request, where a zero byte means all keys
 /// from `key` on. A negative start revision is not checked here: the hub refuses it with its
@@ -127,6 +132,7 @@ async fn serve_requests(
 async fn check_permission(
     server: &ServerHandle,
     credentials: &RequestCredentials,
+    permission: &WatchPermission,
     create: &WatchCreateRequest,
 ) -> Result<(), Rejection> {
     if create.start_revision < 0 {
@@ -137,8 +143,8 @@ async fn check_permission(
     } else {
         create.key.clone()
     };
-    let verdict = credentials
-        .check_watch(server, &key, &create.range_end)
+    let verdict = permission
+        .check_range(server, credentials, &key, &create.range_end)
         .await;
     verdict.map_err(|status| {
         let code = match status.code() {

@@ -7,6 +7,7 @@ use futures_util::{
     Stream, StreamExt,
     stream::{self, Fuse, LocalBoxStream},
 };
+use quorate_client::doctor::may_be_wrong_in_etcd;
 use quorate_client::{Client, Code, Connection, Error as RpcError, call, rpc_error};
 use quorate_proto::{
     authpb,
@@ -119,7 +120,7 @@ pub(super) fn hashes(connection: &Connection, metrics: &Metrics) -> impl Stream<
         ))
     });
     answers.filter_map(move |answer| async move {
-        let answer = match answer {
+        let mut answer = match answer {
             Ok(answer) => answer.into_inner(),
             Err(status) => {
                 let text = rpc_error::text(&status);
@@ -128,8 +129,12 @@ pub(super) fn hashes(connection: &Connection, metrics: &Metrics) -> impl Stream<
             }
         };
         // etcd 3.5 does not name the hashed revision. It is that of the header.
+        answer.hash_revision = answer.header?.revision;
+        if may_be_wrong_in_etcd(connection, &answer).await {
+            return None;
+        }
         Some(Hash {
-            revision: answer.header?.revision,
+            revision: answer.hash_revision,
             compact_revision: answer.compact_revision,
             hash: answer.hash,
         })

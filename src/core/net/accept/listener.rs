@@ -89,7 +89,9 @@ impl Listener {
         };
         match &*self.socket {
             ListeningSocket::Tcp(listener) => {
-                let (stream, remote) = ready!(listener.poll_accept(cx))?;
+                let (stream, mut remote) = ready!(listener.poll_accept(cx))?;
+                // A socket for both families shows 10.0.0.1 as ::ffff:10.0.0.1.
+                remote.set_ip(remote.ip().to_canonical());
                 Poll::Ready(Ok(accepted(Socket::Tcp(stream), Some(remote))))
             }
             ListeningSocket::Unix(listener) => {

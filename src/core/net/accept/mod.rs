@@ -10,11 +10,13 @@
 //! tonic, so it uses [`Acceptor::poll_accept`].
 
 mod acceptor;
+mod bind;
 mod listener;
 mod rejections;
 mod slots;
 
 pub use acceptor::{Acceptor, ConnectionTask};
+pub use bind::bind_tcp;
 pub use listener::{Accepted, Listener, Offer, remote_name};
 pub use rejections::{RejectionLog, protocol_violation};
 pub use slots::Slots;

@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    net::{IpAddr, SocketAddr},
+    net::IpAddr,
     path::PathBuf,
     pin::Pin,
     sync::Arc,
@@ -10,22 +10,24 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{StreamExt, stream::FuturesUnordered};
 use http::Uri;
 use hyper_util::{
-    client::legacy::connect::{Connected, Connection, HttpConnector, dns::Name},
+    client::legacy::connect::{Connected, Connection},
     rt::TokioIo,
 };
-use tokio::net::UnixStream;
+use tokio::{io::AsyncReadExt, net::UnixStream};
 use tokio_rustls::TlsConnector;
 use tower_service::Service;
 
 use super::{
     client::ClientTls,
-    handshake_error::handshake_failed,
+    handshake_error::{handshake_failed, is_rejection},
     stream::{Socket, Stream},
 };
-use crate::host_names;
+use crate::{
+    host_names,
+    tcp::{TcpDialer, host_of},
+};
 
 /// Server name for connections to a Unix socket.
 const LOCAL_NAME: &str = "localhost";
@@ -46,9 +48,8 @@ pub struct Connector {
     target: Target,
     /// TLS configuration and host name.
     tls: Option<(Arc<ClientTls>, String)>,
-    tcp_timeout: Option<Duration>,
+    tcp: TcpDialer,
     offers_http_2: bool,
-    source: Option<IpAddr>,
 }
 
 #[derive(Clone, Debug)]
@@ -65,6 +66,7 @@ impl Connector {
     pub fn new(url: &str, tls: Option<&Arc<ClientTls>>) -> Result<Self, UrlRefused> {
         let malformed = || UrlRefused::Malformed(url.to_owned());
         let (scheme, rest) = url.split_once(':').ok_or_else(malformed)?;
+        let scheme = &*scheme.to_ascii_lowercase();
         let is_tls = matches!(scheme, "https" | "unixs");
         let (target, host) = match scheme {
             "unix" | "unixs" => {
@@ -76,14 +78,15 @@ impl Connector {
             }
             "http" | "https" => {
                 let uri: Uri = url.parse().map_err(|_| malformed())?;
-                let host = uri
-                    .host()
-                    .filter(|host| !host.is_empty())
-                    .ok_or_else(malformed)?;
-                let host = host
-                    .trim_start_matches('[')
-                    .trim_end_matches(']')
+                // A certificate names an address without its zone.
+                let host = host_of(&uri)
+                    .split('%')
+                    .next()
+                    .unwrap_or_default()
                     .to_owned();
+                if host.is_empty() {
+                    return Err(malformed());
+                }
                 (Target::Tcp(uri), host)
             }
             _ => return Err(malformed()),
@@ -97,19 +100,24 @@ impl Connector {
         Ok(Self {
             target,
             tls,
-            tcp_timeout: None,
+            tcp: TcpDialer {
+                may_use_proxy: is_tls,
+                ..TcpDialer::default()
+            },
             offers_http_2: true,
-            source: None,
         })
     }
 
-    /// Limits the TCP handshake, but not the TLS handshake after it. Within that time, up to
-    /// [`ATTEMPTS_PER_TIMEOUT`] handshakes begin.
-    pub fn with_tcp_timeout(self, timeout: Duration) -> Self {
-        Self {
-            tcp_timeout: Some(timeout),
-            ..self
-        }
+    /// Limits the TCP handshake with each address, but not the TLS handshake after it.
+    pub fn with_tcp_timeout(mut self, timeout: Duration) -> Self {
+        self.tcp.timeout = Some(timeout);
+        self
+    }
+
+    /// Tries the proxy in `HTTPS_PROXY` also for a URL without TLS, as Go's gRPC client does.
+    pub fn with_proxy_for_any_scheme(mut self) -> Self {
+        self.tcp.may_use_proxy = true;
+        self
     }
 
     /// Does not offer HTTP/2 in the TLS handshake. etcd's peer port would choose it, and then fail.
@@ -121,8 +129,9 @@ impl Connector {
     }
 
     /// Sets the local address of TCP connections; `None` lets the system choose.
-    pub fn with_source(self, source: Option<IpAddr>) -> Self {
-        Self { source, ..self }
+    pub fn with_source(mut self, source: Option<IpAddr>) -> Self {
+        self.tcp.source = source;
+        self
     }
 
     /// Returns the URI for requests over this connection.
@@ -141,7 +150,7 @@ impl Connector {
     /// If the host has no address, or the resolver does not answer in time.
     pub async fn look_up(&self) -> io::Result<()> {
         if let Target::Tcp(uri) = &self.target {
-            addresses_of(uri).await?;
+            host_names::look_up(&host_of(uri)).await?;
         }
         Ok(())
     }
@@ -152,7 +161,7 @@ impl Connector {
     /// If the host has no address, or the resolver is slow.
     pub async fn check_host(&self) -> io::Result<()> {
         match &self.target {
-            Target::Tcp(uri) => host_names::check(host_of(uri)).await,
+            Target::Tcp(uri) => host_names::check(&host_of(uri)).await,
             Target::Unix(_) => Ok(()),
         }
     }
@@ -164,27 +173,10 @@ impl Connector {
     pub async fn connect(&self) -> io::Result<Stream> {
         let socket = match &self.target {
             Target::Unix(path) => Socket::Unix(UnixStream::connect(path).await?),
-            Target::Tcp(uri) => {
-                let addresses = addresses_of(uri).await?;
-                // The connector divides its timeout among the addresses.
-                let timeout = self
-                    .tcp_timeout
-                    .map(|timeout| timeout * addresses.len().min(TIMEOUTS_MAX) as u32);
-                let mut connector = HttpConnector::new_with_resolver(Resolved(addresses));
-                connector.enforce_http(false);
-                connector.set_nodelay(true);
-                connector.set_local_address(self.source);
-                connector.set_connect_timeout(timeout);
-                let connected = match self.tcp_timeout {
-                    Some(limit) => {
-                        let attempt = || connector.call(uri.clone());
-                        first_of_attempts(attempt, limit / ATTEMPTS_PER_TIMEOUT).await
-                    }
-                    None => connector.call(uri.clone()).await,
-                };
-                Socket::Tcp(connected.map_err(innermost)?.into_inner())
-            }
+            Target::Tcp(uri) => Socket::Tcp(self.tcp.connect(uri).await?),
         };
+        socket.set_nodelay()?;
+        socket.set_keepalive()?;
         let Some((tls, host)) = &self.tls else {
             return Ok(Stream::Plain(socket));
         };
@@ -197,59 +189,23 @@ impl Connector {
             Err(error) => Err(handshake_failed(&error)),
         }
     }
-}
 
-/// Up to this many addresses of a host get a whole TCP timeout each. More addresses share that
-/// time.
-const TIMEOUTS_MAX: usize = 3;
-
-/// Linux repeats a lost SYN only after a second. Further attempts find the end of an outage sooner.
-const ATTEMPTS_PER_TIMEOUT: u32 = 4;
-
-/// Begins an attempt after each `pause`, until one of them has ended. Returns its result.
-async fn first_of_attempts<F: Future>(
-    mut attempt: impl FnMut() -> F,
-    pause: Duration,
-) -> F::Output {
-    let mut attempts = FuturesUnordered::new();
-    loop {
-        attempts.push(attempt());
-        if let Ok(Some(result)) = tokio::time::timeout(pause, attempts.next()).await {
-            return result;
+    /// Returns the reason if one side rejects the other's certificate. It connects, sends nothing,
+    /// and waits for the server's verdict. If there is none, it waits until the server hangs up.
+    ///
+    /// In TLS 1.3, a server checks the certificate after the client's handshake has ended. A client
+    /// that has begun to write often sees only a broken connection then.
+    pub async fn find_rejection(&self) -> Option<String> {
+        self.tls.as_ref()?;
+        let verdict = async { self.connect().await?.read(&mut [0]).await };
+        match verdict.await {
+            // A server that has crashed sends no `close_notify`.
+            Ok(0) => {
+                Some("tls: the other side has refused this certificate; its log says why".into())
+            }
+            Err(error) if is_rejection(&error) => Some(error.to_string()),
+            _ => None,
         }
-    }
-}
-
-async fn addresses_of(uri: &Uri) -> io::Result<host_names::Addresses> {
-    host_names::look_up(host_of(uri)).await
-}
-
-fn host_of(uri: &Uri) -> &str {
-    let host = uri.host().unwrap_or_default();
-    host.trim_start_matches('[').trim_end_matches(']')
-}
-
-/// A resolver that returns addresses which were looked up before.
-#[derive(Clone)]
-struct Resolved(host_names::Addresses);
-
-impl Service<Name> for Resolved {
-    type Response = std::vec::IntoIter<SocketAddr>;
-    type Error = io::Error;
-    type Future = Pin<Box<dyn Future<Output = io::Result<Self::Response>> + Send>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, _: Name) -> Self::Future {
-        // The connector sets the port.
-        let addresses: Vec<_> = self
-            .0
-            .iter()
-            .map(|address| SocketAddr::new(*address, 0))
-            .collect();
-        Box::pin(async { Ok(addresses.into_iter()) })
     }
 }
 
@@ -261,18 +217,6 @@ pub fn root_cause<'e>(
         error = source;
     }
     error
-}
-
-/// Returns the innermost cause of the connector's error.
-fn innermost(error: impl std::error::Error + 'static) -> io::Error {
-    let cause = root_cause(&error);
-    match cause.downcast_ref::<io::Error>() {
-        Some(error) => match error.raw_os_error() {
-            Some(code) => io::Error::from_raw_os_error(code),
-            None => io::Error::new(error.kind(), error.to_string()),
-        },
-        None => io::Error::other(cause.to_string()),
-    }
 }
 
 impl Connection for Stream {
@@ -318,24 +262,5 @@ mod tests {
                 assert!(connector.uri().host().is_some(), "{url}");
             }
         });
-    }
-
-    #[tokio::test]
-    async fn later_attempt_overtakes_those_without_an_answer() {
-        let mut begun = 0;
-        let attempt = || {
-            begun += 1;
-            let number = begun;
-            async move {
-                if number < 3 {
-                    std::future::pending::<()>().await;
-                }
-                number
-            }
-        };
-        assert_eq!(
-            first_of_attempts(attempt, Duration::from_millis(1)).await,
-            3
-        );
     }
 }

@@ -86,6 +86,9 @@ impl Contents {
     /// If there is none, or it is encrypted or damaged.
     pub(crate) fn key(&self, path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
         let bytes = self.of(path);
+        if let Some(key) = key_with_any_label(bytes) {
+            return Ok(key);
+        }
         match PrivateKeyDer::from_pem_slice(bytes) {
             Ok(key) => Ok(key),
             Err(_) if is_encrypted(bytes) => Err(TlsError::EncryptedKey {
@@ -147,6 +150,19 @@ impl Contents {
             instead,
         }
     }
+}
+
+/// Reads the first key as Go does: its label need only end in `PRIVATE KEY`, and its content tells
+/// the format.
+fn key_with_any_label(file: &[u8]) -> Option<PrivateKeyDer<'static>> {
+    let blocks = ::pem::parse_many(file).ok()?;
+    let key = blocks
+        .into_iter()
+        .find(|block| block.tag().ends_with("PRIVATE KEY"))?;
+    key.into_contents()
+        .try_into()
+        .ok()
+        .filter(|_| !is_encrypted(file))
 }
 
 /// Detects encrypted PKCS #8 keys and OpenSSL's older format.

@@ -3,14 +3,9 @@
 use std::net::IpAddr;
 
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
-use hickory_resolver::{
-    TokioResolver,
-    net::NetError,
-    proto::rr::{RData, RecordType},
-};
 
 use super::certificate::PeerCertificate;
-use crate::host_names;
+use crate::{dns::Resolver, host_names};
 
 /// Compares the names in a client certificate with the client's address. Source: etcd 3.7,
 /// `client/pkg/transport/listener_tls.go`.
@@ -26,9 +21,7 @@ use crate::host_names;
 /// # Errors
 /// If none holds; the text lists what was compared.
 pub async fn check_address(certificate: &PeerCertificate, remote: IpAddr) -> Result<(), String> {
-    let resolver =
-        || TokioResolver::builder_tokio().and_then(hickory_resolver::ResolverBuilder::build);
-    check_address_by(certificate, remote, resolver).await
+    check_address_by(certificate, remote, Resolver::of_the_system).await
 }
 
 /// Checks that the certificate names `remote`, directly or through DNS. A certificate without DNS
@@ -36,7 +29,7 @@ pub async fn check_address(certificate: &PeerCertificate, remote: IpAddr) -> Res
 async fn check_address_by(
     certificate: &PeerCertificate,
     remote: IpAddr,
-    resolver: impl FnOnce() -> Result<TokioResolver, NetError>,
+    resolver: impl FnOnce() -> Resolver,
 ) -> Result<(), String> {
     let names = &certificate.dns_names;
     let addresses = &certificate.ip_addresses;
@@ -79,19 +72,21 @@ async fn check_address_by(
 /// Checks that `name` resolves to the address.
 async fn check_name(name: &str, remote: IpAddr) -> Result<(), String> {
     match host_names::look_up(name).await {
-        Ok(found) if found.iter().any(|found| found.to_canonical() == remote) => Ok(()),
+        Ok(found)
+            if found
+                .iter()
+                .any(|found| found.ip().to_canonical() == remote) =>
+        {
+            Ok(())
+        }
         Ok(_) => Err(format!("{name} has other addresses")),
         Err(error) => Err(format!("{name}: {error}")),
     }
 }
 
 /// Checks that the address resolves to one of `names`.
-async fn check_reverse(
-    names: &[String],
-    remote: IpAddr,
-    resolver: Result<TokioResolver, NetError>,
-) -> Result<(), String> {
-    match names_of(remote, resolver).await {
+async fn check_reverse(names: &[String], remote: IpAddr, resolver: Resolver) -> Result<(), String> {
+    match resolver.names_of(remote).await {
         Ok(found)
             if found
                 .iter()
@@ -99,26 +94,10 @@ async fn check_reverse(
         {
             Ok(())
         }
+        Ok(found) if found.is_empty() => Err(format!("{remote} has no name")),
         Ok(found) => Err(format!("{remote} is called {}", found.join(", "))),
         Err(error) => Err(format!("{remote} has no name: {error}")),
     }
-}
-
-/// Returns the names that DNS or the hosts file has for an address.
-async fn names_of(
-    address: IpAddr,
-    resolver: Result<TokioResolver, NetError>,
-) -> Result<Vec<String>, NetError> {
-    let found = resolver?.lookup(address, RecordType::PTR).await?;
-    let name = |data: &RData| match data {
-        RData::PTR(name) => Some(name.0.to_utf8().trim_end_matches('.').to_owned()),
-        _ => None,
-    };
-    Ok(found
-        .answers()
-        .iter()
-        .filter_map(|record| name(&record.data))
-        .collect())
 }
 
 /// Compares a name in a certificate with a host name. As in etcd, `*` may replace several labels
@@ -134,11 +113,8 @@ fn is_named(name: &str, found: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use hickory_resolver::{Hosts, config::ResolverConfig, net::runtime::TokioRuntimeProvider};
-
     use super::*;
+    use crate::dns::HostsFile;
 
     fn certificate(names: &[&str], addresses: &[&str]) -> PeerCertificate {
         PeerCertificate {
@@ -149,18 +125,11 @@ mod tests {
     }
 
     /// Reads a hosts file and asks no name server.
-    fn resolver() -> TokioResolver {
-        let config = ResolverConfig::from_name_servers(Vec::new());
-        let mut resolver =
-            TokioResolver::builder_with_config(config, TokioRuntimeProvider::default())
-                .build()
-                .unwrap();
-        let mut hosts = Hosts::default();
-        hosts
-            .read_hosts_conf(&b"127.0.0.1 n1.lan\n10.0.0.9 n9.example\n"[..])
-            .unwrap();
-        resolver.set_hosts(Arc::new(hosts));
-        resolver
+    fn resolver() -> Resolver {
+        Resolver::new(
+            Vec::new(),
+            HostsFile::parse(b"127.0.0.1 n1.lan\n10.0.0.9 n9.example\n"),
+        )
     }
 
     #[tokio::test]
@@ -180,8 +149,7 @@ mod tests {
             (&["*"], &[], false),
             (&["*lan"], &[], false),
         ] {
-            let verdict =
-                check_address_by(&certificate(names, addresses), here, || Ok(resolver())).await;
+            let verdict = check_address_by(&certificate(names, addresses), here, resolver).await;
             assert_eq!(verdict.is_ok(), ok, "{names:?} {addresses:?}: {verdict:?}");
         }
     }
@@ -190,11 +158,7 @@ mod tests {
     async fn name_without_an_answer_does_not_delay_the_others() {
         let _unanswered = host_names::tests::hold_lookup("unanswered.test");
         let certificate = certificate(&["unanswered.test", "localhost"], &[]);
-        let check = check_address_by(
-            &certificate,
-            "127.0.0.1".parse().unwrap(),
-            || Ok(resolver()),
-        );
+        let check = check_address_by(&certificate, "127.0.0.1".parse().unwrap(), resolver);
         // The first lookup ends only after 20 s.
         tokio::time::timeout(std::time::Duration::from_secs(15), check)
             .await
@@ -205,11 +169,9 @@ mod tests {
     #[tokio::test]
     async fn refusals_list_all_compared_names() {
         let here: IpAddr = "127.0.0.1".parse().unwrap();
-        let refusal = check_address_by(&certificate(&["*.example"], &["10.0.0.1"]), here, || {
-            Ok(resolver())
-        })
-        .await
-        .unwrap_err();
+        let refusal = check_address_by(&certificate(&["*.example"], &["10.0.0.1"]), here, resolver)
+            .await
+            .unwrap_err();
         let begin = "tls: 127.0.0.1 does not match the names in its certificate, *.example, \
              10.0.0.1 (127.0.0.1 is called n1.lan); ";
         assert!(refusal.starts_with(begin), "{refusal}");

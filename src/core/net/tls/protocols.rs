@@ -148,6 +148,10 @@ impl Protocols {
     /// Returns the cryptography provider with the chosen suites.
     pub(super) fn provider(&self) -> Arc<CryptoProvider> {
         let mut provider = aws_lc_rs::default_provider();
+        // Go offers this group too.
+        provider
+            .kx_groups
+            .push(aws_lc_rs::kx_group::SECP256R1MLKEM768);
         if !self.cipher_suites.is_empty() {
             let chosen: Vec<CipherSuite> = SUPPORTED
                 .iter()

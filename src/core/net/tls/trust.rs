@@ -1,4 +1,6 @@
 //! Verification of certificate chains against a bundle of trusted authorities.
+use rustls_native_certs::{CertificateResult, load_certs_from_paths};
+use std::env;
 
 use std::{ops::RangeInclusive, path::Path};
 
@@ -17,6 +19,15 @@ use super::{
     settings_error::TlsError,
     webpki_error::{from_webpki, lacks_usage},
 };
+
+/// Where the distributions of Linux keep their authorities.
+const SYSTEM_FILES: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
+const SYSTEM_DIRECTORIES: [&str; 2] = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
 
 /// A bundle of trusted certificates.
 #[derive(Debug)]
@@ -60,7 +71,7 @@ impl Trust {
     /// # Errors
     /// If there are none.
     pub(crate) fn of_the_system() -> Result<Self, TlsError> {
-        let found = rustls_native_certs::load_native_certs();
+        let found = system_certificates();
         let trust = Self::of(found.certs);
         if trust.authorities.is_empty() {
             let why = found
@@ -256,4 +267,29 @@ fn is_format_error(rejection: &webpki::Error) -> bool {
 
 fn secs(now: UnixTime) -> i64 {
     i64::try_from(now.as_secs()).unwrap_or(i64::MAX)
+}
+
+/// Reads the certificates of the system. As in Go, `SSL_CERT_FILE` replaces only the system's file,
+/// `SSL_CERT_DIR` only its directories, and an empty variable counts as missing.
+fn system_certificates() -> CertificateResult {
+    let [file, directories] = ["SSL_CERT_FILE", "SSL_CERT_DIR"].map(env::var_os);
+    let mut found = rustls_native_certs::load_native_certs();
+    if file.is_none() && directories.is_none() {
+        return found;
+    }
+    if file.is_none_or(|path| path.is_empty()) {
+        let first = SYSTEM_FILES
+            .iter()
+            .map(Path::new)
+            .find(|path| path.exists());
+        found.certs.extend(load_certs_from_paths(first, None).certs);
+    }
+    if directories.is_none_or(|paths| paths.is_empty()) {
+        for directory in SYSTEM_DIRECTORIES {
+            found
+                .certs
+                .extend(load_certs_from_paths(None, Some(Path::new(directory))).certs);
+        }
+    }
+    found
 }

@@ -7,6 +7,7 @@ use std::{error::Error, sync::Arc};
 
 use futures_util::TryFutureExt;
 use quorate_proto::peer as wire;
+use quorate_state::auth::Author;
 use tonic::{Response, Status};
 
 use super::traits::{HashLink, HashScope, LeaderFuture, LeaderLink};
@@ -22,7 +23,12 @@ use crate::peer::{
 /// Errors are those that the leader returned, or `Unavailable` if it did not respond within
 /// [`FORWARD_TIMEOUT`].
 impl LeaderLink for Outbox {
-    fn lease_keep_alive(&self, leader: u64, ids: Vec<i64>) -> LeaderFuture<Vec<i64>> {
+    fn lease_keep_alive(
+        &self,
+        leader: u64,
+        ids: Vec<i64>,
+        author: Author,
+    ) -> LeaderFuture<Vec<i64>> {
         if let Some(etcd) = self.etcd(leader) {
             return Box::pin(async move { bounded(etcd.renew(&ids).map_ok(Response::new)).await });
         }
@@ -33,6 +39,8 @@ impl LeaderLink for Outbox {
             let request = wire::LeaseId {
                 id,
                 others: others.to_vec(),
+                user: author.user,
+                auth_revision: author.revision,
             };
             let reply = bounded(client?.lease_keep_alive(request)).await?;
             Ok([vec![reply.ttl_secs], reply.others].concat())

@@ -3,6 +3,7 @@
 use std::{pin::Pin, sync::Arc};
 
 use quorate_proto::peer as wire;
+use quorate_state::auth::Author;
 
 /// Calls to the leader. Implemented by `Outbox`.
 pub trait LeaderLink: Send + Sync + 'static {
@@ -12,7 +13,12 @@ pub trait LeaderLink: Send + Sync + 'static {
     /// The result may cover only the first leases, if the leader runs etcd. Fails
     /// with `Unavailable` while the leader cannot be reached. Renewing twice does no harm, so the
     /// caller may try again, also with another leader.
-    fn lease_keep_alive(&self, leader: u64, ids: Vec<i64>) -> LeaderFuture<Vec<i64>>;
+    fn lease_keep_alive(
+        &self,
+        leader: u64,
+        ids: Vec<i64>,
+        author: Author,
+    ) -> LeaderFuture<Vec<i64>>;
     /// Asks the leader for the remaining time of a lease, and with `keys` for its keys.
     fn lease_time_to_live(
         &self,

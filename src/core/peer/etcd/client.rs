@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use http::{Method, Request, Response, StatusCode, Uri, header::SERVER, request};
+use http::{Method, Request, Response, StatusCode, Uri, request};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use hyper_util::{
@@ -21,6 +21,8 @@ use crate::peer::{link_limits::RECEIVE_BYTES_MAX, links::dial::causes};
 
 /// The header with the cluster's id in hexadecimal.
 pub(in crate::peer) const CLUSTER_ID: &str = "x-etcd-cluster-id";
+/// The header of Quorate's responses in HTTP/1. A proxy would replace the header `Server`.
+pub(in crate::peer) const QUORATE: &str = "x-quorate";
 /// etcd closes a connection after 5 seconds without a byte.
 const IDLE_MAX: Duration = Duration::from_secs(3);
 /// Short requests to one member at a time. Each needs a connection; further ones wait.
@@ -103,11 +105,19 @@ impl HttpPeer {
             .call(self.request(Method::GET, "/version"), Vec::new())
             .await?;
         // Quorate serves the same page, but names itself in a header.
-        let is_etcd = page.status() == StatusCode::OK && !page.headers().contains_key(SERVER);
+        let is_etcd = page.status() == StatusCode::OK && !page.headers().contains_key(QUORATE);
         if !is_etcd {
             return Ok(None);
         }
         Ok(serde_json::from_slice(page.body()).ok())
+    }
+
+    /// Whether a member of Quorate answers in HTTP/1.
+    pub(in crate::peer) async fn is_quorate(&self) -> bool {
+        let page = self
+            .call(self.request(Method::GET, "/version"), Vec::new())
+            .await;
+        page.is_ok_and(|page| page.headers().contains_key(QUORATE))
     }
 
     /// Asks etcd for its cluster. It reports neither its term nor removed members.

@@ -14,7 +14,6 @@ use http::{Method, StatusCode, header::CONTENT_TYPE, request};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use prost::Message;
-use quorate_net::tls::connect::Connector;
 use quorate_proto::peer as wire;
 use tokio::{
     task::AbortHandle,
@@ -24,6 +23,7 @@ use tokio_stream::StreamExt;
 use tonic::body::Body;
 use tracing::{debug, info, warn};
 
+use super::client::QUORATE;
 use super::{
     client::{CLUSTER_ID, HttpPeer, refusal},
     codec::{RaftMessage, StreamDecoder, StreamKind},
@@ -58,10 +58,8 @@ pub(in crate::peer) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, D
     let dialer = &peer.dialer;
     let mut last = DialError::NoUrl;
     for url in peer.urls() {
-        let connector = match Connector::new(&url, dialer.tls.as_ref()) {
-            Ok(connector) => connector
-                .with_source(dialer.source_address)
-                .with_tcp_timeout(dialer.attempt_timeout / 4),
+        let connector = match dialer.connector(&url) {
+            Ok(connector) => connector,
             Err(refused) => {
                 last = refused.into();
                 continue;
@@ -84,11 +82,16 @@ pub(in crate::peer) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, D
                 peer.etcd.store(None);
                 return Ok(None);
             }
-            Ok(Err(reason)) => DialError::Connect { url, reason },
+            Ok(Err(reason)) => {
+                dialer
+                    .find_rejection(DialError::Connect { url, reason })
+                    .await
+            }
             Err(_) => DialError::TimedOut { url },
         };
         last = last.or_next(error);
     }
+    peer.note_failure(&last);
     Err(last)
 }
 
@@ -180,7 +183,7 @@ impl EtcdLink<'_> {
             let response = timeout(SILENCE_MAX, self.client.open(request, Body::empty()))
                 .await
                 .map_err(|_| "no answer in time")??;
-            if response.headers().contains_key(http::header::SERVER) {
+            if response.headers().contains_key(QUORATE) {
                 return Err("it runs Quorate now".into());
             }
             match response.status() {

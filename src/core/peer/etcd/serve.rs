@@ -218,7 +218,7 @@ impl EtcdService {
     ) -> Result<LeaseKeepAliveResponse, Refusal> {
         match self
             .inbound
-            .lease_keep_alive(vec![id])
+            .lease_keep_alive(vec![id], None)
             .await
             .map_err(failure)?[..]
         {

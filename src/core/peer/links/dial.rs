@@ -23,6 +23,7 @@ use quorate_net::{
 };
 use quorate_proto::{peer as wire, peer::peer_client::PeerClient};
 use quorate_state::membership::format_of;
+use tokio::time::timeout;
 use tonic::{
     Code, Status, metadata::MetadataValue, service::interceptor::InterceptedService,
     transport::Channel,
@@ -59,6 +60,30 @@ pub(crate) struct Dialer {
     pub moved_members: Arc<MovedMembers>,
 }
 
+impl Dialer {
+    /// Returns the connector for a peer URL.
+    pub(crate) fn connector(&self, url: &str) -> Result<Connector, UrlRefused> {
+        let connector = Connector::new(url, self.tls.as_ref())?.with_source(self.source_address);
+        Ok(connector.with_tcp_timeout(self.attempt_timeout / 4))
+    }
+
+    /// Turns a failed connection into [`DialError::Tls`] if a rejected certificate has caused it.
+    pub(crate) async fn find_rejection(&self, error: DialError) -> DialError {
+        if let DialError::NoResponse { url, .. } | DialError::Connect { url, .. } = &error
+            && let Ok(connector) = self.connector(url)
+            // With HTTP/2 the server would speak first.
+            && let Ok(Some(reason)) =
+                timeout(self.attempt_timeout / 2, connector.with_http_1().find_rejection()).await
+        {
+            return DialError::Tls {
+                url: url.clone(),
+                reason,
+            };
+        }
+        error
+    }
+}
+
 /// Why no connection was made.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DialError {
@@ -68,6 +93,14 @@ pub(crate) enum DialError {
     BadUrl(#[from] UrlRefused),
     #[error("{url}: {reason}")]
     Connect { url: String, reason: String },
+    /// The connection was made, but the first request got no valid response.
+    #[error("{url}: {reason}")]
+    NoResponse { url: String, reason: String },
+    #[error(
+        "{url}: the peer answers in HTTP/1.1, but not in HTTP/2, which members of Quorate use. Let \
+         the proxy before it forward TCP, or give the peer a URL without that proxy"
+    )]
+    OnlyHttp1 { url: String },
     /// One side does not accept the other's certificate, or does not use TLS.
     #[error("{url}: {reason}")]
     Tls { url: String, reason: String },
@@ -105,17 +138,30 @@ impl DialError {
         self.is_permanent() || matches!(self, Self::Tls { .. })
     }
 
+    /// Returns the URL if a server listens there, which may not speak HTTP/2.
+    pub(crate) fn url_if_http_2_failed(&self) -> Option<&str> {
+        match self {
+            Self::NoResponse { url, .. } => Some(url),
+            Self::Tls { url, reason } if reason.contains("no application protocol") => Some(url),
+            Self::Connect { url, reason } if reason.contains("http2") => Some(url),
+            _ => None,
+        }
+    }
+
     /// Returns whether the peer's machine answers, but no process listens at the port.
     pub(crate) fn is_port_closed(&self) -> bool {
         let refused = io::Error::from(rustix::io::Errno::CONNREFUSED).to_string();
         matches!(self, Self::Connect { reason, .. } if reason.contains(&refused))
     }
 
-    /// Chooses between this error and that of the peer's next URL. The first permanent error is
+    /// Chooses between this error and that of the peer's next URL. The first rejection is
     /// kept. A closed port is the result only if the ports of all URLs are closed.
     pub(crate) fn or_next(self, next: Self) -> Self {
         let is_first = matches!(self, Self::NoUrl);
-        if self.is_permanent() || (next.is_port_closed() && !is_first) {
+        if self.is_permanent()
+            || (self.is_rejection() && !next.is_permanent())
+            || (next.is_port_closed() && !is_first)
+        {
             self
         } else {
             next
@@ -218,13 +264,16 @@ pub(crate) async fn dial_via(
 ) -> Result<Dialled, DialError> {
     let mut last = DialError::NoUrl;
     for url in urls {
-        match tokio::time::timeout(
+        match timeout(
             dialer.attempt_timeout,
             dial_one(url, dialer, to, via, keep_alive_timeout),
         )
         .await
         {
             Ok(Ok(dialled)) => return Ok(dialled),
+            Ok(Err(error @ DialError::NoResponse { .. })) => {
+                last = last.or_next(dialer.find_rejection(error).await);
+            }
             Ok(Err(error)) => last = last.or_next(error),
             Err(_) => last = last.or_next(DialError::TimedOut { url: url.clone() }),
         }
@@ -242,8 +291,7 @@ async fn dial_one(
     keep_alive_timeout: Duration,
 ) -> Result<Dialled, DialError> {
     let ids = dialer.ids;
-    let connector = Connector::new(url, dialer.tls.as_ref())?.with_source(dialer.source_address);
-    let connector = connector.with_tcp_timeout(dialer.attempt_timeout / 4);
+    let connector = dialer.connector(url)?;
     let channel = http_limits::endpoint(connector.uri(), Windows::PEER)
         .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
@@ -265,11 +313,15 @@ async fn dial_one(
         version: PEER_VERSION.to_owned(),
         directories: dialer.directories.announced(),
     };
-    let identity = client
-        .identify(introduction)
-        .await
-        .map_err(|status| DialError::from_status(url, &status))?
-        .into_inner();
+    let identity = match client.identify(introduction).await {
+        Ok(identity) => identity.into_inner(),
+        Err(status) => {
+            return Err(match DialError::from_status(url, &status) {
+                DialError::Connect { url, reason } => DialError::NoResponse { url, reason },
+                error => error,
+            });
+        }
+    };
     if (identity.cluster_id, identity.member_id) != (ids.cluster_id, to) {
         let reason = format!(
             "expected member {to:x} of cluster {:x}, found {:x} of {:x}",

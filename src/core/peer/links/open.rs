@@ -109,22 +109,30 @@ async fn in_time<T>(
     }
 }
 
-/// Like [`Peer::dial`], with a better error if the peer turns out to run etcd.
+/// Like [`Peer::dial`], with a better error if the peer's URL does not lead to HTTP/2.
 async fn dial_quorate(peer: &Peer, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
     let dialled = peer.dial(keep_alive_timeout).await;
-    // etcd's peer port fails on HTTP/2.
-    if let Err(DialError::Connect { url, reason }) = &dialled
-        && peer.via().is_none()
-        && (reason.contains("http2") || reason.contains("h2 "))
-    {
-        let is_etcd = matches!(identify(peer).await, Ok(Some(_)));
-        peer.etcd.store(None);
-        if is_etcd {
-            return Err(DialError::Refused {
-                url: url.clone(),
-                reason: NO_ETCD_MODE.into(),
-            });
-        }
+    let url = match &dialled {
+        Err(error) if peer.via().is_none() => error.url_if_http_2_failed().map(str::to_owned),
+        _ => None,
+    };
+    let Some(url) = url else {
+        return dialled;
+    };
+    let client = HttpPeer::new(peer.dialer.connector(&url)?);
+    let limit = peer.dialer.attempt_timeout;
+    if let Ok(Ok(Some(_))) = timeout(limit, client.etcd_versions()).await {
+        let reason = NO_ETCD_MODE.into();
+        return Err(DialError::Refused { url, reason });
     }
-    dialled
+    // A peer that has just started again answers too, but then also in HTTP/2.
+    if timeout(limit, client.is_quorate()).await != Ok(true) {
+        return dialled;
+    }
+    peer.dial(keep_alive_timeout)
+        .await
+        .map_err(|error| match error.url_if_http_2_failed() {
+            Some(_) => DialError::OnlyHttp1 { url },
+            None => error,
+        })
 }

@@ -165,10 +165,15 @@ impl Peer {
         let dialled = dial(&self.urls(), &self.dialer, self.id, keep_alive_timeout).await;
         match &dialled {
             Ok(_) => self.is_rejected.store(false, Ordering::Relaxed),
-            Err(error) if error.is_rejection() => self.is_rejected.store(true, Ordering::Relaxed),
-            Err(_) => {}
+            Err(error) => self.note_failure(error),
         }
         dialled
+    }
+
+    /// Records why a direct connection has failed.
+    pub(in crate::peer) fn note_failure(&self, error: &DialError) {
+        self.is_rejected
+            .fetch_or(error.is_rejection(), Ordering::Relaxed);
     }
 
     /// Returns whether a direct connection was rejected since the last one succeeded.

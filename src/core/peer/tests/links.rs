@@ -490,7 +490,11 @@ async fn dropped_links_close_their_connections() {
 async fn lease_calls_return_the_leaders_response_or_refusal() {
     let one = Member::start(1).await;
     let two = Member::start(2).await;
-    let status = one.outbox.lease_keep_alive(2, vec![7]).await.unwrap_err();
+    let status = one
+        .outbox
+        .lease_keep_alive(2, vec![7], Default::default())
+        .await
+        .unwrap_err();
     assert_eq!(
         (status.code(), status.message()),
         (Code::Unavailable, "no connection to member 2")
@@ -498,10 +502,17 @@ async fn lease_calls_return_the_leaders_response_or_refusal() {
     introduce(&[&one, &two]);
     one.connected_to(2).await;
     assert_eq!(
-        one.outbox.lease_keep_alive(2, vec![7, 8, 9]).await.unwrap(),
+        one.outbox
+            .lease_keep_alive(2, vec![7, 8, 9], Default::default())
+            .await
+            .unwrap(),
         [70, 80, 90]
     );
-    let status = one.outbox.lease_keep_alive(2, vec![13]).await.unwrap_err();
+    let status = one
+        .outbox
+        .lease_keep_alive(2, vec![13], Default::default())
+        .await
+        .unwrap_err();
     assert_eq!(
         (status.code(), status.message()),
         (Code::Unavailable, "not leader")
@@ -532,7 +543,10 @@ async fn lease_call_returns_unavailable_when_its_connection_breaks() {
     one.outbox
         .set_peers(vec![(2, vec![format!("http://{between}")])]);
     one.connected_to(2).await;
-    let call = tokio::spawn(one.outbox.lease_keep_alive(2, vec![UNANSWERED]));
+    let call = tokio::spawn(
+        one.outbox
+            .lease_keep_alive(2, vec![UNANSWERED], Default::default()),
+    );
     until("the leader has the call", || {
         two.recorded.0.lock().unanswered == 1
     })
@@ -656,7 +670,12 @@ async fn moved_member_is_reached_at_its_advertised_url() {
     two.outbox
         .set_peers(vec![(1, vec![one.url()]), (2, vec![two.url()])]);
     // Calls to the leader need a connection that member 1 has made itself.
-    let answer = async || one.outbox.lease_keep_alive(2, vec![7]).await.ok();
+    let answer = async || {
+        one.outbox
+            .lease_keep_alive(2, vec![7], Default::default())
+            .await
+            .ok()
+    };
     let started = Instant::now();
     while answer().await != Some(vec![70]) {
         assert!(started.elapsed() < DEADLINE, "the new URL is not used");

@@ -17,6 +17,7 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 use quorate_proto::peer as wire;
+use quorate_state::auth::Author;
 use tokio::{net::TcpListener, runtime::Handle, sync::oneshot, task::JoinHandle};
 
 use super::{
@@ -163,7 +164,7 @@ impl Inbound for Recorder {
         }))
     }
 
-    fn lease_keep_alive(&self, ids: Vec<i64>) -> LeaderFuture<Vec<i64>> {
+    fn lease_keep_alive(&self, ids: Vec<i64>, _: Option<Author>) -> LeaderFuture<Vec<i64>> {
         match ids[0] {
             13 => Box::pin(std::future::ready(Err(tonic::Status::unavailable(
                 "not leader",

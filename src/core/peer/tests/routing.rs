@@ -50,7 +50,11 @@ async fn messages_calls_and_snapshots_take_a_detour_and_return() {
     two.connected_to(1).await;
 
     cut.send_replace(true);
-    let interrupted = one.outbox.lease_keep_alive(2, vec![5]).await.unwrap_err();
+    let interrupted = one
+        .outbox
+        .lease_keep_alive(2, vec![5], Default::default())
+        .await
+        .unwrap_err();
     assert_eq!(interrupted.code(), tonic::Code::Unavailable);
     exchange(&one, &two, 1).await;
     exchange(&two, &one, 1).await;
@@ -58,7 +62,13 @@ async fn messages_calls_and_snapshots_take_a_detour_and_return() {
         one.recorded.0.lock().unreachable.len() >= 4
     })
     .await;
-    assert_eq!(one.outbox.lease_keep_alive(2, vec![5]).await.unwrap(), [50]);
+    assert_eq!(
+        one.outbox
+            .lease_keep_alive(2, vec![5], Default::default())
+            .await
+            .unwrap(),
+        [50]
+    );
     one.outbox.send(vec![snapshots::request(1, 2)]);
     until("the snapshot arrives", || {
         two.recorded.0.lock().installed == 1

@@ -8,10 +8,12 @@ use quorate_proto::{
     },
     storage::{TreeEntry, WriteTreeRequest, tree_entry::Action},
 };
+use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
     alarm::AlarmKind,
-    apply::{Command, OpReply, Reply, TxnReply},
-    auth::AuthCommand,
+    apply::{Applied, Command, Effect, OpReply, Proposal, Reply, TxnReply},
+    auth::{AuthCommand, Author},
+    membership::{Member, MemberChange, Operation},
     prefix_quota::PrefixQuotaChange,
     tree::{TreeReply, TreeWrite, entries::directory_path, path},
 };
@@ -42,6 +44,9 @@ pub struct Change {
     /// Revision of users and roles after the change, which has its own counter.
     #[serde(skip_serializing_if = "Option::is_none")]
     auth_revision: Option<u64>,
+    /// The index of the log entry, for a change that was not requested at this member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    index: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -225,6 +230,53 @@ impl Change {
             _ => {}
         }
         Some(change)
+    }
+
+    /// Describes a change of members. Returns `None` for the initial members of a cluster.
+    pub(crate) fn of_members(operation: Operation, member: &Member) -> Option<Self> {
+        let name = match operation {
+            Operation::Bootstrap => return None,
+            Operation::Add => "member add",
+            Operation::Promote => "member promote",
+            Operation::Remove => "member remove",
+            Operation::Update => "member update",
+        };
+        let has_urls = matches!(operation, Operation::Add | Operation::Update);
+        Some(Self {
+            detail: has_urls.then(|| member.peer_urls.join(",")),
+            ..Self::of(name, format!("{:x}", member.id))
+        })
+    }
+
+    /// Describes an entry that has changed users or members, and returns its author too.
+    pub(super) fn of_applied(entry: &Committed, applied: &Applied) -> Option<(Author, Self)> {
+        let reply = applied.outcome.as_ref().ok()?;
+        let changes_members = |effect| {
+            matches!(
+                effect,
+                &Effect::MembersChanged | &Effect::MemberRemoved { .. }
+            )
+        };
+        if !matches!(reply, Reply::UsersChanged { .. })
+            && !applied.effects.iter().any(changes_members)
+        {
+            return None;
+        }
+        let (author, mut change) = match entry.kind {
+            EntryKind::Proposal => {
+                let proposal = Proposal::decode(entry.data.clone()).ok()?;
+                (proposal.author, Self::done(&proposal.command, reply)?)
+            }
+            EntryKind::ConfChange => {
+                let change = MemberChange::from_context(&entry.data)?;
+                (
+                    Author::default(),
+                    Self::of_members(change.operation(), &change.member())?,
+                )
+            }
+        };
+        change.index = Some(entry.index);
+        Some((author, change))
     }
 
     /// Describes a write of the HTTP keys API. Deleting a directory also deletes the keys below it.

@@ -18,6 +18,7 @@ use quorate_storage::backend::{Backend, Durable};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::apply_progress::ApplyProgress;
+use crate::security::users::Authenticator;
 use crate::{
     runtime::clock::Clock,
     server::{
@@ -63,6 +64,7 @@ pub struct ApplyLoop {
     pub watch: WatchHandle,
     pub compact_hashes: Arc<CompactHashes>,
     pub metrics: Arc<Metrics>,
+    pub auth: Arc<Authenticator>,
     pub install_received: InstallReceived,
     pub member_id: u64,
     pub members: Arc<RwLock<Membership>>,
@@ -234,6 +236,12 @@ impl ApplyLoop {
                 });
                 budget.map_or(Reads::NONE, Reads::within)
             })?;
+            // A request that waits here writes its own line.
+            if let Some(audit) = self.auth.audit()
+                && self.pending_requests.memory_of(applied.id).is_none()
+            {
+                audit.record_applied(entry, &applied);
+            }
             let finished = self.clock.now();
             if let Some(operation) = applied.operation {
                 self.record_duration(entry, operation, applied.outcome.is_ok(), finished - began);

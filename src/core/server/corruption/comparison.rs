@@ -14,7 +14,7 @@ use tonic::Code;
 
 use super::{
     exclusion::DIFFERS_FROM_PEERS,
-    hashes::{hash_here, hash_history},
+    hashes::{hash_here, hash_history, is_comparable},
     verdict::{Answer, Verdict, judge},
 };
 use crate::{
@@ -121,6 +121,10 @@ impl Comparison {
         for _ in 0..ATTEMPTS_MAX {
             let revision = own.revision;
             match self.link.hash(member, HashScope::History(revision)).await {
+                Ok(_) if matches!(is_comparable(&self.server, revision).await, Ok(false)) => {
+                    "etcd's hash of a store without keys is not reliable".clone_into(&mut reason);
+                    break;
+                }
                 Ok(other) if other.compact_revision == own.compact_revision => {
                     if other.hash != own.hash {
                         return Err(format!(
@@ -329,6 +333,11 @@ impl Comparison {
 
     /// Asks all members that are not known as damaged for their hashes, and judges the answers.
     async fn compare_at(&self, scope: HashScope) -> Verdict {
+        if let HashScope::History(revision) = scope
+            && matches!(is_comparable(&self.server, revision).await, Ok(false))
+        {
+            return Verdict::Unknown;
+        }
         let mut members = self.server.members();
         let voters = members.iter().filter(|member| !member.is_learner).count();
         members.retain(|member| {

@@ -2,7 +2,7 @@
 
 use quorate_proto::peer::HashReply;
 use quorate_state::{
-    mvcc::{KvHash, MvccStore, hash_changes, hash_kv},
+    mvcc::{KvHash, MvccStore, View, hash_changes, hash_kv},
     refusal::Refusal,
 };
 use quorate_storage::backend::BackendError;
@@ -13,7 +13,8 @@ use crate::{peer::HashScope, server::handle::ServerHandle};
 /// Returns a hash, after everything that was acknowledged is applied.
 ///
 /// # Errors
-/// `FailedPrecondition` if this member does not have these revisions any more.
+/// `FailedPrecondition` if this member does not have these revisions any more, or if its hash is not
+/// [comparable](is_comparable).
 pub(crate) async fn hash_here(
     server: &ServerHandle,
     scope: HashScope,
@@ -23,6 +24,7 @@ pub(crate) async fn hash_here(
         .await
         .map_err(|error| Status::unavailable(error.to_string()))?;
     let found = match scope {
+        HashScope::History(revision) if !is_comparable(server, revision).await? => None,
         HashScope::History(revision) => hash_history(server, revision)
             .await
             .map(|kv| Some((kv.hash, kv.compact_revision)))?,
@@ -39,6 +41,18 @@ pub(crate) async fn hash_here(
         hash,
         compact_revision,
     })
+}
+
+/// Whether all members must have the same hash of the history up to `revision`.
+///
+/// If no key exists at that revision, etcd also hashes the compacted records that it has not deleted
+/// yet. Source: etcd 3.5 to 3.7, `WriteKeyValue` in `server/storage/mvcc/hash.go`.
+pub(super) async fn is_comparable(server: &ServerHandle, revision: i64) -> Result<bool, Status> {
+    if server.possible_etcd_members().is_empty() || server.state.store.compact_revision() <= 0 {
+        return Ok(true);
+    }
+    let read = move |store: &MvccStore| store.read_at(revision, View::has_keys);
+    Ok(matches!(read_blocking(server, read).await?, Ok((true, _))))
 }
 
 /// Hashes the history up to `revision`. 0 is the current one.

@@ -22,6 +22,7 @@ use super::{
         survey::{Survey, overlap},
     },
 };
+use crate::security::audit;
 use crate::{
     peer::{
         Detour,
@@ -343,18 +344,23 @@ impl Manager {
 
     /// The survey replaces the check of connections that requests of clients get.
     async fn execute(&self, change: &Change) -> Result<(), ChangeError> {
+        let with_id = |id| Member {
+            id,
+            ..Member::default()
+        };
         let (operation, member) = match *change {
             Change::Add(ref member) => (Operation::Add, member.clone()),
-            Change::Remove(id) => {
-                let member = Member {
-                    id,
-                    ..Member::default()
-                };
-                (Operation::Remove, member)
-            }
-            Change::Promote(id) => return promote_member_here(&self.server, id).await,
+            Change::Remove(id) => (Operation::Remove, with_id(id)),
+            Change::Promote(id) => (Operation::Promote, with_id(id)),
         };
-        change_members(&self.server, MemberChange::new(operation, member)).await
+        let audited = audit::Change::of_members(operation, &member);
+        if operation == Operation::Promote {
+            promote_member_here(&self.server, member.id).await?;
+        } else {
+            change_members(&self.server, MemberChange::new(operation, member)).await?;
+        }
+        self.server.audit_own_change(audited).await;
+        Ok(())
     }
 
     /// Records which members are silent, and returns those that count as down.

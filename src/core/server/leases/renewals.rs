@@ -6,7 +6,7 @@ use quorate_proto::{
     etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest},
     peer::LeaseTimeToLiveReply,
 };
-use quorate_state::{apply::Command, lease::Lessor};
+use quorate_state::{apply::Command, auth::Author, lease::Lessor, refusal::AuthRefusal};
 use tokio::task::spawn_blocking;
 
 use super::clock::Renewal;
@@ -21,13 +21,18 @@ const RENEW_AGAIN_AFTER: Duration = Duration::from_millis(100);
 /// The deadlines move at once. A paused leader may have been deposed, so it confirms its leadership
 /// before it answers, once for all leases.
 ///
+/// The result is also `None` if `author` may not renew all of the leases. The member that has
+/// asked then checks the request again, and finds the same when it has caught up. A member of etcd
+/// names no author.
+///
 /// # Errors
 /// When leadership cannot be confirmed.
 pub(crate) async fn renew_leases_here(
     server: &ServerHandle,
     ids: &[i64],
+    author: Option<&Author>,
 ) -> Result<Option<Vec<i64>>, Unavailable> {
-    let Some(mut renewals) = renew_until_decided(server, ids).await? else {
+    let Some(mut renewals) = renew_until_decided(server, ids, author).await? else {
         return Ok(None);
     };
     // A checkpoint from before the renewal would shorten the lease at the next leader.
@@ -49,7 +54,7 @@ pub(crate) async fn renew_leases_here(
         })
         .collect();
     if !checkpoints.is_empty() {
-        match Box::pin(clear_and_renew(server, ids, checkpoints)).await? {
+        match Box::pin(clear_and_renew(server, ids, author, checkpoints)).await? {
             Some(again) => renewals = again,
             None => return Ok(None),
         }
@@ -64,17 +69,41 @@ pub(crate) async fn renew_leases_here(
     Ok(Some(renewals.into_iter().map(ttl_of).collect()))
 }
 
+/// Returns the number of leases before the first one that `author` may not renew.
+///
+/// # Errors
+/// The refusal of the first lease.
+pub(crate) fn count_renewable(
+    server: &ServerHandle,
+    author: &Author,
+    ids: &[i64],
+) -> Result<usize, AuthRefusal> {
+    if !server.state.auth.is_enabled() {
+        return Ok(ids.len());
+    }
+    let auth = server.state.auth.read();
+    for (count, id) in ids.iter().enumerate() {
+        match auth.check_renewal(author, server.leases.attached_keys(*id).as_ref()) {
+            Ok(()) => {}
+            Err(refusal) if count == 0 => return Err(refusal),
+            Err(_) => return Ok(count),
+        }
+    }
+    Ok(ids.len())
+}
+
 /// Proposes `checkpoints`, and keeps renewing the leases until that entry is applied.
 async fn clear_and_renew(
     server: &ServerHandle,
     ids: &[i64],
+    author: Option<&Author>,
     checkpoints: Vec<LeaseCheckpoint>,
 ) -> Result<Option<Vec<Renewal>>, Unavailable> {
     let command = Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints });
     let mut clearing = pin!(server.propose(command));
     loop {
         let cleared = server.clock.timeout(RENEW_AGAIN_AFTER, &mut clearing).await;
-        let renewals = renew_until_decided(server, ids).await?;
+        let renewals = renew_until_decided(server, ids, author).await?;
         match cleared {
             Ok(outcome) => return Ok(outcome?.ok().and(renewals)),
             Err(_) if renewals.is_none() => return Ok(None),
@@ -84,12 +113,14 @@ async fn clear_and_renew(
 }
 
 /// Repeats the renewals until each lease is either renewed or certainly gone. An expired lease is
-/// gone once it is revoked. Returns `None` if this member no longer leads.
+/// gone once it is revoked. Returns `None` if this member no longer leads, or if `author` has lost
+/// its permission.
 ///
 /// A client counts the TTL from the response. So each pass renews and confirms all leases again.
 async fn renew_until_decided(
     server: &ServerHandle,
     ids: &[i64],
+    author: Option<&Author>,
 ) -> Result<Option<Vec<Renewal>>, Unavailable> {
     let clock = &server.clock;
     let leases = &server.leases;
@@ -99,6 +130,9 @@ async fn renew_until_decided(
     let mut committed_at_arrival = None;
     while now < deadline {
         let applied = server.progress.index();
+        if author.is_some_and(|author| count_renewable(server, author, ids) != Ok(ids.len())) {
+            return Ok(None);
+        }
         let Some(renewals) = leases.renew(term, ids, now) else {
             return Ok(None);
         };

@@ -11,6 +11,8 @@ use quorate_proto::etcdserverpb::{
 use quorate_state::apply::Command;
 use quorate_verify::model::Model;
 
+use crate::api::kv::duplicate_keys::has_duplicate_key;
+
 pub(crate) struct Draw(u64);
 
 impl Draw {
@@ -117,6 +119,16 @@ impl Draw {
         }
     }
 
+    /// Draws a transaction that the API passes on to the state machine.
+    fn accepted_txn(&mut self, model: &Model) -> TxnRequest {
+        loop {
+            let txn = self.txn(2, model);
+            if !has_duplicate_key(&txn) {
+                return txn;
+            }
+        }
+    }
+
     fn txn(&mut self, depth: u64, model: &Model) -> TxnRequest {
         let ops = |draw: &mut Self| {
             let count = draw.below(4);
@@ -188,7 +200,7 @@ impl Draw {
         match self.below(100) {
             0..=49 => Command::Put(self.put()),
             50..=61 => Command::DeleteRange(self.delete()),
-            62..=81 => Command::Txn(self.txn(2, model)),
+            62..=81 => Command::Txn(self.accepted_txn(model)),
             82..=88 => Command::Compact(CompactionRequest {
                 revision: self.revision(model),
                 physical: false,

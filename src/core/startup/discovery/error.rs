@@ -9,9 +9,6 @@ pub const SIZE_MAX: usize = 1000;
 /// Why the members were not found.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum DiscoveryError {
-    /// The system's resolver configuration cannot be read.
-    #[error("the name servers to ask are not known: {0}")]
-    NoNameServer(String),
     /// A DNS query failed.
     #[error("looking up the SRV records of {name}: {reason}")]
     Lookup { name: String, reason: String },

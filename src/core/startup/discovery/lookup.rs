@@ -1,9 +1,10 @@
 //! Finds members and client endpoints in DNS: queries the service with TLS and the one without.
 
+use quorate_net::dns::{HostsFile, Resolver, SrvRecord};
+
 use super::{
     error::DiscoveryError,
-    resolver::SrvResolver,
-    srv::{self, CLIENT_SERVICE, SERVER_SERVICE, SrvRecord},
+    srv::{self, CLIENT_SERVICE, SERVER_SERVICE},
     url_target::UrlTarget,
 };
 use crate::config::{InitialMember, SrvDiscovery};
@@ -18,12 +19,9 @@ pub(crate) async fn server_members(
     name: &str,
     advertised: &[String],
 ) -> Result<Vec<InitialMember>, DiscoveryError> {
-    let srv_resolver = SrvResolver::new(from.name_server)?;
     let mut found = Vec::new();
     for tls in [true, false] {
-        let records = srv_resolver
-            .srv(&query_name(SERVER_SERVICE, tls, from))
-            .await?;
+        let records = records(SERVER_SERVICE, tls, from).await?;
         for record in srv::in_order(records, draw) {
             found.push(UrlTarget::resolve(&record.url(scheme(tls))).await);
         }
@@ -57,14 +55,10 @@ pub async fn client_endpoints(from: &SrvDiscovery) -> Result<Vec<String>, Discov
 pub async fn client_records(
     from: &SrvDiscovery,
 ) -> Result<Vec<(String, SrvRecord)>, DiscoveryError> {
-    let srv_resolver = SrvResolver::new(from.name_server)?;
     let mut endpoints = Vec::new();
     let mut failure = None;
     for tls in [true, false] {
-        match srv_resolver
-            .srv(&query_name(CLIENT_SERVICE, tls, from))
-            .await
-        {
+        match records(CLIENT_SERVICE, tls, from).await {
             Ok(records) => {
                 endpoints.extend(
                     srv::in_order(records, draw)
@@ -79,6 +73,24 @@ pub async fn client_records(
         return Err(failure.unwrap_or_else(|| no_records(CLIENT_SERVICE, from)));
     }
     Ok(endpoints)
+}
+
+/// Returns the SRV records of a service, unsorted.
+async fn records(
+    service: &str,
+    tls: bool,
+    from: &SrvDiscovery,
+) -> Result<Vec<SrvRecord>, DiscoveryError> {
+    let resolver = match from.name_server {
+        Some(server) => Resolver::new(vec![server], HostsFile::default()),
+        None => Resolver::of_the_system(),
+    };
+    let name = query_name(service, tls, from);
+    let found = resolver.srv(&name).await;
+    found.map_err(|error| DiscoveryError::Lookup {
+        name,
+        reason: error.to_string(),
+    })
 }
 
 fn query_name(service: &str, tls: bool, from: &SrvDiscovery) -> String {

@@ -1,6 +1,6 @@
 //! Discovery: finds the members of a cluster that are not listed in the flags.
 //!
-//! - **DNS** (`lookup`, [`srv`], `resolver`): SRV records name the members ([`server_members`]) or
+//! - **DNS** (`lookup`, [`srv`]): SRV records name the members ([`server_members`]) or
 //!   the client endpoints ([`client_endpoints`]).
 //! - **Discovery service** (`service`, [`registry`]): members register under a token in any
 //!   etcd-compatible cluster ([`join`]). The first N of them form the new cluster.
@@ -11,7 +11,6 @@
 mod error;
 mod lookup;
 pub mod registry;
-mod resolver;
 mod service;
 pub(crate) mod srv;
 pub(crate) mod url_target;

@@ -2,6 +2,7 @@
 //!
 //! Source: RFC 2782 for the order. The names, and the rule that each record is one member, are from
 //! etcd 3.7, `client/pkg/srv/srv.go`.
+use quorate_net::dns::SrvRecord;
 
 use super::{error::DiscoveryError, url_target::UrlTarget};
 use crate::config::InitialMember;
@@ -10,25 +11,6 @@ use crate::config::InitialMember;
 pub(crate) const SERVER_SERVICE: &str = "etcd-server";
 /// Service name for client ports.
 pub(crate) const CLIENT_SERVICE: &str = "etcd-client";
-
-/// An SRV record.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SrvRecord {
-    /// Lower values are tried first.
-    pub priority: u16,
-    /// Relative probability among records of equal priority.
-    pub weight: u16,
-    pub port: u16,
-    /// Host name without the trailing dot.
-    pub target: String,
-}
-
-impl SrvRecord {
-    /// Returns the URL of the record's target.
-    pub fn url(&self, scheme: &str) -> String {
-        format!("{scheme}://{}:{}", self.target, self.port)
-    }
-}
 
 /// Returns the DNS name to query, such as `_etcd-server-ssl-blue._tcp.example.com`. `suffix` may be
 /// empty.

@@ -21,7 +21,7 @@ impl UrlTarget {
         let mut addresses = BTreeSet::new();
         if let Some((host, _)) = host_and_port(url) {
             match host_names::look_up(&host).await {
-                Ok(found) => addresses.extend(found.iter()),
+                Ok(found) => addresses.extend(found.iter().map(|found| found.ip())),
                 Err(error) => tracing::warn!(url, %error, "the host of a URL can't be looked up"),
             }
         }

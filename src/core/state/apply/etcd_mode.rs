@@ -10,6 +10,8 @@
 //! | revoke of a lease without keys | needs no user |
 //! | transaction, below cluster version 3.7 | a refused range does not stop the writes, unless it is nested |
 //! | transaction with a reversed range | its permission is searched as in etcd (`auth/reversed.rs`) |
+//! | grant of a permission | may leave an earlier grant of its range; etcd's order (`auth/go_sort.rs`) |
+//! | compaction, alarm, downgrade | the role root is not checked again |
 //! | alarm of a kind that etcd lacks | has no effect |
 //! | password in plain text, from etcd 3.4 | is hashed when it is applied |
 //!
@@ -21,7 +23,7 @@ use quorate_proto::etcdserverpb::{
     AlarmType, LeaseRevokeRequest, RequestOp, TxnRequest, request_op::Request,
 };
 
-use super::{Command, OpReply, Reply, SharedState};
+use super::{Command, OpReply, Reply, SharedState, txn::keeps_deleted_key};
 use crate::{
     auth::{AuthCommand, Author, ROOT},
     refusal::Refusal,
@@ -66,6 +68,10 @@ impl SharedState {
         command: &mut Command,
     ) -> Result<Option<NestedRanges>, Refusal> {
         match command {
+            // The branches are not chosen yet, so this refuses more than apply would.
+            Command::Txn(txn) if keeps_deleted_key(txn, &mut [].iter(), &mut None) => {
+                return Err(Refusal::KeyNotFound);
+            }
             Command::Txn(txn) if self.members.read().is_before("3.7") => {
                 return Ok(Some(NestedRanges::nest(txn, self.auth.is_enabled())));
             }

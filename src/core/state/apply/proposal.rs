@@ -1,5 +1,7 @@
 //! Proposals: a command with its id and its user, as the data of a log entry.
 
+use std::ops::RangeInclusive;
+
 use bytes::{Buf, Bytes};
 use prost::{
     DecodeError, Message,
@@ -16,6 +18,8 @@ use crate::auth::Author;
 const TAG_HEADER: u32 = 100;
 /// The tags of the commands that grant, revoke and expire a lease.
 const TAGS_OF_LEASES: [u32; 3] = [8, 9, 20_002];
+/// The tags of the commands of etcd's Auth service.
+const TAGS_OF_USERS: RangeInclusive<u32> = 1000..=1204;
 
 /// A replicated command with its origin.
 #[derive(Clone, Debug, PartialEq)]
@@ -83,19 +87,14 @@ impl Proposal {
         decode_varint(&mut bytes).ok()
     }
 
-    /// Returns the lease that an encoded proposal grants or revokes. Other commands are not
-    /// decoded, so the cost does not depend on their size.
-    pub fn granted_or_revoked_lease(data: &Bytes) -> Option<i64> {
+    /// Returns the command of an encoded proposal if it grants or revokes a lease, or belongs to the
+    /// Auth service. Other commands are not decoded, so the cost does not depend on their size.
+    pub fn decode_if_about_leases_or_users(data: &Bytes) -> Option<Command> {
         let mut rest = &data[..];
         while !rest.is_empty() {
             let (tag, wire_type) = decode_key(&mut rest).ok()?;
-            if TAGS_OF_LEASES.contains(&tag) {
-                return match Self::decode(data.clone()).ok()?.command {
-                    Command::LeaseGrant(grant) => Some(grant.id),
-                    Command::LeaseRevoke(revoke) => Some(revoke.id),
-                    Command::LeaseExpire(expiry) => Some(expiry.id),
-                    _ => None,
-                };
+            if TAGS_OF_LEASES.contains(&tag) || TAGS_OF_USERS.contains(&tag) {
+                return Some(Self::decode(data.clone()).ok()?.command);
             }
             skip_field(wire_type, tag, &mut rest, DecodeContext::default()).ok()?;
         }

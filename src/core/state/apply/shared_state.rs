@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::RwLock;
-use quorate_proto::etcdserverpb::DeleteRangeRequest;
+use quorate_proto::etcdserverpb::{DeleteRangeRequest, alarm_request::AlarmAction};
 use quorate_storage::backend::{Backend, BackendError, Durable, Generation};
 
 use super::{
@@ -33,8 +33,8 @@ pub struct SharedState {
 }
 
 impl SharedState {
-    /// Checks whether the author may change keys, revoke a lease, set a prefix quota or end etcd
-    /// mode. Fails with the refusals of [`AuthStore::check_range`] or [`AuthStore::check_root`].
+    /// Checks whether the author may change keys, revoke a lease, or run a command that needs the
+    /// role root. Fails with the refusals of [`AuthStore::check_range`] or [`AuthStore::check_root`].
     /// Source: etcd 3.7, `server/etcdserver/apply/auth.go`.
     pub(crate) fn check_command_permission(
         &self,
@@ -45,6 +45,7 @@ impl SharedState {
         if !self.auth.is_enabled() {
             return Ok(());
         }
+        let is_etcd_mode = self.is_etcd_mode();
         let auth = self.auth.read();
         match command {
             Command::Put(put) => auth.check_put(author, put, &lessor.read())?,
@@ -76,6 +77,11 @@ impl SharedState {
                 auth.check_lease_write(author, revoke.id, &lessor.read())?;
             }
             Command::Quota(_) | Command::EndEtcdMode => auth.check_root(author)?,
+            // The user may have lost its role since the member checked it. Members propose these
+            // commands too, without a user.
+            command if is_for_root(command) && !author.is_anonymous() && !is_etcd_mode => {
+                auth.check_root(author)?;
+            }
             // Changes of users, roles and the tree are checked when they are applied.
             _ => {}
         }
@@ -182,5 +188,14 @@ impl SharedState {
     /// Returns the generation that takes the changes.
     pub(super) fn generation(&self) -> Arc<Generation> {
         Arc::clone(&self.store.backend().state().active)
+    }
+}
+
+/// Whether only root may request this command of etcd's maintenance.
+fn is_for_root(command: &Command) -> bool {
+    match command {
+        Command::Alarm(alarm) => alarm.action() != AlarmAction::Get,
+        Command::Compact(_) | Command::Downgrade(_) | Command::MemberUpdate(_) => true,
+        _ => false,
     }
 }

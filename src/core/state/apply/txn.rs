@@ -1,6 +1,7 @@
 //! Transactions: evaluates the compares, checks the operations of the chosen branch, then runs them
 //! in order in one revision.
 
+use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
     PutRequest, RangeRequest, RequestOp, TxnRequest, request_op::Request,
 };
@@ -80,7 +81,40 @@ pub fn check_txn(
     let mut path = BranchPath::new();
     choose_branches(&mut Compares::new(&txn.view(), request), request, &mut path)?;
     let mut at = 0;
-    Ok(check(txn, store, lessor, request, &path, &mut at)?.map(|()| CheckedTxn { path }))
+    if let Err(refusal) = check(txn, store, lessor, request, &path, &mut at)? {
+        return Ok(Err(refusal));
+    }
+    if keeps_deleted_key(request, &mut path.iter(), &mut None) {
+        return Ok(Err(Refusal::KeyNotFound));
+    }
+    Ok(Ok(CheckedTxn { path }))
+}
+
+/// Whether a put keeps the value or the lease of a key that no longer exists when the put runs.
+///
+/// `path` selects the branches. Where it has ended, both branches count. `deleted_from` is the
+/// lowest start of the deletes without an end so far. The API refuses all other deletes that
+/// precede a put of their keys (`api/kv/duplicate_keys.rs`).
+pub(super) fn keeps_deleted_key<'r>(
+    request: &'r TxnRequest,
+    path: &mut std::slice::Iter<'_, bool>,
+    deleted_from: &mut Option<&'r Bytes>,
+) -> bool {
+    let branches = match path.next() {
+        Some(holds) => [chosen_branch(request, *holds), &[]],
+        None => [&request.success[..], &request.failure[..]],
+    };
+    branches.into_iter().flatten().any(|op| match &op.request {
+        Some(Request::RequestDeleteRange(delete)) if *delete.range_end == [0] => {
+            *deleted_from = Some(deleted_from.map_or(&delete.key, |from| from.min(&delete.key)));
+            false
+        }
+        Some(Request::RequestPut(put)) if put.ignore_value || put.ignore_lease => {
+            deleted_from.is_some_and(|from| *from <= put.key)
+        }
+        Some(Request::RequestTxn(nested)) => keeps_deleted_key(nested, path, deleted_from),
+        _ => false,
+    })
 }
 
 /// Returns the refusal that etcd 3.5 or 3.6 reports first. They check the key of a put before its

@@ -16,7 +16,7 @@ use quorate_storage::backend::Generation;
 
 use super::{
     super::refusal::AuthRefusal, AuthStore, Author, GUEST, ROOT, Token, TokenDigest, TokenIssue,
-    TokenRenewal, User, token_digest,
+    TokenRenewal, User, go_sort, token_digest,
 };
 use crate::key_range::KeyRange;
 
@@ -60,6 +60,7 @@ impl AuthStore {
         command: &AuthCommand,
         author: &Author,
         index: u64,
+        is_etcd_mode: bool,
         out: &Generation,
     ) -> Verdict {
         match command {
@@ -89,7 +90,9 @@ impl AuthStore {
             }
             AuthCommand::RoleAdd(request) => self.role_add(&request.name, out),
             AuthCommand::RoleDelete(request) => self.role_delete(&request.role, out),
-            AuthCommand::RoleGrantPermission(request) => self.role_grant(request, out),
+            AuthCommand::RoleGrantPermission(request) => {
+                self.role_grant(request, is_etcd_mode, out)
+            }
             AuthCommand::RoleRevokePermission(request) => self.role_revoke(request, out),
             AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_) | AuthCommand::Login(_) => {
                 unreachable!("answered above")
@@ -308,6 +311,7 @@ impl AuthStore {
     fn role_grant(
         &mut self,
         request: &AuthRoleGrantPermissionRequest,
+        is_etcd_mode: bool,
         out: &Generation,
     ) -> Verdict {
         let granted = request
@@ -321,23 +325,10 @@ impl AuthStore {
             .role(&request.name)
             .cloned()
             .ok_or(AuthRefusal::RoleNotFound)?;
-        // Only the first of several grants with this start key is compared. If another one has the
-        // same range, it remains next to the new one, with its own permission, until the range is
-        // revoked. Source: etcd 3.7, `server/auth/store.go`.
-        let first = role
-            .key_permission
-            .partition_point(|held| held.key < granted.key);
-        match role
-            .key_permission
-            .get_mut(first)
-            .filter(|held| is_same_range(held, granted))
-        {
-            Some(held) => held.perm_type = granted.perm_type,
-            None => {
-                role.key_permission.push(granted.clone());
-                // The sort is stable: grants with the same start key keep their order.
-                role.key_permission.sort_by(|a, b| a.key.cmp(&b.key));
-            }
+        if is_etcd_mode {
+            grant_as_etcd(&mut role.key_permission, granted);
+        } else {
+            grant(&mut role.key_permission, granted);
         }
         self.set_role(role, out);
         self.increment_revision(out);
@@ -363,6 +354,25 @@ impl AuthStore {
         self.set_role(role, out);
         self.increment_revision(out);
         Ok(())
+    }
+}
+
+/// Adds a grant to a list that is sorted by start key. It replaces all grants of the same range, and
+/// takes the place of the first one.
+fn grant(grants: &mut Vec<Permission>, granted: &Permission) {
+    let replaced = grants.iter().position(|held| is_same_range(held, granted));
+    let at = replaced.unwrap_or_else(|| grants.partition_point(|held| held.key <= granted.key));
+    grants.retain(|held| !is_same_range(held, granted));
+    grants.insert(at, granted.clone());
+}
+
+/// Like [`grant`], but only the first grant with this start key can be replaced. Another one with
+/// the same range stays in force until the range is revoked.
+fn grant_as_etcd(grants: &mut Vec<Permission>, granted: &Permission) {
+    let first = grants.partition_point(|held| held.key < granted.key);
+    match grants.get_mut(first) {
+        Some(held) if is_same_range(held, granted) => held.perm_type = granted.perm_type,
+        _ => go_sort::push_and_sort(grants, granted.clone(), |a, b| a.key < b.key),
     }
 }
 

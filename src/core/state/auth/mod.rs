@@ -15,6 +15,7 @@
 
 mod access;
 mod change;
+mod go_sort;
 mod intervals;
 mod reversed;
 mod rows;

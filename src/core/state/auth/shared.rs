@@ -63,7 +63,7 @@ impl SharedAuth {
         out: &Generation,
     ) -> Result<(), AuthRefusal> {
         let mut own = self.store.write().unwrap_or_else(PoisonError::into_inner);
-        let verdict = own.apply(command, author, index, out);
+        let verdict = own.apply(command, author, index, is_etcd_mode, out);
         let is_turned_off = self.is_enabled() && !own.is_enabled();
         if is_turned_off && !is_etcd_mode {
             own.remove_guest(out);

@@ -30,6 +30,7 @@ struct World {
     lessor: Lessor,
     out: Generation,
     index: u64,
+    is_etcd_mode: bool,
 }
 
 impl World {
@@ -39,6 +40,7 @@ impl World {
             lessor: Lessor::default(),
             out: Generation::default(),
             index: 0,
+            is_etcd_mode: false,
         }
     }
 
@@ -75,7 +77,8 @@ impl World {
         } else {
             self.author(user)
         };
-        self.store.apply(&command, &author, self.index, &self.out)
+        self.store
+            .apply(&command, &author, self.index, self.is_etcd_mode, &self.out)
     }
 
     fn done(&mut self, command: AuthCommand) {
@@ -594,8 +597,9 @@ fn grants_of_empty_ranges_are_refused() {
 
 /// Grants are replaced like in etcd, so that the same commands lead to the same roles.
 #[test]
-fn only_the_first_grant_with_the_same_start_key_is_replaced() {
+fn grant_replaces_all_grants_of_its_range_except_in_etcd_mode() {
     let mut world = World::with(&[(Type::Read, "a", "")]);
+    world.is_etcd_mode = true;
     world.grant("r", Type::Readwrite, "a", "").unwrap();
     world.grant("r", Type::Readwrite, "a", "c").unwrap();
     world.grant("r", Type::Read, "a", "c").unwrap();
@@ -614,6 +618,19 @@ fn only_the_first_grant_with_the_same_start_key_is_replaced() {
             (Type::Read, Bytes::from("c"))
         ]
     );
+    world.is_etcd_mode = false;
+    world.grant("r", Type::Read, "a", "c").unwrap();
+    assert_eq!(
+        held(&world),
+        [
+            (Type::Readwrite, Bytes::new()),
+            (Type::Read, Bytes::from("c"))
+        ]
+    );
+    assert!(!world.puts(&put("b")));
+
+    world.is_etcd_mode = true;
+    world.grant("r", Type::Write, "a", "c").unwrap();
     let revoke = AuthRoleRevokePermissionRequest {
         role: "r".into(),
         key: "a".into(),

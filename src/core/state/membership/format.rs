@@ -11,9 +11,9 @@ use quorate_storage::backend::{BackendError, Result};
 
 /// The oldest format that this build applies. A cluster follows its rules until an entry sets a
 /// format. Members and states with a lower one are refused.
-pub const OLDEST_FORMAT: u32 = 5;
+pub const OLDEST_FORMAT: u32 = 6;
 /// The newest format that this build knows.
-pub const FORMAT: u32 = 5;
+pub const FORMAT: u32 = 6;
 
 /// The command that raises the format of the cluster.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -25,7 +25,7 @@ pub struct FormatChange {
     pub members: Vec<u64>,
 }
 
-/// Returns the format in the version that a member reports, such as `3.7.5+5`. 0 if it has none.
+/// Returns the format in the version that a member reports, such as `3.7.5+6`. 0 if it has none.
 pub fn format_of(version: &str) -> u32 {
     version
         .split_once('+')

@@ -92,7 +92,16 @@ fn host_and_port(text: &str) -> Option<(&str, &str)> {
     // The `url` crate follows browsers and rejects a host name that ends in a number. etcd accepts
     // one, such as `etcd.1`. It also accepts letters beyond ASCII, for which the crate has no
     // tables here.
-    let ascii = host.replace(|letter: char| !letter.is_ascii(), "x");
+    // The crate knows no zones either, as in `[fe80::1%25eth0]`.
+    let without_zone = match host.split_once("%25") {
+        Some((address, zone))
+            if address.starts_with('[') && zone.len() > 1 && zone.ends_with(']') =>
+        {
+            format!("{address}]")
+        }
+        _ => host.to_owned(),
+    };
+    let ascii = without_zone.replace(|letter: char| !letter.is_ascii(), "x");
     let is_valid = Host::parse(&ascii).is_ok() || Host::parse(&format!("{ascii}.name")).is_ok();
     if host.is_empty() || !is_valid {
         return None;

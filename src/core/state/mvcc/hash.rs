@@ -85,11 +85,11 @@ pub fn hash_kv(
 /// revision, the records that a finished sweep would leave count instead. A tombstone exactly at
 /// the compact revision does not count.
 pub fn hash_view(view: &View, compact: i64) -> Result<u32> {
-    let has_keys = view
-        .scan(&KeyRange::From(Bytes::new()))?
-        .next_key()?
-        .is_some();
-    let kept_at = if has_keys { view.upper().main } else { compact };
+    let kept_at = if view.has_keys()? {
+        view.upper().main
+    } else {
+        compact
+    };
     hash_records(view, compact, kept_at)
 }
 

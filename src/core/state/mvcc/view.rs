@@ -33,6 +33,14 @@ pub struct View {
 }
 
 impl View {
+    /// Whether any key exists at the view's revision.
+    pub fn has_keys(&self) -> Result<bool> {
+        Ok(self
+            .scan(&KeyRange::From(Bytes::new()))?
+            .next_key()?
+            .is_some())
+    }
+
     /// Creates a view of all changes up to main revision `main`, inclusive.
     pub fn new(state: Arc<State>, main: i64) -> Self {
         Self {

@@ -7,10 +7,10 @@ use quorate_proto::etcdserverpb as wire;
 use quorate_verify::history::{Answer, Call, Operation, Outcome};
 use rand::{Rng, rngs::StdRng};
 use tokio::time::{sleep, timeout};
-use tonic::Status;
 
 use super::{context::RunContext, recorder::failure};
 use crate::common::Clients;
+use crate::common::calls;
 
 /// Longer than an election, shorter than a partition. So clients leave members that are cut off.
 const CALL_WITHIN: Duration = Duration::from_secs(2);
@@ -91,7 +91,7 @@ impl Client {
     pub async fn call(&mut self, call: Call) -> Option<Answer> {
         let (member, mut clients) = self.connected().await?;
         let begun = self.context.recorder.now();
-        let answered = timeout(CALL_WITHIN, send(&mut clients, call.clone())).await;
+        let answered = timeout(CALL_WITHIN, calls::send(&mut clients, "", call.clone())).await;
         let outcome = match answered {
             Ok(Ok(answer)) => Outcome::Answered(answer),
             Ok(Err(status)) => failure(&status),
@@ -146,44 +146,6 @@ async fn connect(endpoint: &str) -> Option<Clients> {
     let mut clients = Clients::try_to(endpoint).await?;
     clients.status().await.ok()?;
     Some(clients)
-}
-
-/// Sends one request.
-async fn send(clients: &mut Clients, call: Call) -> Result<Answer, Status> {
-    Ok(match call {
-        Call::Range(request) => Answer::Range(clients.kv.range(request).await?.into_inner()),
-        Call::Put(request) => Answer::Put(clients.kv.put(request).await?.into_inner()),
-        Call::DeleteRange(request) => {
-            Answer::DeleteRange(clients.kv.delete_range(request).await?.into_inner())
-        }
-        Call::Txn(request) => Answer::Txn(clients.kv.txn(request).await?.into_inner()),
-        Call::Compact(request) => Answer::Compact(clients.kv.compact(request).await?.into_inner()),
-        Call::LeaseGrant(request) => {
-            Answer::LeaseGrant(clients.lease.lease_grant(request).await?.into_inner())
-        }
-        Call::LeaseRevoke(request) => {
-            Answer::LeaseRevoke(clients.lease.lease_revoke(request).await?.into_inner())
-        }
-        Call::LeaseTimeToLive(request) => Answer::LeaseTimeToLive(
-            clients
-                .lease
-                .lease_time_to_live(request)
-                .await?
-                .into_inner(),
-        ),
-        Call::LeaseKeepAlive(request) => {
-            let mut answers = clients
-                .lease
-                .lease_keep_alive(tokio_stream::once(request))
-                .await?
-                .into_inner();
-            let answer = answers.message().await?;
-            Answer::LeaseKeepAlive(
-                answer.ok_or_else(|| Status::unknown("the stream ended without an answer"))?,
-            )
-        }
-        Call::Auth(_) => return Err(Status::unimplemented("there are no users in these runs")),
-    })
 }
 
 /// The revision in a response's header.

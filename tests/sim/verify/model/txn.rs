@@ -34,6 +34,33 @@ impl Model {
 
     /// Checks the operations that the transaction would execute.
     pub(super) fn check_txn(&self, txn: &TxnRequest) -> Verdict {
+        self.check_ops(txn)?;
+        self.check_kept_keys(txn, &mut Vec::new())
+    }
+
+    /// A put with `ignore_value` or `ignore_lease` "returns an error if the key does not exist".
+    /// That includes a key which the transaction has `deleted`. Source: `PutRequest` in `rpc.proto`.
+    fn check_kept_keys(&self, txn: &TxnRequest, deleted: &mut Vec<Span>) -> Verdict {
+        for op in self.chosen_ops(txn).1 {
+            match &op.request {
+                Some(Request::RequestDeleteRange(delete)) => {
+                    deleted.push(Span::new(&delete.key, &delete.range_end));
+                }
+                Some(Request::RequestPut(put))
+                    if (put.ignore_value || put.ignore_lease)
+                        && deleted.iter().any(|span| span.contains(&put.key)) =>
+                {
+                    return Err(refusal::KEY_NOT_FOUND);
+                }
+                Some(Request::RequestTxn(nested)) => self.check_kept_keys(nested, deleted)?,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks each operation against the state before the transaction.
+    fn check_ops(&self, txn: &TxnRequest) -> Verdict {
         self.chosen_ops(txn)
             .1
             .iter()
@@ -49,7 +76,7 @@ impl Model {
                     Err(refusal::COMPACTED)
                 }
                 Some(Request::RequestPut(put)) => self.check_put(put),
-                Some(Request::RequestTxn(nested)) => self.check_txn(nested),
+                Some(Request::RequestTxn(nested)) => self.check_ops(nested),
                 _ => Ok(()),
             })
     }

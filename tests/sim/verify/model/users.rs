@@ -231,16 +231,10 @@ impl Users {
             return Err(INVALID_MANAGEMENT);
         }
         let role = self.roles.get_mut(role).ok_or(ROLE_NOT_FOUND)?;
-        // etcd 3.7.5 replaces only the oldest grant with this start. So a range can be granted
-        // twice.
-        match role
-            .iter_mut()
-            .find(|((start, _), _)| *start == key)
-            .filter(|((_, end), _)| *end == range_end)
-        {
-            Some((_, kind)) => *kind = perm_type,
-            None => role.push(((key, range_end), perm_type)),
-        }
+        // A role has one permission for each range: the one that was granted last.
+        let range = (key, range_end);
+        role.retain(|(held, _)| *held != range);
+        role.push((range, perm_type));
         Ok(())
     }
 

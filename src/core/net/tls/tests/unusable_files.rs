@@ -126,3 +126,20 @@ fn mangled_certificates_keys_and_lists_do_not_panic() {
         ));
     });
 }
+
+/// Go takes the format of a key from its content.
+#[test]
+fn key_may_have_any_label_and_headers() {
+    let pki = TestPki::new();
+    let key = std::fs::read_to_string(pki.identity("server").key).unwrap();
+    let with_header = key.replacen("KEY-----\n", "KEY-----\nComment: a key\n\n", 1);
+    let labelled = |label| key.replace("PRIVATE KEY", label);
+    for text in [
+        with_header,
+        labelled("RSA PRIVATE KEY"),
+        labelled("ECDSA PRIVATE KEY"),
+    ] {
+        pki.files().write("server.key", &text);
+        pki.server();
+    }
+}

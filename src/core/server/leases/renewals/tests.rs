@@ -106,7 +106,7 @@ fn answer_waits_for_a_committed_entry_about_its_lease() {
         if let Some(command) = command {
             commit(&server, command);
         }
-        let mut renewal = Box::pin(renew_leases_here(&server, &[7, 9]));
+        let mut renewal = Box::pin(renew_leases_here(&server, &[7, 9], None));
         assert!(renewal.as_mut().now_or_never().is_none());
         answer_read(&server, 1);
         assert!(renewal.as_mut().now_or_never().is_none());
@@ -127,7 +127,7 @@ fn renewal_counts_from_its_arrival_and_waits_for_no_other_entry() {
     commit(&server, Command::LeaseRevoke(LeaseRevokeRequest { id: 8 }));
     let _applying = server.state.lessor.write();
     pass(559);
-    let mut renewal = Box::pin(renew_leases_here(&server, &[7, 9]));
+    let mut renewal = Box::pin(renew_leases_here(&server, &[7, 9], None));
     assert!(renewal.as_mut().now_or_never().is_none());
     pass(2);
     answer_read(&server, 1);
@@ -152,7 +152,7 @@ async fn question_for_keys_waits_for_a_write_without_blocking_its_thread() {
 #[tokio::test]
 async fn lease_has_its_full_ttl_after_a_wait_for_an_expired_one() {
     let (server, pass) = leader_with_leases();
-    let mut renewal = Box::pin(renew_leases_here(&server, &[7, 8]));
+    let mut renewal = Box::pin(renew_leases_here(&server, &[7, 8], None));
     assert!(renewal.as_mut().now_or_never().is_none());
     answer_read(&server, 0);
     assert!(
@@ -184,7 +184,7 @@ fn renewal_clears_the_checkpoint_of_a_lease() {
         .build()
         .expect("a runtime");
     let _inside = runtime.enter();
-    let mut renewal = Box::pin(renew_leases_here(&server, &[7]));
+    let mut renewal = Box::pin(renew_leases_here(&server, &[7], None));
     assert!(
         renewal.as_mut().now_or_never().is_none(),
         "leadership is confirmed first"

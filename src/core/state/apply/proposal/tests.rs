@@ -120,7 +120,7 @@ fn mangled_entries_never_panic() {
     })
     .collect();
     never_panics(&good, |bytes| {
-        Proposal::granted_or_revoked_lease(&Bytes::copy_from_slice(bytes));
+        Proposal::decode_if_about_leases_or_users(&Bytes::copy_from_slice(bytes));
         if let Ok(proposal) = Proposal::decode(Bytes::copy_from_slice(bytes)) {
             assert_eq!(Proposal::decode(proposal.encode()).unwrap(), proposal);
         }
