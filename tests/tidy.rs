@@ -173,13 +173,7 @@ const USERS: &[(&str, &[&str])] = &[
             "src/core/net/tls/self_signed.rs",
         ],
     ),
-    (
-        "hickory_resolver",
-        &[
-            "src/core/startup/discovery/resolver.rs",
-            "src/core/net/tls/peer_address.rs",
-        ],
-    ),
+    ("hickory_resolver", &["src/core/net/dns/resolver.rs"]),
     (
         "prometheus",
         &[
@@ -208,6 +202,9 @@ const USERS: &[(&str, &[&str])] = &[
             "src/cmd/",
             "src/bin/",
             "src/core/platform/",
+            // These read the variables that Go's library reads.
+            "src/core/net/tcp.rs",
+            "src/core/net/tls/trust.rs",
         ],
     ),
     ("std::process::exit", &["src/cmd/serve/signals.rs"]),

@@ -49,12 +49,19 @@ pub async fn examine_ports(client: &Client, view: &View) -> Result<Vec<Finding>,
             .unwrap_or_default();
         let clients =
             listen_urls(&variables, "client").unwrap_or_else(|| vec![(*endpoint).clone()]);
+        let is_unknown = variables.is_null() && open_to_network(&clients).is_empty();
+        let of_clients = if is_unknown {
+            Verdict::unknown(
+                "the member does not show its ports",
+                "Check --listen-client-urls and --listen-client-http-urls.",
+            )
+        } else {
+            client_port(client, endpoint, &clients, has_users).await
+        };
         let peers = listen_urls(&variables, "peer").unwrap_or_else(|| member.peer_urls.clone());
         let name = Some(member.name.as_str());
         [
-            client_port(client, endpoint, &clients, has_users)
-                .await
-                .of("client port", name),
+            of_clients.of("client port", name),
             peer_port(client, member, &peers)
                 .await
                 .of("peer port", name),
@@ -140,7 +147,9 @@ async fn peer_port(client: &Client, member: &MemberView, urls: &[String]) -> Ver
 fn is_of_member(files: &IdentityFiles, reply: &Reply) -> bool {
     let own = PeerCertificate::of_file(&files.cert).ok();
     own.zip(reply.certificate.as_ref())
-        .is_some_and(|(own, member)| own.common_name == member.common_name)
+        .is_some_and(|(own, member)| {
+            own.common_name == member.common_name && !own.hosts().is_empty()
+        })
 }
 
 /// Returns the URLs on which a member listens for this kind of callers, if it shows them. etcd

@@ -110,7 +110,7 @@ impl Driver {
                 "step {n}: the generated request differs from the recording"
             );
             steering = expected.ans.clone();
-            if step.ans != expected.ans {
+            if step.ans != expected.ans && !is_frozen_hash(expected) {
                 self.differences.push(difference(n, &step, &expected.ans));
             }
         }
@@ -404,6 +404,16 @@ impl Driver {
         )
         .await;
     }
+}
+
+/// Whether etcd was asked for its current hash, and has answered with that of an earlier compaction
+/// at revision 0. Such an answer names no revision. This fault is the only recorded one that Quorate
+/// does not repeat; `promises` tests the right answer.
+fn is_frozen_hash(recorded: &Step) -> bool {
+    recorded.op == "HashKV"
+        && recorded.req.get("revision").is_none()
+        && recorded.ans.get("hash").is_some()
+        && recorded.ans.get("hash_revision").is_none()
 }
 
 fn difference(n: usize, step: &Step, expected: &Value) -> String {

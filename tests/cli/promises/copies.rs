@@ -56,15 +56,20 @@ async fn random_revisions_are_copied() {
 #[tokio::test]
 async fn revisions_above_the_limit_of_a_request_are_copied() {
     check_copies(async |clients| {
-        // The largest put that the server accepts, to the byte.
         let mut largest = PutRequest {
             key: "a".into(),
             value: vec![b'v'; 1536 << 10].into(),
             ..PutRequest::default()
         };
-        while clients.kv.put(largest.clone()).await.is_err() {
+        // The limit includes the id of the request, which has 7 to 10 bytes, depending on the member.
+        // A transaction around the put would add more than that.
+        let probe = Cluster::single().await;
+        let mut probing = probe.clients().await;
+        while probing.kv.put(largest.clone()).await.is_err() {
             largest.value.truncate(largest.value.len() - 1);
         }
+        largest.value.truncate(largest.value.len() - 3);
+        clients.kv.put(largest).await.unwrap();
         put(clients, "b", vec![b'v'; 1 << 20]).await;
         let write_again = |key: &'static str| RequestOp {
             request: Some(Request::RequestPut(PutRequest {

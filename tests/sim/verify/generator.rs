@@ -10,7 +10,6 @@ use quorate_proto::{
         self as wire, Compare, RequestOp, TxnRequest, compare::TargetUnion, request_op::Request,
     },
 };
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use crate::{history::Call, users::AuthCall};
 
@@ -23,13 +22,14 @@ pub const LEASES: [i64; 5] = [1, 2, 3, 4, -5];
 
 const ROLES: [&str; 3] = ["r", "s", "t"];
 const DEPTH_MAX: u32 = 8;
-const KEYS: u8 = 16;
+const KEYS: i32 = 16;
 /// No lease expires during a run.
 const TTL_SECS: i64 = 100_000;
 
 /// A source of requests. The same seed gives the same requests.
 pub struct Generator {
-    random: StdRng,
+    /// The state of a linear congruential generator.
+    random: u64,
     /// The newest revision of the store that the caller has seen. Requests name revisions near it.
     pub revision: i64,
     /// Whether it draws only what all releases of etcd can apply. That leaves out some options.
@@ -40,7 +40,7 @@ pub struct Generator {
 impl Generator {
     pub fn new(seed: u64) -> Self {
         Self {
-            random: StdRng::seed_from_u64(seed),
+            random: seed,
             revision: 1,
             is_narrowed: false,
             values: 0,
@@ -124,12 +124,16 @@ impl Generator {
 
     /// Returns a number from 0 to `bound - 1`.
     pub fn below(&mut self, bound: i32) -> i32 {
-        self.random.random_range(0..bound)
+        self.random = self
+            .random
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
+        (self.random >> 33) as i32 % bound
     }
 
     /// Returns one of the choices, of which there must be any.
     pub fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        *choices.choose(&mut self.random).expect("there are choices")
+        choices[self.below(choices.len() as i32) as usize]
     }
 
     fn percent(&mut self, percent: i32) -> bool {
@@ -137,7 +141,7 @@ impl Generator {
     }
 
     fn key(&mut self) -> Bytes {
-        vec![b'k', b'/', self.random.random_range(b'a'..b'a' + KEYS)].into()
+        vec![b'k', b'/', b'a' + self.below(KEYS) as u8].into()
     }
 
     /// The end may also be open, or lie below the start.

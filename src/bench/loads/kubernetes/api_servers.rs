@@ -215,8 +215,10 @@ impl Cluster<'_> {
             .flat_map(|(row, share)| vec![row; share.percent])
             .collect();
         let request = &async |client: usize, ticket: Ticket| {
-            // 37 and 100 have no common factor, so every 100 requests have exactly the shares.
-            let row = rows[ticket.step as usize * 37 % rows.len()];
+            // Neither stride has a factor in common with 100, so every 100 requests have exactly the
+            // shares. With 37, each GET follows a change of a pod, and would never wait for the cache.
+            let stride = if self.load.has_cached_gets { 11 } else { 37 };
+            let row = rows[ticket.step as usize * stride % rows.len()];
             let outcome = self
                 .send(client, MIX[row].kind, draw(self.seed, ticket.step))
                 .await;

@@ -214,7 +214,7 @@ mod tests {
             (service.dial_timeout, service.request_timeout),
             (Duration::from_secs(3), Duration::from_secs(5))
         );
-        for bad in ["h", "h:x", ":1", "http://u@h:1", "h:1/path"] {
+        for bad in ["h", "h:x", "u@h:1", "h:1/path"] {
             assert!(
                 refusal(&[
                     "--discovery-token=t",

@@ -65,11 +65,13 @@ fn missing_for(flag: &Flag, settings: &Settings, server: &ServerConfig) -> Optio
         ),
         "client-crl-file" => (client.ca.is_some(), "--trusted-ca-file"),
         "peer-skip-client-san-verification" => (peer.ca.is_some(), "--peer-trusted-ca-file"),
-        "discovery-srv-name" => (
-            !settings.get(flags::DISCOVERY_SRV).is_empty(),
-            "--discovery-srv",
-        ),
-        "discovery-srv" | "discovery-fallback" => return None,
+        "client-cert-allowed-cn" | "client-cert-allowed-hostname" => {
+            (client.can_serve(), "a certificate for the client port")
+        }
+        "peer-cert-allowed-cn" | "peer-cert-allowed-hostname" => {
+            (peer.can_serve(), "a certificate for the peer port")
+        }
+        "discovery-srv" | "discovery-srv-name" | "discovery-fallback" => return None,
         name if name.starts_with("discovery-") => (
             matches!(server.cluster_source, ClusterSource::Service(_)),
             "--discovery-endpoints",

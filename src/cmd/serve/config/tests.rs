@@ -359,11 +359,6 @@ fn settings_that_can_never_take_effect_cause_warnings() {
             "without --enable-distributed-tracing",
         ),
         (
-            "--discovery-srv-name=a",
-            "--discovery-srv=lan",
-            "without --discovery-srv",
-        ),
-        (
             "--discovery-dial-timeout=1s",
             "--discovery-token=t --discovery-endpoints=a:1",
             "without --discovery-endpoints",
@@ -371,6 +366,11 @@ fn settings_that_can_never_take_effect_cause_warnings() {
         (
             "--tls-min-version=TLS1.3",
             "--auto-tls --listen-metrics-urls=https://localhost:1",
+            "without a certificate",
+        ),
+        (
+            "--peer-cert-allowed-cn=a",
+            "--peer-cert-allowed-cn=",
             "without a certificate",
         ),
         (

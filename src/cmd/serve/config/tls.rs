@@ -390,7 +390,9 @@ mod tests {
         assert_eq!(tls.protocols.min, TlsVersion::Tls13);
         assert_eq!(server.peer_tls.allowed_cns, ["m"]);
         assert_eq!(server.host_whitelist, ["db.example"]);
-        assert_eq!(warnings, [""; 0]);
+        let expected =
+            "--peer-cert-allowed-cn has no effect without a certificate for the peer port";
+        assert_eq!(warnings, [expected]);
     }
 
     #[test]

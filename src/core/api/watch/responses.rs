@@ -100,6 +100,7 @@ impl Stream for ResponseStream {
                 // After this code, clients create their watchers again. Those that are still
                 // permitted then continue, and the others are refused.
                 let text = "quorate: the permissions of this watch stream have changed";
+                tracing::warn!("ended a watch stream whose user has lost a permission");
                 return Poll::Ready(Some(Err(Status::unavailable(text))));
             }
             let may_fragment = delivery.may_fragment;
