@@ -496,7 +496,7 @@ async fn member_logs_the_changes_of_users_and_members_that_were_made_elsewhere()
     let deleted = wait_for("the change is logged", async || has("user delete")).await;
     assert!(deleted["user"] == "root" && deleted["subject"] == "bob" && deleted["index"].is_u64());
 
-    // The member becomes a cluster of its own, which no client has asked for.
+    // This flag removes the other member without a request of a client.
     cluster.members[1].terminate().await;
     cluster.members[1].add_flags(&["--force-new-cluster"]);
     cluster.members[1].restart().await;

@@ -263,7 +263,7 @@ async fn only_member_has_all_data_or_its_salvage_names_the_loss() {
 
 /// Regression: a member with an older log voted for the lagging one, and confirmed writes vanished.
 #[tokio::test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 async fn harmed_member_never_lets_a_lagging_one_lose_confirmed_writes() {
     let (mut cluster, id) = prepare(3).await;
     let data_dir = cluster.members[0].data_dir.clone();

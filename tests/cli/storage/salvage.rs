@@ -512,7 +512,7 @@ fn other_files_may_be_damaged() {
 
 /// `QUORATE_TEST_DAMAGES` sets the number of damaged files.
 #[test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 fn random_damage_is_mended_or_reported() {
     let written = Written::new();
     let mut complete = 0;

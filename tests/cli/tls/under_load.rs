@@ -584,7 +584,7 @@ fn flags(member: &Member, mount: &Mount) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 async fn three_members_replace_tls_files_without_failed_requests() {
     let began = Instant::now();
     let rounds = env_number("QUORATE_TEST_ROTATIONS").unwrap_or(ROUNDS);

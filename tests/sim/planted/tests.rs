@@ -85,7 +85,7 @@ fn find(bug: Bug, scenario: Option<Scenario>, first: u64) -> Option<(u64, String
 
 /// `QUORATE_PLANTED=ForgottenVote` searches only for this bug.
 #[test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 fn every_planted_bug_is_found() {
     let only = std::env::var("QUORATE_PLANTED").ok();
     let selected: Vec<_> = PLANTED

@@ -1,7 +1,7 @@
 //! The grants, revocations and changes of users that are committed but not yet applied.
 //!
 //! Another member may have reported them to a client already. So the answer to a renewal waits for
-//! such an entry of its own lease and for changes of users, but for no other entry.
+//! such an entry of the same lease and for changes of users, but for no other entry.
 
 use std::collections::{BTreeSet, VecDeque};
 
