@@ -7,7 +7,7 @@ use quorate_client::{
     doctor::{self, Finding, Hashing, Severity, Verdict},
     fetch_page,
 };
-use quorate_core::config::etcd_releases::check_etcd_release;
+use quorate_core::config::etcd_releases::{EtcdMode, check_etcd_release};
 use serde_json::Value;
 
 use crate::cmd::support::error::{CliError, Kind};
@@ -89,17 +89,12 @@ fn spare(view: &View) -> Verdict {
 /// Whether etcd 3.7 runs in a cluster of an earlier version. It applies entries by its own version,
 /// and Quorate by the cluster's.
 async fn is_ahead_of_cluster(client: &Client, status: &MemberStatus) -> Result<bool, CliError> {
-    if !status.version.starts_with("3.7") {
-        return Ok(false);
-    }
     let Ok(page) = page(client, status, "/version").await? else {
         return Ok(false);
     };
     let versions: Value = serde_json::from_str(page.body()).unwrap_or_default();
-    Ok(matches!(
-        versions["etcdcluster"].as_str(),
-        Some("3.5.0" | "3.6.0")
-    ))
+    let of_cluster = versions["etcdcluster"].as_str().unwrap_or_default();
+    Ok(EtcdMode::is_ahead_of_cluster(&status.version, of_cluster))
 }
 
 /// Fetches a page of a member. The outer error is one of the client's options, and the inner one

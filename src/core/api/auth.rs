@@ -138,7 +138,7 @@ impl auth_server::Auth for AuthService {
     ) -> Result<Response<AuthStatusResponse>, Status> {
         let (credentials, AuthStatusRequest {}) = accept_request(&self.server, request)?;
         let read = |store: &AuthStore| Ok((store.is_enabled(), store.revision()));
-        let needs_root = self.server.state.is_etcd_mode_before("3.7");
+        let needs_root = self.server.state.etcd_mode().auth_status_needs_root;
         let check = |store: &AuthStore, author: &Author| {
             if needs_root {
                 store.check_root(author)
@@ -307,7 +307,7 @@ impl auth_server::Auth for AuthService {
         let (credentials, AuthRoleGetRequest { role: name }) =
             accept_request(&self.server, request)?;
         let check = |store: &AuthStore, author: &Author| store.check_role_get(author, &name);
-        let shows_full_access = name == ROOT && !self.server.state.is_etcd_mode_before("3.6");
+        let shows_full_access = name == ROOT && !self.server.state.etcd_mode().shows_grants_of_root;
         let read = |store: &AuthStore| {
             let role = store.role(&name).ok_or(AuthRefusal::RoleNotFound)?;
             Ok(if shows_full_access {

@@ -93,7 +93,7 @@ impl ExtensionsService {
             .get(member)
             .cloned()
             .ok_or(ApiError::MemberNotFound)?;
-        if self.server.state.is_etcd_mode() {
+        if self.server.state.etcd_mode().replaces_damaged_members {
             return Err(Status::failed_precondition(format!(
                 "quorate: in etcd mode a damaged member must be replaced: `quorate member \
                  replace {member:x} {} --peer-urls={}`",
@@ -280,7 +280,7 @@ impl storage_server::Storage for ExtensionsService {
         )
         .await?;
         self.server.linearizable().await?;
-        let was_on = self.server.state.is_etcd_mode();
+        let was_on = self.server.state.etcd_mode().is_on;
         if was_on {
             // A member of etcd would stop at the entry.
             check_all_run_quorate(&self.server)?;

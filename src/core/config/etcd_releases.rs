@@ -4,6 +4,7 @@
 //! are refused, and Quorate has the newest rules. Beside an older release, a confirmed write could
 //! therefore take effect on some members only.
 
+pub use quorate_state::membership::EtcdMode;
 use thiserror::Error;
 
 /// For each line of etcd, the oldest release that applies entries as the newest one does. Oldest

@@ -16,9 +16,9 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tokio::{sync::watch, time::timeout};
+use tokio::{runtime, sync::watch, time::timeout};
 
-use crate::dns::HostsFile;
+use crate::dns::Resolver;
 
 /// Timeout of a first lookup: enough for two unreachable name servers with two attempts each.
 const FIRST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -142,8 +142,11 @@ fn resolve(host: &str) -> io::Result<Addresses> {
     let found: Addresses = match (host, 0).to_socket_addrs() {
         Ok(found) => found.collect(),
         Err(error) => {
-            // Unlike the C library, Go ignores a dot at the end of the names in the hosts file.
-            let listed = HostsFile::read().addresses_of(host);
+            let runtime = runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()?;
+            let listed =
+                runtime.block_on(Resolver::of_the_system().addresses_that_only_go_finds(host));
             if listed.is_empty() {
                 return Err(error);
             }

@@ -236,7 +236,7 @@ fn entries_for_etcd(
     root: &Path,
 ) -> Result<Vec<EtcdEntry>, OfflineError> {
     let path = root.display().to_string();
-    if !members.is_etcd_mode() {
+    if !members.etcd_mode().is_on {
         return Err(OfflineError::NotInEtcdMode { path });
     }
     if tail
@@ -254,17 +254,18 @@ fn entries_for_etcd(
 /// applied. etcd 3.4 stops at attributes and versions in this form, and takes a hashed password for
 /// an empty one.
 fn must_be_applied_here(entry: &LogEntry, members: &Membership) -> bool {
+    let lacks_new_entries = members.etcd_mode().lacks_entries_of_3_5;
     match Proposal::decode(entry.data.clone()).map(|proposal| proposal.command) {
         Ok(Command::Downgrade(_)) => true,
         Ok(Command::Auth(AuthCommand::UserAdd(user))) => {
-            members.is_before("3.5") && !user.hashed_password.is_empty()
+            lacks_new_entries && !user.hashed_password.is_empty()
         }
         Ok(Command::Auth(AuthCommand::UserChangePassword(user))) => {
-            members.is_before("3.5") && !user.hashed_password.is_empty()
+            lacks_new_entries && !user.hashed_password.is_empty()
         }
         // Entries of etcd 3.4 itself have no header.
         Ok(Command::MemberAttributes(_) | Command::ClusterVersion(_)) => {
-            members.is_before("3.5") && Proposal::id_of(&entry.data).is_some()
+            lacks_new_entries && Proposal::id_of(&entry.data).is_some()
         }
         _ => false,
     }

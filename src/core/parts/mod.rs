@@ -21,7 +21,7 @@ pub use crate::{
     },
     offline::recovery::force_new_cluster,
     peer::{
-        Detour, EtcdMode, Inbound, LeaderFuture, LeaderLink, Routes, SnapshotReceiver,
+        Detour, EtcdCluster, Inbound, LeaderFuture, LeaderLink, Routes, SnapshotReceiver,
         SnapshotSender, StreamDecoder, StreamKind, Transport,
         join::{KnownMember, MemberReport, NewcomerReport, Query, Report, Standing, Stopping},
         message_type,

@@ -67,14 +67,14 @@ pub trait Inbound: Send + Sync + 'static {
 
     /// Returns `None` unless other members may run etcd: in etcd mode, and before a new member
     /// knows its cluster.
-    fn etcd_mode(&self) -> Option<EtcdMode> {
+    fn etcd_cluster(&self) -> Option<EtcdCluster> {
         None
     }
 }
 
 /// What members of etcd learn about this member.
 #[derive(Clone, Debug)]
-pub struct EtcdMode {
+pub struct EtcdCluster {
     /// The cluster's version. With a higher one, etcd could raise that, and close the way back.
     pub version: String,
     pub is_downgrading: bool,

@@ -63,7 +63,7 @@ pub(crate) use calls::{
 };
 pub(crate) use directories::{CLUSTER, Directories, DirectoryIds, DirectoryMismatch};
 pub use etcd::codec::{StreamDecoder, StreamKind};
-pub use inbound::{EtcdMode, Inbound};
+pub use inbound::{EtcdCluster, Inbound};
 pub(crate) use inbound::{LinkEvent, SnapshotTransferEvent};
 pub(crate) use introduction::{Ids, is_call_for};
 pub(crate) use link_limits::{AcceptLimits, RETRY_PAUSE_UNREACHABLE};

@@ -87,7 +87,7 @@ async fn answer(etcd: EtcdService, request: Request<Body>) -> Response<Body> {
         return page.answer(request).await;
     }
     let response = Response::builder();
-    let (response, body) = match (path, request.method(), etcd.inbound.etcd_mode()) {
+    let (response, body) = match (path, request.method(), etcd.inbound.etcd_cluster()) {
         ("/version" | "/members", &Method::GET, mode) => {
             let cluster = etcd.inbound.cluster(0);
             let version =

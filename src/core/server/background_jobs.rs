@@ -109,7 +109,7 @@ async fn renew_tokens(server: &ServerHandle) {
     if due.is_empty() {
         return;
     }
-    if server.state.is_etcd_mode() {
+    if server.state.etcd_mode().issues_tokens_as_etcd {
         return server.auth.token_expiry.renew_here(due, server.clock.now());
     }
     let renewal = TokenRenewal {

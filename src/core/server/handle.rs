@@ -185,7 +185,7 @@ impl ServerHandle {
 
         let mut author = author.clone();
         let mut nested = None;
-        if self.state.is_etcd_mode() {
+        if self.state.etcd_mode().allows_only_etcd_entries {
             // In etcd, new peer URLs are a change of membership.
             if let Command::MemberUpdate(update) = command {
                 let member = Member {
@@ -240,13 +240,13 @@ impl ServerHandle {
         &self,
         mut change: MemberChange,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
-        let is_etcd_mode = self.state.is_etcd_mode();
+        let as_etcd = self.state.etcd_mode().changes_members_as_etcd;
         change.learners_max = self.limits.learners_max;
         // etcd checks the quorum only before it proposes a change.
-        change.strict = self.limits.strict_reconfig && !is_etcd_mode;
+        change.strict = self.limits.strict_reconfig && !as_etcd;
         let enqueue = |id| {
             change.proposal = id;
-            if is_etcd_mode {
+            if as_etcd {
                 change.etcd_data = change.to_etcd();
             }
             let context = Bytes::from(change.encode_to_vec());
@@ -534,7 +534,7 @@ impl ServerHandle {
     /// Returns the other members that may run etcd: in etcd mode, all that are not connected as
     /// Quorate.
     pub(crate) fn possible_etcd_members(&self) -> Vec<Member> {
-        if !self.state.is_etcd_mode() {
+        if !self.state.etcd_mode().may_have_etcd_members {
             return Vec::new();
         }
         let may_run_etcd =

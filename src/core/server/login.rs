@@ -125,11 +125,12 @@ async fn author_of(server: &ServerHandle, token: &str) -> Result<Author, LoginEr
     let (letters, index) = parse_simple_token(token).ok_or(LoginError::InvalidToken)?;
     // A token of etcd mode names the entry before its own. Older tokens need not take the lock of
     // the mode.
-    let issued = if server.progress.index() <= index && server.state.is_etcd_mode() {
-        index.saturating_add(1)
-    } else {
-        index
-    };
+    let issued =
+        if server.progress.index() <= index && server.state.etcd_mode().issues_tokens_as_etcd {
+            index.saturating_add(1)
+        } else {
+            index
+        };
     if server.progress.index() < issued {
         // Another member may have issued the token. Only an up-to-date member may call it invalid.
         Box::pin(server.linearizable()).await?;
@@ -285,7 +286,7 @@ async fn issue_simple_token(
     revision: u64,
 ) -> Result<IssuedToken, LoginError> {
     let letters = server.auth.random_letters();
-    let login = if server.state.is_etcd_mode() {
+    let login = if server.state.etcd_mode().issues_tokens_as_etcd {
         AuthCommand::Login(InternalAuthenticateRequest {
             name: name.to_owned(),
             simple_token: letters.clone(),
@@ -386,7 +387,16 @@ mod tests {
                 user: user.into(),
                 revision: state.auth.revision(),
             };
-            state.auth.apply(&command, &author, 1, false, &out).unwrap();
+            state
+                .auth
+                .apply(
+                    &command,
+                    &author,
+                    1,
+                    quorate_state::membership::EtcdMode::default(),
+                    &out,
+                )
+                .unwrap();
         };
         let name = "root".to_owned();
         let options = None;

@@ -28,7 +28,7 @@ use crate::security::audit::Change;
 use crate::{
     config::limits::SERVER_VERSION,
     peer::{
-        DirectoryMismatch, EtcdMode, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows,
+        DirectoryMismatch, EtcdCluster, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows,
         RepairStep, SnapshotSink, SnapshotTransferEvent, join::JoinPage,
     },
 };
@@ -179,16 +179,16 @@ impl Inbound for PeerHandler {
         Box::pin(async move { help_with_repair(&server, member, step).await })
     }
 
-    fn etcd_mode(&self) -> Option<EtcdMode> {
+    fn etcd_cluster(&self) -> Option<EtcdCluster> {
         let members = self.server.state.members.read();
         if !members.may_have_etcd() {
             return None;
         }
         let version = match members.decided_version() {
-            Some(version) if !members.is_before("3.1") => version,
+            Some(version) if members.has_release_version() => version,
             _ => SERVER_VERSION,
         };
-        Some(EtcdMode {
+        Some(EtcdCluster {
             version: version.to_owned(),
             is_downgrading: members.downgrade().is_some(),
         })

@@ -50,7 +50,7 @@ pub(crate) fn isolated_server_with_users() -> ServerHandle {
                 &command,
                 &Author::default(),
                 1,
-                false,
+                quorate_state::membership::EtcdMode::default(),
                 &Generation::default(),
             )
             .unwrap();

@@ -326,7 +326,7 @@ async fn open_for_clients(
         config.advertise_client_urls.clone(),
     )
     .await;
-    if server.state.is_etcd_mode() {
+    if server.state.etcd_mode().is_on {
         tracing::info!(
             "the cluster is in etcd mode and can go back to etcd, until `quorate migrate finish`"
         );

@@ -251,7 +251,7 @@ impl RunningMember {
         .with_compression(config.peer_compression)
         .with_heartbeat_interval(config.heartbeat_interval)
         .with_election_timeout(config.election_timeout);
-        let origin = if state.is_etcd_mode() {
+        let origin = if state.etcd_mode().may_have_etcd_members {
             state.members.read().origin()
         } else {
             None

@@ -45,7 +45,7 @@ pub(crate) async fn start(
         server: server.clone(),
         link: outbox.clone(),
     };
-    let has_old_data = is_restart || server.state.is_etcd_mode();
+    let has_old_data = is_restart || server.state.etcd_mode().may_have_etcd_members;
     let compares_hashes = config.hash_check_interval.is_some() && !saved.peers.is_empty();
     if is_restart && config.initial_corrupt_check {
         tracing::info!("starting initial corruption check");
@@ -136,7 +136,7 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: Last
     let mut has_etcd_files = kept_etcd_files(&data_dir).exists();
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        if has_etcd_files && !server.state.is_etcd_mode() {
+        if has_etcd_files && !server.state.etcd_mode().keeps_etcd_files {
             has_etcd_files = false;
             let data_dir = data_dir.clone();
             tokio::task::spawn_blocking(move || match remove_kept_etcd_files(&data_dir) {
@@ -174,7 +174,7 @@ fn last_run(server: &ServerHandle) -> LastRun {
             .into_iter()
             .map(|member| (member.id, member.peer_urls))
             .collect(),
-        is_etcd_mode: server.state.is_etcd_mode(),
+        is_etcd_mode: server.state.etcd_mode().replaces_damaged_members,
     }
 }
 

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
-use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table};
+use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
+
+use crate::membership::EtcdMode;
 
 /// The reason for an alarm. The numbers are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,6 +54,8 @@ impl AlarmKind {
 #[derive(Debug, Default)]
 pub struct Alarms {
     raised: BTreeSet<(AlarmKind, u64)>,
+    /// See [`Self::ignore_other_kind`].
+    ignored: Option<AlarmKind>,
 }
 
 impl Alarms {
@@ -67,7 +71,12 @@ impl Alarms {
             };
             raised.insert(read().ok_or_else(|| BackendError::damaged(Table::Alarm, key))?);
         }
-        Ok(Self { raised })
+        let ignored = match disk.get(Table::Meta, meta::IGNORED_ALARM)? {
+            None => None,
+            Some(&[number]) => AlarmKind::from_number(number.into()),
+            Some(_) => return Err(BackendError::damaged(Table::Meta, meta::IGNORED_ALARM)),
+        };
+        Ok(Self { raised, ignored })
     }
 
     /// Raises an alarm, unless it is raised. `RepairRequested` also raises `Damaged`.
@@ -110,6 +119,29 @@ impl Alarms {
     /// Whether any member has raised this alarm.
     pub fn is_raised(&self, kind: AlarmKind) -> bool {
         self.raised.iter().any(|(raised, _)| *raised == kind)
+    }
+
+    /// Records that the first alarm of a kind was raised, or its last one was disarmed.
+    ///
+    /// etcd 3.5 has a single filter of writes, and replaces it at such a change. So an alarm of the
+    /// other kind remains raised, but refuses nothing. Source: etcd 3.5, `Alarm` in
+    /// `server/etcdserver/apply.go`.
+    pub(crate) fn ignore_other_kind(&mut self, changed: AlarmKind, out: &Generation) {
+        let other = match changed {
+            AlarmKind::NoSpace => AlarmKind::Corrupt,
+            _ => AlarmKind::NoSpace,
+        };
+        self.ignored = self.is_raised(other).then_some(other);
+        match self.ignored {
+            Some(kind) => out.put_small(Table::Meta, meta::IGNORED_ALARM, &[kind as u8]),
+            None => out.delete_small(Table::Meta, meta::IGNORED_ALARM),
+        }
+    }
+
+    /// Whether an alarm of this kind refuses the entries that it forbids.
+    pub(crate) fn is_enforced(&self, kind: AlarmKind, etcd_mode: EtcdMode) -> bool {
+        let is_ignored = etcd_mode.last_alarm_decides && self.ignored == Some(kind);
+        self.is_raised(kind) && !is_ignored
     }
 
     /// All alarms, by kind and member.

@@ -47,6 +47,22 @@ async fn json(command: &mut Command) -> Value {
 }
 
 #[tokio::test]
+async fn gets_from_the_cache_wait_for_progress() {
+    let cluster = Cluster::single().await;
+    let load = "kubernetes --nodes=3 --pods=5 --total=100 --clients=1 --cached-gets";
+    let report = json(&mut bench(&cluster, load)).await;
+    assert_eq!(report["error_distribution"], serde_json::json!({}));
+    // One message creates each watcher, and the others ask for progress.
+    let (_, metrics) = crate::common::http::get(&cluster.members[0].endpoint(), "/metrics").await;
+    let count = |name: &str| {
+        let is_of_watch = |line: &&str| line.starts_with(name) && line.contains("\"Watch\"");
+        let line = metrics.as_str().unwrap().lines().find(is_of_watch).unwrap();
+        line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()
+    };
+    assert!(count("grpc_server_msg_received_total") > count("grpc_server_started_total") + 3);
+}
+
+#[tokio::test]
 async fn kubernetes_profile_sends_its_mix_and_cleans_up() {
     let cluster = Cluster::single().await;
     let mut clients = cluster.clients().await;

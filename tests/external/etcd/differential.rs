@@ -3,14 +3,20 @@
 
 use std::{collections::BTreeMap, fmt::Debug, time::Duration};
 
-use futures_util::future::join_all;
+use futures_util::{
+    StreamExt,
+    future::join_all,
+    stream::{self, BoxStream},
+};
 use parking_lot::Mutex;
 use quorate_proto::etcdserverpb::{
     AlarmRequest, AlarmType, AuthRoleGetRequest, AuthRoleListRequest, AuthStatusRequest,
     AuthUserGetRequest, AuthUserListRequest, HashKvRequest, LeaseLeasesRequest, MemberAddRequest,
     MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest,
-    alarm_request::AlarmAction, request_op::Request,
+    WatchCreateRequest, WatchRequest, alarm_request::AlarmAction, request_op::Request,
+    watch_request::RequestUnion,
 };
+use quorate_proto::mvccpb::Event;
 use quorate_verify::{
     generator::{Generator, USERS},
     history::Call,
@@ -22,7 +28,7 @@ use tonic::{Response, Status};
 use super::mixed::{lead, migrate, one_beside_two};
 use crate::{
     common::{
-        Clients, Cluster, ServerCommand,
+        Clients, Cluster, Member, ServerCommand,
         auth::{self, with_token},
         calls::{log_in, send},
         env_number,
@@ -35,6 +41,8 @@ const CLIENTS: u64 = 8;
 const REQUESTS_PER_ROUND: u64 = 2000;
 /// Both servers give up on a request much sooner.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+/// Raft ignores a change of members while another is pending, and etcd then never answers.
+const CHANGE_WITHIN: Duration = Duration::from_secs(5);
 const ALARMS: [AlarmType; 2] = [AlarmType::Nospace, AlarmType::Corrupt];
 
 /// The state of a member, by the names of its parts.
@@ -50,49 +58,73 @@ struct Run<'a> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn all_state_is_equal_after_random_requests() {
+async fn all_state_is_equal_to_that_of_etcd_3_5() {
+    send_and_compare(ETCD_RELEASES[0]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn all_state_is_equal_to_that_of_etcd_3_6() {
+    send_and_compare(ETCD_RELEASES[1]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn all_state_is_equal_to_that_of_etcd_3_7() {
+    send_and_compare(ETCD_RELEASES[2]).await;
+}
+
+async fn send_and_compare(release: &'static str) {
     let rounds = env_number("QUORATE_TEST_REQUESTS").unwrap_or(100_000) / REQUESTS_PER_ROUND;
-    for release in ETCD_RELEASES {
-        let mut cluster = one_beside_two(release).await;
-        auth::enable(&mut cluster.clients().await, &[]).await;
-        let run = Run {
-            release,
-            tokens: Mutex::default(),
-            successes: Mutex::default(),
-        };
-        let mut revision = 1;
-        for round in 0..rounds {
-            if round == rounds / 2 {
-                // The conversion must keep the state that the requests have made.
-                cluster.members[1].terminate().await;
-                cluster.members[1].set_command(ServerCommand::under_test());
-                cluster.members[1].restart().await;
-            }
-            let seeds = round * CLIENTS..(round + 1) * CLIENTS;
-            join_all(seeds.map(|seed| run.send_requests(&cluster, seed, revision))).await;
-            println!("round {round} is sent");
-            revision = compare(&cluster, &format!("etcd {release}, round {round}")).await;
-            run.clean_up(&cluster).await;
-            lead(&cluster, round as usize % 3).await;
+    let mut cluster = one_beside_two(release).await;
+    auth::enable(&mut cluster.clients().await, &[]).await;
+    let run = Run {
+        release,
+        tokens: Mutex::default(),
+        successes: Mutex::default(),
+    };
+    let mut revision = 1;
+    for round in 0..rounds {
+        if round == rounds / 2 {
+            // The conversion must keep the state that the requests have made.
+            cluster.members[1].terminate().await;
+            cluster.members[1].set_command(ServerCommand::under_test());
+            cluster.members[1].restart().await;
         }
-        let (code, report) = migrate(&cluster.members[0], &["check"]).await;
-        assert!(
-            code == 0 && report.contains("3 voters have the same users"),
-            "{report}"
+        let seeds = round * CLIENTS..(round + 1) * CLIENTS;
+        let mut events = (
+            events_after(&cluster.members[0], revision).await,
+            events_after(&cluster.members[2], revision).await,
         );
-        let successes = run.successes.into_inner();
-        println!("{successes:?}");
-        for kind in [
-            "Txn",
-            "Compact",
-            "LeaseRevoke",
-            "RoleGrantPermission",
-            "RoleRevokePermission",
-            "Alarm",
-            "Member",
-        ] {
-            assert!(successes.contains_key(kind), "no {kind} has succeeded");
+        tokio::select! {
+            _ = join_all(seeds.map(|seed| run.send_requests(&cluster, seed, revision))) => {}
+            () = compare_events(&mut events.0, &mut events.1) => {}
         }
+        let context = format!("etcd {release}, round {round}");
+        let checks = async {
+            revision = compare(&cluster, &context).await;
+            run.clean_up(&cluster).await;
+        };
+        let checked = timeout(ANSWER_WITHIN, checks).await;
+        checked.unwrap_or_else(|_| panic!("{context}: a member does not answer"));
+        println!("{context}: equal at revision {revision}");
+        lead(&cluster, round as usize % 3).await;
+    }
+    let (code, report) = migrate(&cluster.members[0], &["check"]).await;
+    assert!(
+        code == 0 && report.contains("3 voters have the same users"),
+        "{report}"
+    );
+    let successes = run.successes.into_inner();
+    println!("{successes:?}");
+    for kind in [
+        "Txn",
+        "Compact",
+        "LeaseRevoke",
+        "RoleGrantPermission",
+        "RoleRevokePermission",
+        "Alarm",
+        "Member",
+    ] {
+        assert!(successes.contains_key(kind), "no {kind} has succeeded");
     }
 }
 
@@ -130,7 +162,12 @@ impl Run<'_> {
             };
             let request = async {
                 match kind {
-                    0 => change_members(clients, &token, &mut generator).await,
+                    0 => timeout(
+                        CHANGE_WITHIN,
+                        change_members(clients, &token, &mut generator),
+                    )
+                    .await
+                    .unwrap_or_else(|_| Err(Status::deadline_exceeded("ignored"))),
                     1..=2 => change_alarm(clients, &token, &mut generator).await,
                     _ => send(clients, &token, call).await.map(drop),
                 }
@@ -144,7 +181,8 @@ impl Run<'_> {
                         .iter()
                         .any(|text| status.message().contains(text)) =>
                 {
-                    let token = log_in(clients, user).await;
+                    let token = timeout(ANSWER_WITHIN, log_in(clients, user)).await;
+                    let token = token.unwrap_or_else(|_| panic!("no login at member {at}"));
                     self.tokens.lock().insert(user, token);
                 }
                 Err(_) => {}
@@ -269,6 +307,34 @@ async fn change_members(
             .member_remove(with_token(token, MemberRemoveRequest { id }))
             .await
             .map(drop),
+    }
+}
+
+/// Watches all keys of a member from the next revision on.
+async fn events_after(member: &Member, revision: i64) -> BoxStream<'static, Event> {
+    let mut clients = Clients::to(&member.endpoint()).await;
+    let token = log_in(&mut clients, "root").await;
+    let create = WatchRequest {
+        request_union: Some(RequestUnion::CreateRequest(WatchCreateRequest {
+            key: "\0".into(),
+            range_end: "\0".into(),
+            start_revision: revision + 1,
+            ..WatchCreateRequest::default()
+        })),
+    };
+    let requests = stream::iter([create]).chain(stream::pending());
+    let responses = clients.watch.watch(with_token(&token, requests)).await;
+    let mut responses = responses.unwrap().into_inner();
+    assert!(!responses.message().await.unwrap().unwrap().canceled);
+    responses
+        .flat_map(|response| stream::iter(response.unwrap().events))
+        .boxed()
+}
+
+/// Fails at the first event that differs, which names the cause better than a hash does later.
+async fn compare_events(ours: &mut BoxStream<'_, Event>, of_etcd: &mut BoxStream<'_, Event>) {
+    loop {
+        assert_eq!(ours.next().await.unwrap(), of_etcd.next().await.unwrap());
     }
 }
 

@@ -2,13 +2,14 @@
 
 use std::process::Output;
 
+use quorate_proto::authpb::permission::Type;
 use regex::Regex;
 use tokio::process::Command;
 
 use super::real_etcd;
 use crate::{
     common::{
-        Cluster,
+        Cluster, auth,
         command::{Running, etcdctl, output, quorate, stdout},
         proxy::{self, Proxy},
         put, range_all,
@@ -185,4 +186,26 @@ async fn real_etcdctl_connects_with_tls() {
         .args(kit.client_flags())
         .args(["put", "a", "b"]);
     assert_eq!(stdout(&mut etcdctl).await, "OK\n");
+}
+
+/// The proxy watches as the first of its clients, and passes the events to all of them.
+#[tokio::test]
+async fn real_proxy_tells_its_clients_when_the_shared_watch_loses_its_permission() {
+    let real = real_programs().await;
+    let cluster = auth::cluster(1, &[], &[(Type::Read, "k", "")]).await;
+    let member = cluster.endpoints();
+    let start = ["etcd", "grpc-proxy", "start", "--endpoints", &member[0]];
+    let proxy = Proxy::start(&mut real(&start)).await;
+    let as_user = |user: &str| format!("--user={user}:{}", auth::PASSWORD);
+    let as_root = async |args: &[&str]| stdout(quorate(&member, args).arg(as_user("root"))).await;
+
+    as_root(&["put", "k", "1"]).await;
+    let watch = ["etcdctl", "--endpoints", &proxy.address, "watch", "k"];
+    let mut watcher = Running::start(real(&watch).args(["--rev=1", &as_user("alice")]));
+    assert_eq!(watcher.lines(3).await, ["PUT", "k", "1"]);
+
+    as_root(&["user", "revoke-role", "alice", "r"]).await;
+    as_root(&["put", "k", "2"]).await;
+    // This is the exit code of a watch that the server has canceled.
+    assert_eq!(watcher.finish().await, (Vec::new(), Some(5)));
 }

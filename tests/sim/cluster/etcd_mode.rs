@@ -60,7 +60,7 @@ impl Cluster {
             .iter()
             .filter_map(|at| self.members[*at].process.as_ref());
         let modes: Vec<_> = processes
-            .map(|process| process.assembly.server.state.is_etcd_mode())
+            .map(|process| process.assembly.server.state.etcd_mode().is_on)
             .collect();
         if modes.contains(&has_ended) {
             self.finding(format!(

@@ -213,6 +213,14 @@ impl Generator {
         let request = match self.below(10) {
             0..=2 if depth > 1 => Request::RequestTxn(self.txn(depth - 1)),
             3 => Request::RequestRange(self.range()),
+            4..=5 if self.is_narrowed => Request::RequestDeleteRange(wire::DeleteRangeRequest {
+                range_end: if self.percent(50) {
+                    Bytes::new()
+                } else {
+                    self.key()
+                },
+                ..self.delete()
+            }),
             4..=5 => Request::RequestDeleteRange(self.delete()),
             _ if self.is_narrowed => Request::RequestPut(wire::PutRequest {
                 ignore_value: false,

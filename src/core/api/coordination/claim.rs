@@ -134,7 +134,7 @@ async fn serve(client: CallerClient, claim: Claim, mut responder: Responder<Won>
     // A member of etcd does not keep the rules above, so a late clean-up could harm its calls.
     let server = call.client.server();
     for _ in 1..CLEAN_UPS_MAX {
-        if is_clean || server.state.is_etcd_mode() {
+        if is_clean || server.state.etcd_mode().may_have_etcd_members {
             return;
         }
         server.clock.sleep(CLEAN_UP_PAUSE).await;
@@ -298,7 +298,7 @@ impl Call {
         let Some(created) = self.created else {
             return Ok(());
         };
-        if client.server().state.is_etcd_mode() {
+        if client.server().state.etcd_mode().may_have_etcd_members {
             // A call at a member of etcd wins without writing the key.
             return queue::delete_if_waiting(client, &self.entry, created).await;
         }

@@ -7,7 +7,7 @@ use prost::Message;
 use quorate_proto::{
     etcdserverpb::{
         DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, RangeResponse,
-        ResponseHeader, TxnRequest, response_op::Response,
+        ResponseHeader, TxnRequest, WatchCreateRequest, response_op::Response,
     },
     mvccpb::{Event, KeyValue},
 };
@@ -274,8 +274,12 @@ impl CallerClient {
         filters: Filters,
     ) -> Result<KeyWatch, WatchEnd> {
         let permission = WatchPermission::default();
+        let create = WatchCreateRequest {
+            range_end: range_end.clone(),
+            ..WatchCreateRequest::default()
+        };
         permission
-            .check_range(self.server(), &self.current_credentials(), &key, &range_end)
+            .check_watcher(self.server(), &self.current_credentials(), &key, &create)
             .await
             .map_err(|_| WatchEnd::Refused)?;
         let (requests, responses) = self.local.0.hub.open_stream();
@@ -327,15 +331,13 @@ impl KeyWatch {
     /// If the watcher has ended.
     pub(crate) async fn next(&mut self) -> Result<(ResponseHeader, Vec<Event>), WatchEnd> {
         loop {
-            let delivery = poll_fn(|cx| self.responses.poll_next(cx))
+            let mut delivery = poll_fn(|cx| self.responses.poll_next(cx))
                 .await
                 .map_err(|_| WatchEnd::Stopped)?;
+            self.permission
+                .check_delivery(self.client.server(), &mut delivery)
+                .map_err(|_| WatchEnd::Refused)?;
             match delivery.notice {
-                Notice::Events(events)
-                    if !self.permission.allows(self.client.server(), &events) =>
-                {
-                    return Err(WatchEnd::Refused);
-                }
                 Notice::Events(events) => {
                     return Ok((self.client.header(delivery.revision), events.decode()));
                 }

@@ -1,7 +1,7 @@
 //! Errors that etcd 3.5 reports in another way than later versions.
 //!
 //! In etcd mode, a client gets the answers of the cluster's version, whichever member it asks.
-//! Other such differences stand in their handlers, behind `is_etcd_mode_before`.
+//! `EtcdMode` lists all such differences.
 //!
 //! Source: etcd 3.5, `api/v3rpc/rpctypes/error.go` and
 //! `server/etcdserver/api/v3rpc/maintenance.go`.
@@ -14,7 +14,7 @@ use crate::server::ServerHandle;
 /// Returns a learner's refusal of a request that only voters serve.
 pub(crate) fn not_for_learner(server: &ServerHandle) -> Status {
     let status = Status::from(ApiError::NotForLearner);
-    if server.state.is_etcd_mode_before("3.6") {
+    if server.state.etcd_mode().has_old_errors {
         Status::unavailable(status.message())
     } else {
         status
@@ -34,7 +34,7 @@ pub(crate) fn maintenance_refusal(server: &ServerHandle, status: Status) -> Stat
         .into_iter()
         .find(|(error, _)| error.code_and_text().1 == status.message())
     {
-        Some((_, text)) if server.state.is_etcd_mode_before("3.6") => Status::unknown(text),
+        Some((_, text)) if server.state.etcd_mode().has_old_errors => Status::unknown(text),
         _ => status,
     }
 }

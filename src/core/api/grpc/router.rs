@@ -181,7 +181,7 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
             Decode::Flat,
             audited(compact, Change::compact),
         ),
-        "/etcdserverpb.KV/RangeStream" if server.state.is_etcd_mode_before("3.7") => refuse(
+        "/etcdserverpb.KV/RangeStream" if server.state.etcd_mode().lacks_range_stream => refuse(
             Status::unimplemented("unknown method RangeStream for service etcdserverpb.KV"),
         ),
         "/etcdserverpb.KV/RangeStream" => {

@@ -2,30 +2,42 @@
 //!
 //! etcd checks only the creation. There, a user keeps getting events after it has lost its role.
 
-use std::sync::OnceLock;
-
 use bytes::Bytes;
+use parking_lot::Mutex;
+use quorate_proto::etcdserverpb::WatchCreateRequest;
 use quorate_state::auth::Author;
 use tonic::Status;
 
 use super::credentials::RequestCredentials;
-use crate::{server::ServerHandle, watch::Events};
+use crate::{
+    server::ServerHandle,
+    watch::{Delivery, Events, Notice},
+};
 
-/// The user of a watch stream, with the revision of users at its first watcher.
+/// What the checks of the watchers of a stream have found.
 #[derive(Default)]
-pub(crate) struct WatchPermission(OnceLock<Author>);
+pub(crate) struct WatchPermission(Mutex<Checked>);
+
+#[derive(Default)]
+struct Checked {
+    /// The user of the stream, with the revision of users at which all its watchers were permitted.
+    author: Author,
+    has_watchers: bool,
+    /// Whether the newest watcher has the options that etcd's `grpc-proxy` always sets.
+    may_be_of_proxy: bool,
+}
 
 impl WatchPermission {
-    /// Checks that the user may watch a range. `range_end` is as in the request.
+    /// Checks that the user may create a watcher. `key` replaces that of the request.
     ///
     /// # Errors
     /// "Invalid auth token", "user name is empty", or "permission denied".
-    pub(crate) async fn check_range(
+    pub(crate) async fn check_watcher(
         &self,
         server: &ServerHandle,
         credentials: &RequestCredentials,
         key: &Bytes,
-        range_end: &Bytes,
+        create: &WatchCreateRequest,
     ) -> Result<(), Status> {
         let mut checked = Author::default();
         if server.state.auth.is_enabled() {
@@ -33,33 +45,78 @@ impl WatchPermission {
             Box::pin(credentials.authorize(server, |auth, author| {
                 checked.user.clone_from(&author.user);
                 checked.revision = auth.revision();
-                auth.check_range(author, key, range_end)
+                auth.check_range(author, key, &create.range_end)
             }))
             .await?;
         }
-        self.0.get_or_init(|| checked);
+        let mut known = self.0.lock();
+        if known.author.is_anonymous() {
+            // Watchers from before users were required were never checked.
+            if known.has_watchers {
+                checked.revision = 0;
+            }
+            known.author = checked;
+        }
+        known.has_watchers = true;
+        known.may_be_of_proxy = create.prev_kv && create.progress_notify;
         Ok(())
     }
 
-    /// Whether the user may read the keys of these events now. Its token does not matter any more.
-    pub(crate) fn allows(&self, server: &ServerHandle, events: &Events) -> bool {
-        let auth = &server.state.auth;
-        let checked = self.0.get().expect("events follow the check of a watcher");
-        let is_unchanged = !checked.is_anonymous() && checked.revision == auth.revision();
-        if !auth.is_enabled() || is_unchanged {
-            return true;
-        }
-        let auth = auth.read();
-        let author = Author {
-            user: checked.user.clone(),
-            revision: auth.revision(),
+    /// Withholds events that the user may no longer read.
+    ///
+    /// etcd's `grpc-proxy` shares one watcher among its clients. The only end of it that they are
+    /// told about is a compaction; after any other they would wait for ever. So its watchers end in
+    /// that way, and each client then watches again as its own user. Source: etcd 3.7,
+    /// `server/proxy/grpcproxy/watcher.go`.
+    ///
+    /// # Errors
+    /// `Unavailable` for all other watchers, which ends the stream. Clients then create their
+    /// watchers again. Those that are still permitted continue, and the others are refused.
+    pub(crate) fn check_delivery(
+        &self,
+        server: &ServerHandle,
+        delivery: &mut Delivery,
+    ) -> Result<(), Status> {
+        let Notice::Events(events) = &delivery.notice else {
+            return Ok(());
         };
-        let may_read = |key| auth.check_range(&author, &key, &Bytes::new()).is_ok();
-        auth.check_root(&author).is_ok()
-            || events
-                .decode()
-                .into_iter()
-                .filter_map(|event| event.kv)
-                .all(|kv| may_read(kv.key))
+        if !server.state.auth.is_enabled() {
+            return Ok(());
+        }
+        let known = self.0.lock();
+        if may_read(server, &known.author, events) {
+            return Ok(());
+        }
+        tracing::warn!("ended a watch whose user has lost a permission");
+        if !known.may_be_of_proxy {
+            let text = "quorate: the permissions of this watch stream have changed";
+            return Err(Status::unavailable(text));
+        }
+        let first = events.decode().into_iter().find_map(|event| event.kv);
+        delivery.notice = Notice::Canceled {
+            compact_revision: first.map_or(delivery.revision, |kv| kv.mod_revision),
+        };
+        delivery.revision = 0;
+        Ok(())
     }
+}
+
+/// Whether the user may read the keys of these events now. Its token does not matter any more.
+fn may_read(server: &ServerHandle, checked: &Author, events: &Events) -> bool {
+    let auth = &server.state.auth;
+    if !checked.is_anonymous() && checked.revision == auth.revision() {
+        return true;
+    }
+    let auth = auth.read();
+    let author = Author {
+        user: checked.user.clone(),
+        revision: auth.revision(),
+    };
+    let may_read_key = |key| auth.check_range(&author, &key, &Bytes::new()).is_ok();
+    auth.check_root(&author).is_ok()
+        || events
+            .decode()
+            .into_iter()
+            .filter_map(|event| event.kv)
+            .all(|kv| may_read_key(kv.key))
 }

@@ -119,7 +119,7 @@ impl JsonGateway {
     }
 
     fn error_format(&self) -> ErrorFormat {
-        if self.inner.server.state.is_etcd_mode_before("3.6") {
+        if self.inner.server.state.etcd_mode().has_old_errors {
             ErrorFormat::V1
         } else {
             ErrorFormat::V2

@@ -117,7 +117,7 @@ fn read(
     budget: RangeBudget,
 ) -> Result<Option<Found>, Status> {
     let mut options = range_options(request);
-    options.keys_have_leases = options.keys_only && server.state.keys_have_leases();
+    options.keys_have_leases = options.keys_only && server.state.etcd_mode().keys_have_leases;
     let mut pinned = None;
     let (found, revision) = read_at(server, request.revision, |view| {
         let found = run_range_within(view, &options, &mut { budget })?;

@@ -339,7 +339,7 @@ mod tests {
                 &change,
                 &Author::default(),
                 1,
-                false,
+                quorate_state::membership::EtcdMode::default(),
                 &Generation::default(),
             )
             .unwrap();

@@ -147,7 +147,7 @@ pub(crate) async fn write(
     credentials: RequestCredentials,
     request: WriteTreeRequest,
 ) -> Result<TxnResponse, Status> {
-    if server.state.is_etcd_mode() {
+    if server.state.etcd_mode().allows_only_etcd_entries {
         // This member may not have applied the end of etcd mode yet.
         server.linearizable().await?;
         refuse_in_etcd_mode(&server)?;
@@ -200,7 +200,7 @@ async fn propose_write(
 
 /// Clients treat a cluster in etcd mode like etcd.
 fn refuse_in_etcd_mode(server: &ServerHandle) -> Result<(), Status> {
-    if server.state.is_etcd_mode() {
+    if server.state.etcd_mode().allows_only_etcd_entries {
         Err(Status::unimplemented(ApiError::EtcdMode.code_and_text().1))
     } else {
         Ok(())

@@ -37,9 +37,9 @@ pub(crate) async fn downgrade(
         .cluster_version()
         .and_then(parse_version)
         .unwrap_or_default();
-    let is_3_5 = server.state.is_etcd_mode_before("3.6");
+    let has_old_answers = server.state.etcd_mode().has_old_downgrade_answers;
     let change = if action == DowngradeAction::Cancel {
-        if is_3_5 && members.downgrade().is_none() {
+        if has_old_answers && members.downgrade().is_none() {
             return Err(Status::failed_precondition(
                 "etcdserver: no inflight downgrade job",
             ));
@@ -65,7 +65,7 @@ pub(crate) async fn downgrade(
     if let Some(change) = change {
         audited::propose(server, credentials, caller, Command::Downgrade(change)).await?;
     }
-    let version = if is_3_5 {
+    let version = if has_old_answers {
         format!("{major}.{minor}.0")
     } else {
         format!("{major}.{minor}")

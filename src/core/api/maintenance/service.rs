@@ -198,7 +198,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
                 format!("{origin:x}").parse().expect("the text is ASCII"),
             );
         }
-        if members.is_etcd_mode() {
+        if members.etcd_mode().is_on {
             let version = members.cluster_version().unwrap_or_default();
             response.get_mut().storage_version = version.into();
             response.metadata_mut().insert(
@@ -255,7 +255,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let (credentials, HashKvRequest { revision }) = accept_request(&self.server, request)?;
         self.require_root(&credentials).await?;
         let server = self.server.clone();
-        let reports_revision = !server.state.is_etcd_mode_before("3.6");
+        let reports_revision = !server.state.etcd_mode().hash_lacks_revision;
         let shown = |revision| if reports_revision { revision } else { 0 };
         // 0 means the current revision, also after a compaction at 0.
         if revision != 0

@@ -57,7 +57,7 @@ pub(crate) async fn run(server: &ServerHandle, stats: &Stats) -> std::convert::I
 fn may_expire(server: &ServerHandle) -> bool {
     let state = &server.state;
     let is_corrupt = state.alarms.read().is_raised(AlarmKind::Corrupt);
-    server.is_leader() && !is_corrupt && !state.is_etcd_mode()
+    server.is_leader() && !is_corrupt && !state.etcd_mode().allows_only_etcd_entries
 }
 
 /// Returns the commands for the first nodes that have expired.

@@ -19,7 +19,6 @@ use super::message::WatchMessage;
 use crate::{
     api::grpc::{streaming::StreamMessage, watch_permission::WatchPermission},
     server::{Account, Phase, ServerHandle, watch::stream::WatchResponses},
-    watch::Notice,
 };
 
 /// How often a stream checks whether its connection is still congested.
@@ -90,19 +89,12 @@ impl Stream for ResponseStream {
         if self.pieces.is_empty() {
             // A response that waits here counts for no limit, so it stays in its queue if possible.
             ready!(self.poll_memory(Phase::Unread, 0, cx));
-            let Poll::Ready(delivery) = self.responses.poll_next(cx)? else {
+            let Poll::Ready(mut delivery) = self.responses.poll_next(cx)? else {
                 self.resume_refused(cx);
                 return Poll::Pending;
             };
-            if let Notice::Events(events) = &delivery.notice
-                && !self.permission.allows(&self.server, events)
-            {
-                // After this code, clients create their watchers again. Those that are still
-                // permitted then continue, and the others are refused.
-                let text = "quorate: the permissions of this watch stream have changed";
-                tracing::warn!("ended a watch stream whose user has lost a permission");
-                return Poll::Ready(Some(Err(Status::unavailable(text))));
-            }
+            self.permission
+                .check_delivery(&self.server, &mut delivery)?;
             let may_fragment = delivery.may_fragment;
             let message = WatchMessage::new(self.server.header(), delivery);
             if may_fragment {

@@ -144,7 +144,7 @@ async fn check_permission(
         create.key.clone()
     };
     let verdict = permission
-        .check_range(server, credentials, &key, &create.range_end)
+        .check_watcher(server, credentials, &key, create)
         .await;
     verdict.map_err(|status| {
         let code = match status.code() {

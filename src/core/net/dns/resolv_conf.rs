@@ -24,6 +24,8 @@ pub(super) struct ResolvConf {
     /// How often the list of servers is tried.
     pub attempts: usize,
     pub uses_only_tcp: bool,
+    /// Whether the file asks for no attempt at all. Go makes one, and the C library none.
+    pub disables_c_library: bool,
 }
 
 impl ResolvConf {
@@ -41,6 +43,7 @@ impl ResolvConf {
             timeout: Duration::from_secs(5),
             attempts: 2,
             uses_only_tcp: false,
+            disables_c_library: false,
         }
     }
 
@@ -85,7 +88,10 @@ impl ResolvConf {
         match name {
             "ndots" => self.dots_min = number.min(15).into(),
             "timeout" => self.timeout = Duration::from_secs(number.max(1).into()),
-            "attempts" => self.attempts = number.max(1).into(),
+            "attempts" => {
+                self.attempts = number.max(1).into();
+                self.disables_c_library = number == 0;
+            }
             "use-vc" | "usevc" | "tcp" => self.uses_only_tcp = true,
             _ => {}
         }

@@ -74,10 +74,7 @@ impl Resolver {
     /// # Errors
     /// If no name server answers.
     pub async fn srv(&self, name: &str) -> Result<Vec<SrvRecord>, DnsError> {
-        // Go skips a search domain that is not valid.
-        let names = self.conf.full_names(name);
-        let names = names.iter().filter_map(|name| Name::from_ascii(name).ok());
-        let found = self.look_up(names.collect(), RecordType::SRV).await?;
+        let found = self.look_up(self.full_names(name), RecordType::SRV).await?;
         let record = |data| match data {
             RData::SRV(srv) => Some(SrvRecord {
                 priority: srv.priority,
@@ -88,6 +85,22 @@ impl Resolver {
             _ => None,
         };
         Ok(found.into_iter().filter_map(record).collect())
+    }
+
+    /// Returns the addresses of a host that Go finds, although the C library has found none.
+    ///
+    /// Unlike that library, Go ignores a dot at the end of the names in the hosts file, and asks the
+    /// name servers despite the option `attempts:0`.
+    pub(crate) async fn addresses_that_only_go_finds(&self, host: &str) -> Vec<IpAddr> {
+        let mut addresses = self.hosts.addresses_of(host);
+        if addresses.is_empty() && self.conf.disables_c_library {
+            for kind in [RecordType::A, RecordType::AAAA] {
+                // Without any address, the caller reports the error of the C library.
+                let found = self.look_up(self.full_names(host), kind).await;
+                addresses.extend(found.iter().flatten().filter_map(RData::ip_addr));
+            }
+        }
+        addresses
     }
 
     /// Returns the names of an address: those in the hosts file if it has any, or else those in DNS.
@@ -105,6 +118,14 @@ impl Resolver {
             _ => None,
         };
         Ok(found.into_iter().filter_map(name).collect())
+    }
+
+    /// Returns the names to ask for. Like Go, it skips a search domain that is not valid.
+    fn full_names(&self, name: &str) -> Vec<Name> {
+        let names = self.conf.full_names(name).into_iter();
+        names
+            .filter_map(|name| Name::from_ascii(name).ok())
+            .collect()
     }
 
     /// Returns the records of the first name that has any. It fails only if no name gets an answer.
@@ -179,7 +200,10 @@ fn text_of(name: &Name) -> String {
 mod tests {
     use hickory_resolver::proto::{
         op::{Message, ResponseCode},
-        rr::{Record, rdata::SRV},
+        rr::{
+            Record,
+            rdata::{A, SRV},
+        },
     };
     use tokio::net::UdpSocket;
 
@@ -196,7 +220,10 @@ mod tests {
                 let name = answer.queries[0].name().clone();
                 answer.metadata.response_code = code;
                 if code == ResponseCode::NoError {
-                    let record = RData::SRV(SRV::new(0, 0, 2380, name.base_name().base_name()));
+                    let record = match answer.queries[0].query_type() {
+                        RecordType::A => RData::A(A::new(192, 0, 2, 1)),
+                        _ => RData::SRV(SRV::new(0, 0, 2380, name.base_name().base_name())),
+                    };
                     answer.add_answer(Record::from_rdata(name, 60, record));
                 }
                 socket
@@ -206,6 +233,23 @@ mod tests {
             }
         });
         address
+    }
+
+    #[tokio::test]
+    async fn addresses_are_asked_for_only_if_the_c_library_does_not() {
+        let servers = vec![server(ResponseCode::NoError).await];
+        let mut resolver = Resolver::new(servers, HostsFile::default());
+        assert!(
+            resolver
+                .addresses_that_only_go_finds("m1.lan")
+                .await
+                .is_empty()
+        );
+        resolver.conf.disables_c_library = true;
+        assert_eq!(
+            resolver.addresses_that_only_go_finds("m1.lan").await,
+            [IpAddr::from([192, 0, 2, 1])]
+        );
     }
 
     #[tokio::test]

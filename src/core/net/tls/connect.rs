@@ -200,9 +200,11 @@ impl Connector {
         let verdict = async { self.connect().await?.read(&mut [0]).await };
         match verdict.await {
             // A server that has crashed sends no `close_notify`.
-            Ok(0) => {
-                Some("tls: the other side has refused this certificate; its log says why".into())
-            }
+            Ok(0) => Some(
+                "tls: the other side has refused this certificate; its log says why. Or a proxy \
+                 ends TLS there, and cannot reach its member"
+                    .into(),
+            ),
             Err(error) if is_rejection(&error) => Some(error.to_string()),
             _ => None,
         }

@@ -5,6 +5,10 @@ use std::io;
 
 use rustls::{AlertDescription, CertificateError, Error};
 
+/// The end of the error text if the server offers only other protocols than HTTP/2.
+pub const NO_HTTP_2: &str = "remote error: tls: no application protocol; a proxy that ends TLS \
+                             must offer h2 in ALPN, or forward TCP";
+
 /// Why a certificate with a valid chain is rejected.
 #[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
 pub(crate) enum RuleViolation {
@@ -91,6 +95,7 @@ pub fn is_rejection(error: &(dyn std::error::Error + 'static)) -> bool {
 
 fn explain_tls(error: &Error) -> String {
     match error {
+        Error::AlertReceived(AlertDescription::NoApplicationProtocol) => NO_HTTP_2.to_owned(),
         Error::AlertReceived(alert) => format!("remote error: tls: {}", alert_text(*alert)),
         Error::NoCertificatesPresented => "tls: client didn't provide a certificate".to_owned(),
         Error::InvalidCertificate(CertificateError::Other(other))

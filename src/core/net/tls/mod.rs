@@ -57,7 +57,7 @@ mod webpki_error;
 pub use certificate::{PeerCertificate, public_key_of};
 pub use client::{ClientTls, ClientTlsSettings};
 pub use expiry::{Expiries, Expiry, ExpiryKind};
-pub use handshake_error::is_rejection;
+pub use handshake_error::{NO_HTTP_2, is_rejection};
 pub use peer_address::check_address;
 pub use protocols::{Protocols, TlsVersion};
 pub use server::ServerTls;

@@ -115,7 +115,7 @@ impl EtcdLink<'_> {
     /// Begins a request below `/raft`.
     pub(super) fn request(&self, method: Method, path: &str) -> Result<request::Builder, String> {
         let ids = self.peer.dialer.ids;
-        let mode = self.inbound.etcd_mode().ok_or("etcd mode has ended")?;
+        let mode = self.inbound.etcd_cluster().ok_or("etcd mode has ended")?;
         let headers = [
             ("x-server-from", format!("{:x}", ids.member_id)),
             ("x-server-version", mode.version),
@@ -165,7 +165,7 @@ impl EtcdLink<'_> {
                     warn!(peer = %format_args!("{id:x}"), reason, "ended a stream from a peer");
                 }
             })?;
-            self.inbound.etcd_mode().ok_or("etcd mode has ended")?;
+            self.inbound.etcd_cluster().ok_or("etcd mode has ended")?;
             if !messages.is_empty() {
                 self.inbound.deliver(messages);
             }

@@ -35,7 +35,7 @@ use crate::{
     config::etcd_releases::check_etcd_release,
     peer::{
         calls::traits::HashScope,
-        inbound::{EtcdMode, Inbound},
+        inbound::{EtcdCluster, Inbound},
         introduction::Ids,
         keep_alive::{LongRequest, LongRequests},
         link_limits::RECEIVE_BYTES_MAX,
@@ -61,7 +61,7 @@ impl EtcdService {
     pub(in crate::peer) async fn answer(
         self,
         request: Request<Body>,
-        mode: EtcdMode,
+        mode: EtcdCluster,
     ) -> Response<Body> {
         let (head, body) = request.into_parts();
         let answered = self.route(&head, body, &mode).await;
@@ -79,7 +79,7 @@ impl EtcdService {
         &self,
         head: &Parts,
         body: Body,
-        mode: &EtcdMode,
+        mode: &EtcdCluster,
     ) -> Result<(StatusCode, Body), Refusal> {
         let path = head.uri.path();
         let ok = |body: Vec<u8>| Ok((StatusCode::OK, full(body)));
@@ -200,7 +200,7 @@ impl EtcdService {
                 };
                 let next = match next {
                     Ok(frames) => frames?,
-                    Err(_) if service.inbound.etcd_mode().is_some() => kind.keep_alive(),
+                    Err(_) if service.inbound.etcd_cluster().is_some() => kind.keep_alive(),
                     Err(_) => return None,
                 };
                 Some((next, (frames, service, guards)))

@@ -38,7 +38,7 @@ pub(super) async fn open(
     stream: Route,
     inbound: &dyn Inbound,
 ) -> Result<Opened, DialError> {
-    if inbound.etcd_mode().is_some()
+    if inbound.etcd_cluster().is_some()
         && peer.via().is_none()
         && let Some(client) = identify(peer).await?
     {

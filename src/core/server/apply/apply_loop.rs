@@ -350,7 +350,7 @@ impl ApplyLoop {
                         &self.backend,
                         *revision,
                         *previous,
-                        self.members.read().is_etcd_mode(),
+                        self.members.read().etcd_mode().hashes_compactions_as_etcd,
                     );
                 }
                 Effect::MembersChanged => (self.on_members_changed)(),

@@ -146,7 +146,7 @@ impl CompactHashes {
 
     /// Queues a hash of the history up to `revision`, without what was compacted at `previous`, and
     /// then allows the sweep. If the hash cannot be queued, the sweep is allowed at once.
-    pub fn add(&self, backend: &Arc<Backend>, revision: i64, previous: i64, is_etcd_mode: bool) {
+    pub fn add(&self, backend: &Arc<Backend>, revision: i64, previous: i64, as_etcd: bool) {
         let sweep_on_drop = SweepOnDrop {
             sweep: Arc::clone(&self.sweep),
             flush: self.flush.clone(),
@@ -158,8 +158,8 @@ impl CompactHashes {
             return;
         }
         let is_full =
-            is_etcd_mode || is_full_hash_due(self.flush.disk_sizes().in_use, previous, revision);
-        let hash = match (is_full, is_etcd_mode) {
+            as_etcd || is_full_hash_due(self.flush.disk_sizes().in_use, previous, revision);
+        let hash = match (is_full, as_etcd) {
             (false, _) => hash_changes_in,
             (true, true) => hash_compaction_as_etcd,
             (true, false) => hash_view,

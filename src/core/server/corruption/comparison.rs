@@ -66,7 +66,7 @@ impl Comparison {
             Ok(Verdict::Decided { .. }) => {
                 tracing::info!("initial corruption checking passed; no corruption");
             }
-            Ok(Verdict::NoMajority) if self.server.state.is_etcd_mode() => {
+            Ok(Verdict::NoMajority) if self.server.state.etcd_mode().may_have_etcd_members => {
                 tracing::warn!("{NO_MAJORITY_WITH_ETCD}");
             }
             _ => tracing::info!(
@@ -171,7 +171,7 @@ impl Comparison {
         let mut compaction = store.compact_revision();
         // Members of etcd may have differed, and the check at the start may have had no quorum. So
         // their last changes are compared until all agree.
-        let mut has_changes_of_etcd = self.server.state.is_etcd_mode();
+        let mut has_changes_of_etcd = self.server.state.etcd_mode().may_have_etcd_members;
         if has_changes_of_etcd {
             checked -= REVISIONS_AT_START;
         }
@@ -243,7 +243,7 @@ impl Comparison {
     /// Whether this member runs the periodic comparisons.
     fn is_responsible(&self) -> bool {
         // etcd has no alarm that excludes one member. So in etcd mode each member checks itself.
-        (self.server.is_leader() || self.server.state.is_etcd_mode())
+        (self.server.is_leader() || self.server.state.etcd_mode().replaces_damaged_members)
             && !self.server.node.status().is_alone
     }
 
@@ -297,7 +297,8 @@ impl Comparison {
         };
         for member in &members {
             tracing::error!(member_id = format!("{member:x}"), ?scope, "{text}");
-            if kind == AlarmKind::Corrupt || !self.server.state.is_etcd_mode() {
+            if kind == AlarmKind::Corrupt || !self.server.state.etcd_mode().replaces_damaged_members
+            {
                 self.server
                     .set_alarm(kind, AlarmAction::Activate, *member)
                     .await;

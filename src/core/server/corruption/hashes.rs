@@ -46,12 +46,13 @@ pub(crate) async fn hash_here(
 /// Whether all members must have the same hash of the history up to `revision`.
 ///
 /// If no key exists at that revision, etcd also hashes the compacted records that it has not deleted
-/// yet. Source: etcd 3.5 to 3.7, `WriteKeyValue` in `server/storage/mvcc/hash.go`.
+/// yet. It also overlooks a key that this very revision has deleted and created again. Source: etcd
+/// 3.5 to 3.7, `WriteKeyValue` in `server/storage/mvcc/hash.go` and `keep` in `key_index.go`.
 pub(super) async fn is_comparable(server: &ServerHandle, revision: i64) -> Result<bool, Status> {
     if server.possible_etcd_members().is_empty() || server.state.store.compact_revision() <= 0 {
         return Ok(true);
     }
-    let read = move |store: &MvccStore| store.read_at(revision, View::has_keys);
+    let read = move |store: &MvccStore| store.read_at(revision, View::has_older_keys);
     Ok(matches!(read_blocking(server, read).await?, Ok((true, _))))
 }
 

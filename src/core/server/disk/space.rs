@@ -42,7 +42,7 @@ pub(crate) async fn quota_used(server: &ServerHandle) -> f64 {
 /// If they counted, a store in which everything was deleted could stay full for ever. In etcd mode
 /// they count, because etcd counts them.
 pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, BackendError> {
-    if server.state.is_etcd_mode() {
+    if server.state.etcd_mode().counts_kept_deletes {
         return Ok(0);
     }
     let store = server.state.store.clone();

@@ -42,12 +42,10 @@ fn new_cluster_version(server: &ServerHandle) -> Option<String> {
         }
     };
     let versions: Vec<_> = members.iter().map(|member| version_of(member.id)).collect();
-    if members.is_etcd_mode() {
+    if members.etcd_mode().keeps_cluster_version {
         // The cluster keeps its version. Without one, it gets a version at which every etcd can
         // take over.
-        members
-            .is_before("3.1")
-            .then(|| limits::OLDEST_ETCD_VERSION.to_owned())
+        (!members.has_release_version()).then(|| limits::OLDEST_ETCD_VERSION.to_owned())
     } else {
         next_cluster_version(
             members.cluster_version(),

@@ -12,7 +12,9 @@ use crate::server::handle::ServerHandle;
 /// Proposes the format of this build, if every member is connected and knows it. Otherwise it does
 /// nothing, and the leader tries again later.
 pub(crate) async fn raise_format(server: &ServerHandle) {
-    if server.state.members.read().format() >= FORMAT || server.state.is_etcd_mode() {
+    if server.state.members.read().format() >= FORMAT
+        || server.state.etcd_mode().allows_only_etcd_entries
+    {
         return;
     }
     let members: Vec<_> = server.members().iter().map(|member| member.id).collect();

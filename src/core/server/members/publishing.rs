@@ -30,7 +30,7 @@ pub async fn publish(server: &ServerHandle, name: String, client_urls: Vec<Strin
     }
     // A new cluster has its format before it serves its first client, if all members run.
     raise_format(server).await;
-    if server.state.is_etcd_mode() {
+    if server.state.etcd_mode().issues_tokens_as_etcd {
         server.auth.token_expiry.end_until(server.progress.index());
     }
     // This member does not know how old the existing tokens are, and other members may soon expire

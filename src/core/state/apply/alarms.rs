@@ -17,6 +17,7 @@ use crate::{alarm::AlarmKind, membership::quorum, refusal::Refusal};
 /// history. NOSPACE refuses commands that may need space. CORRUPT takes precedence. Source:
 /// etcd 3.7, `server/etcdserver/apply/uber_applier.go`.
 pub(super) fn check(state: &SharedState, command: &Command) -> Result<(), Refusal> {
+    let etcd_mode = state.etcd_mode();
     let alarms = state.alarms.read();
     let changes = matches!(
         command,
@@ -30,7 +31,7 @@ pub(super) fn check(state: &SharedState, command: &Command) -> Result<(), Refusa
             | Command::LeaseRevoke(_)
             | Command::LeaseExpire(_)
     );
-    if changes && alarms.is_raised(AlarmKind::Corrupt) {
+    if changes && alarms.is_enforced(AlarmKind::Corrupt, etcd_mode) {
         return Err(Refusal::Corrupt);
     }
     let grows = match command {
@@ -45,7 +46,7 @@ pub(super) fn check(state: &SharedState, command: &Command) -> Result<(), Refusa
         }
         _ => command.has_put(),
     };
-    if grows && alarms.is_raised(AlarmKind::NoSpace) {
+    if grows && alarms.is_enforced(AlarmKind::NoSpace, etcd_mode) {
         return Err(Refusal::NoSpace);
     }
     Ok(())
@@ -57,9 +58,10 @@ pub(super) fn apply(
     configuration: &Configuration,
     request: &AlarmRequest,
 ) -> Applied {
+    let etcd_mode = state.etcd_mode();
     // The numbers of our own kinds mean nothing in etcd.
     let is_known = |kind: &AlarmKind| {
-        matches!(kind, AlarmKind::NoSpace | AlarmKind::Corrupt) || !state.is_etcd_mode()
+        matches!(kind, AlarmKind::NoSpace | AlarmKind::Corrupt) || !etcd_mode.ignores_own_alarms
     };
     let kind = AlarmKind::from_number(request.alarm.cast_unsigned()).filter(is_known);
     let may_exclude = may_exclude(state, configuration, request.member_id);
@@ -67,6 +69,7 @@ pub(super) fn apply(
     let generation = state.generation();
     let member = request.member_id;
     let mut effects = Vec::new();
+    let was_raised = kind.is_some_and(|kind| alarms.is_raised(kind));
     let raised = match (request.action(), kind) {
         (AlarmAction::Get, kind) => alarms
             .iter()
@@ -93,6 +96,12 @@ pub(super) fn apply(
         }
         (AlarmAction::Activate | AlarmAction::Deactivate, None) => Vec::new(),
     };
+    if let Some(kind) = kind
+        && etcd_mode.last_alarm_decides
+        && alarms.is_raised(kind) != was_raised
+    {
+        alarms.ignore_other_kind(kind, &generation);
+    }
     Applied::done(
         Reply::Alarms {
             revision: state.store.current_revision(),

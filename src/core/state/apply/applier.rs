@@ -233,14 +233,18 @@ impl Applier {
     fn check_permission(&self, author: &Author, command: &Command) -> Result<(), Refusal> {
         match command {
             Command::LeaseRevoke(revoke)
-                if self.state.is_etcd_mode() && !has_keys(&self.state.lessor.read(), revoke.id) =>
+                if self.state.etcd_mode().revokes_empty_lease_without_user
+                    && !has_keys(&self.state.lessor.read(), revoke.id) =>
             {
                 Ok(())
             }
-            Command::Txn(txn) if self.state.auth.is_enabled() && self.state.is_etcd_mode() => {
+            Command::Txn(txn)
+                if self.state.auth.is_enabled()
+                    && self.state.etcd_mode().searches_reversed_ranges =>
+            {
                 self.state
                     .check_command_permission(author, command, &self.state.lessor)?;
-                let orders_ends = !self.state.is_etcd_mode_before("3.7");
+                let orders_ends = !self.state.etcd_mode().ignores_ends_in_grant_order;
                 Ok(self
                     .state
                     .auth
@@ -378,7 +382,7 @@ impl Applier {
             change,
             author,
             index,
-            self.state.is_etcd_mode(),
+            self.state.etcd_mode(),
             &self.state.generation(),
         );
         if let Err(refusal) = verdict {
@@ -401,12 +405,12 @@ impl Applier {
     }
 
     fn txn(&mut self, request: &TxnRequest, reads: &mut Reads) -> Result<Applied, Fault> {
-        reads.keys_have_leases = self.state.keys_have_leases();
+        reads.keys_have_leases = self.state.etcd_mode().keys_have_leases;
         let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
         let mut lessor = self.state.lessor.write();
         let checked = match txn::check_txn(&txn, &self.state.store, &lessor, request)? {
             Ok(checked) => checked,
-            Err(refusal) if self.state.is_etcd_mode_before("3.7") => {
+            Err(refusal) if self.state.etcd_mode().txn_checks_key_before_lease => {
                 let first = txn::first_refusal_of_older_etcd(&txn, &self.state, &lessor, request)?;
                 return Ok(Applied::refused(first.unwrap_or(refusal)));
             }

@@ -1,19 +1,12 @@
-//! Etcd mode: from the conversion of etcd's directory until `quorate migrate finish`.
+//! The entries of etcd mode: which commands etcd knows, and in which form it proposes them.
 //!
-//! Any member may become an etcd again meanwhile, and etcd then applies the rest of its log. So the
-//! log has only entries that etcd knows, and each must have the effect that it has in etcd.
+//! Any member may become an etcd again, and etcd then applies the rest of its log. So the log has
+//! only entries that etcd knows. [`EtcdMode`](crate::membership::EtcdMode) lists how their effects
+//! differ. Two more rules follow from the entries themselves:
 //!
-//! | entry | in etcd mode |
-//! |---|---|
-//! | change of membership | only etcd's checks, with this member's limit of learners |
-//! | grant of a lease | its TTL is checked and raised when it is applied |
-//! | revoke of a lease without keys | needs no user |
-//! | transaction, below cluster version 3.7 | a refused range does not stop the writes, unless it is nested |
-//! | transaction with a reversed range | its permission is searched as in etcd (`auth/reversed.rs`) |
-//! | grant of a permission | may leave an earlier grant of its range; etcd's order (`auth/go_sort.rs`) |
-//! | compaction, alarm, downgrade | the role root is not checked again |
-//! | alarm of a kind that etcd lacks | has no effect |
-//! | password in plain text, from etcd 3.4 | is hashed when it is applied |
+//! - A change of membership with etcd's bytes gets only etcd's checks, with this member's limit of
+//!   learners.
+//! - A password in plain text, from etcd 3.4, is hashed when it is applied.
 //!
 //! Source: etcd 3.5 to 3.7, `applyEntryNormal` and `applyConfChange` in
 //! `server/etcdserver/server.go`.
@@ -54,7 +47,7 @@ impl SharedState {
     /// In etcd 3.5 and 3.6, only the member whose client waits runs the outer ranges of a
     /// transaction. All others remove them first, so a refused range does not stop their writes.
     pub(super) fn writes_despite_refusal(&self, refused: &Command) -> Option<Command> {
-        if !self.is_etcd_mode_before("3.7") {
+        if !self.etcd_mode().txn_writes_despite_refusal {
             return None;
         }
         refused.without_ranges()
@@ -72,7 +65,7 @@ impl SharedState {
             Command::Txn(txn) if keeps_deleted_key(txn, &mut [].iter(), &mut None) => {
                 return Err(Refusal::KeyNotFound);
             }
-            Command::Txn(txn) if self.members.read().is_before("3.7") => {
+            Command::Txn(txn) if self.etcd_mode().txn_writes_despite_refusal => {
                 return Ok(Some(NestedRanges::nest(txn, self.auth.is_enabled())));
             }
             Command::LeaseExpire(expiry) => {

@@ -26,7 +26,7 @@ pub(super) fn grant(
 ) -> Applied {
     let id = request.id;
     let mut ttl_secs = request.ttl;
-    if state.is_etcd_mode() {
+    if state.etcd_mode().checks_ttl_when_applied {
         if ttl_secs > LEASE_TTL_SECS_MAX {
             return Applied::refused(Refusal::LeaseTtlTooLarge);
         }

@@ -11,7 +11,7 @@ use super::{
         alarm::Alarms,
         auth::{AuthStore, Author, SharedAuth},
         lease::Lessor,
-        membership::Membership,
+        membership::{EtcdMode, Membership},
         mvcc::MvccStore,
         refusal::Refusal,
         tree::{Tree, entries::directory_path, path},
@@ -45,7 +45,7 @@ impl SharedState {
         if !self.auth.is_enabled() {
             return Ok(());
         }
-        let is_etcd_mode = self.is_etcd_mode();
+        let checks_root = !self.etcd_mode().trusts_proposer_for_root;
         let auth = self.auth.read();
         match command {
             Command::Put(put) => auth.check_put(author, put, &lessor.read())?,
@@ -79,7 +79,7 @@ impl SharedState {
             Command::Quota(_) | Command::EndEtcdMode => auth.check_root(author)?,
             // The user may have lost its role since the member checked it. Members propose these
             // commands too, without a user.
-            command if is_for_root(command) && !author.is_anonymous() && !is_etcd_mode => {
+            command if is_for_root(command) && !author.is_anonymous() && checks_root => {
                 auth.check_root(author)?;
             }
             // Changes of users, roles and the tree are checked when they are applied.
@@ -106,21 +106,9 @@ impl SharedState {
         }
     }
 
-    /// Whether the cluster keeps the way back to etcd open.
-    pub fn is_etcd_mode(&self) -> bool {
-        self.members.read().is_etcd_mode()
-    }
-
-    /// Whether the cluster is in etcd mode, with a version below one such as `3.7`. Entries then
-    /// have the effects of that earlier version, and clients get its answers.
-    pub fn is_etcd_mode_before(&self, version: &str) -> bool {
-        let members = self.members.read();
-        members.is_etcd_mode() && members.is_before(version)
-    }
-
-    /// Whether a range with `keys_only` returns the leases of its keys, as it does up to etcd 3.6.
-    pub fn keys_have_leases(&self) -> bool {
-        self.is_etcd_mode_before("3.7")
+    /// Returns what differs while the cluster keeps the way back to etcd open.
+    pub fn etcd_mode(&self) -> EtcdMode {
+        self.members.read().etcd_mode()
     }
 
     /// Enters etcd mode, in a state without changes in memory. The members are those of the etcd
@@ -137,7 +125,7 @@ impl SharedState {
         &self,
         plan: impl FnOnce() -> PlannedWrites,
     ) -> Result<Result<(), Refusal>, BackendError> {
-        if self.is_etcd_mode() {
+        if self.etcd_mode().ignores_prefix_quotas {
             Ok(Ok(()))
         } else {
             self.quotas.read().check(&self.store, plan, &[])

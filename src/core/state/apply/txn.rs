@@ -128,7 +128,7 @@ pub(super) fn first_refusal_of_older_etcd(
 ) -> Result<Option<Refusal>> {
     let mut ops = Vec::new();
     collect_chosen_ops(&mut Compares::new(&txn.view(), request), request, &mut ops)?;
-    if state.is_etcd_mode_before("3.6") {
+    if state.etcd_mode().txn_checks_puts_first {
         // This moves the ranges to the end, and keeps the order otherwise.
         ops.sort_by_key(|op| matches!(op, Request::RequestRange(_)));
     }
@@ -296,7 +296,7 @@ pub fn run_read_txn(
     let store = &state.store;
     let ran = store.read_at(0, |_| {
         let mut reads = reads.clone();
-        reads.keys_have_leases = state.keys_have_leases();
+        reads.keys_have_leases = state.etcd_mode().keys_have_leases;
         // The transaction changes nothing, so leases are never needed.
         let mut lessor = Lessor::default();
         let mut disk = WriterDisk::default();

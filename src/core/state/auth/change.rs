@@ -18,7 +18,7 @@ use super::{
     super::refusal::AuthRefusal, AuthStore, Author, GUEST, ROOT, Token, TokenDigest, TokenIssue,
     TokenRenewal, User, go_sort, token_digest,
 };
-use crate::key_range::KeyRange;
+use crate::{key_range::KeyRange, membership::EtcdMode};
 
 /// A change of users, roles or tokens. It contains password hashes, never passwords.
 #[derive(Clone, Debug, PartialEq)]
@@ -60,7 +60,7 @@ impl AuthStore {
         command: &AuthCommand,
         author: &Author,
         index: u64,
-        is_etcd_mode: bool,
+        etcd_mode: EtcdMode,
         out: &Generation,
     ) -> Verdict {
         match command {
@@ -90,9 +90,7 @@ impl AuthStore {
             }
             AuthCommand::RoleAdd(request) => self.role_add(&request.name, out),
             AuthCommand::RoleDelete(request) => self.role_delete(&request.role, out),
-            AuthCommand::RoleGrantPermission(request) => {
-                self.role_grant(request, is_etcd_mode, out)
-            }
+            AuthCommand::RoleGrantPermission(request) => self.role_grant(request, etcd_mode, out),
             AuthCommand::RoleRevokePermission(request) => self.role_revoke(request, out),
             AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_) | AuthCommand::Login(_) => {
                 unreachable!("answered above")
@@ -311,7 +309,7 @@ impl AuthStore {
     fn role_grant(
         &mut self,
         request: &AuthRoleGrantPermissionRequest,
-        is_etcd_mode: bool,
+        etcd_mode: EtcdMode,
         out: &Generation,
     ) -> Verdict {
         let granted = request
@@ -325,7 +323,7 @@ impl AuthStore {
             .role(&request.name)
             .cloned()
             .ok_or(AuthRefusal::RoleNotFound)?;
-        if is_etcd_mode {
+        if etcd_mode.grants_in_go_order {
             grant_as_etcd(&mut role.key_permission, granted);
         } else {
             grant(&mut role.key_permission, granted);

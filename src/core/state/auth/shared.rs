@@ -9,6 +9,7 @@ use crossbeam_utils::sync::{ShardedLock, ShardedLockReadGuard};
 use quorate_storage::backend::Generation;
 
 use super::{super::refusal::AuthRefusal, AuthCommand, AuthStore, Author};
+use crate::membership::EtcdMode;
 
 /// The store, shared by apply and requests. Whether authentication is enabled can be read without a
 /// lock.
@@ -59,13 +60,13 @@ impl SharedAuth {
         command: &AuthCommand,
         author: &Author,
         index: u64,
-        is_etcd_mode: bool,
+        etcd_mode: EtcdMode,
         out: &Generation,
     ) -> Result<(), AuthRefusal> {
         let mut own = self.store.write().unwrap_or_else(PoisonError::into_inner);
-        let verdict = own.apply(command, author, index, is_etcd_mode, out);
+        let verdict = own.apply(command, author, index, etcd_mode, out);
         let is_turned_off = self.is_enabled() && !own.is_enabled();
-        if is_turned_off && !is_etcd_mode {
+        if is_turned_off && !etcd_mode.keeps_guest_user {
             own.remove_guest(out);
         }
         self.publish(&own);

@@ -23,6 +23,7 @@ use super::{
     tokens::TOKENS_OF_USER_MAX,
     *,
 };
+use crate::membership::EtcdMode;
 
 /// A store that tests can access as any user.
 struct World {
@@ -30,7 +31,7 @@ struct World {
     lessor: Lessor,
     out: Generation,
     index: u64,
-    is_etcd_mode: bool,
+    etcd_mode: EtcdMode,
 }
 
 impl World {
@@ -40,7 +41,7 @@ impl World {
             lessor: Lessor::default(),
             out: Generation::default(),
             index: 0,
-            is_etcd_mode: false,
+            etcd_mode: EtcdMode::default(),
         }
     }
 
@@ -78,7 +79,7 @@ impl World {
             self.author(user)
         };
         self.store
-            .apply(&command, &author, self.index, self.is_etcd_mode, &self.out)
+            .apply(&command, &author, self.index, self.etcd_mode, &self.out)
     }
 
     fn done(&mut self, command: AuthCommand) {
@@ -599,7 +600,7 @@ fn grants_of_empty_ranges_are_refused() {
 #[test]
 fn grant_replaces_all_grants_of_its_range_except_in_etcd_mode() {
     let mut world = World::with(&[(Type::Read, "a", "")]);
-    world.is_etcd_mode = true;
+    world.etcd_mode = EtcdMode::at(Some("3.7.0"));
     world.grant("r", Type::Readwrite, "a", "").unwrap();
     world.grant("r", Type::Readwrite, "a", "c").unwrap();
     world.grant("r", Type::Read, "a", "c").unwrap();
@@ -618,7 +619,7 @@ fn grant_replaces_all_grants_of_its_range_except_in_etcd_mode() {
             (Type::Read, Bytes::from("c"))
         ]
     );
-    world.is_etcd_mode = false;
+    world.etcd_mode = EtcdMode::default();
     world.grant("r", Type::Read, "a", "c").unwrap();
     assert_eq!(
         held(&world),
@@ -629,7 +630,7 @@ fn grant_replaces_all_grants_of_its_range_except_in_etcd_mode() {
     );
     assert!(!world.puts(&put("b")));
 
-    world.is_etcd_mode = true;
+    world.etcd_mode = EtcdMode::at(Some("3.7.0"));
     world.grant("r", Type::Write, "a", "c").unwrap();
     let revoke = AuthRoleRevokePermissionRequest {
         role: "r".into(),

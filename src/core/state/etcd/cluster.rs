@@ -30,7 +30,7 @@ use super::{
 };
 use crate::{
     apply::{Command, Proposal, V2Request},
-    membership::{Member, MemberChange, Membership},
+    membership::{EtcdMode, Member, MemberChange, Membership},
 };
 
 /// A file or directory of the v2 store.
@@ -131,7 +131,7 @@ pub fn read_cluster(
         }
     }
     let mut v2 = BTreeMap::new();
-    let uses_v2_store = members.is_before("3.6");
+    let uses_v2_store = EtcdMode::at(members.cluster_version()).has_members_in_v2_store;
     if uses_v2_store && log.snapshot.index > 0 {
         serde_json::from_slice::<Store>(&v2_store()?)
             .map_err(|_| EtcdFileError::V2Store)?

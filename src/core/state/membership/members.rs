@@ -8,8 +8,9 @@ use quorate_raft::Configuration;
 use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 
 use super::{
-    compare_versions,
+    etcd_mode::EtcdMode,
     format::{FormatChange, check_format},
+    version::UNDECIDED_CLUSTER_VERSION,
 };
 
 /// The origin of every converted cluster. etcd's log has no entry by which members could agree on
@@ -70,7 +71,7 @@ pub struct Membership {
     downgrade: Option<String>,
     origin: Option<u64>,
     format: u32,
-    is_etcd_mode: bool,
+    etcd_mode: EtcdMode,
 }
 
 impl Membership {
@@ -105,7 +106,7 @@ impl Membership {
             membership.format =
                 check_format(u32::from_le_bytes(format.try_into().map_err(damaged)?))?;
         }
-        membership.is_etcd_mode = disk.get(Table::Meta, meta::ETCD_MODE)?.is_some();
+        membership.update_etcd_mode(disk.get(Table::Meta, meta::ETCD_MODE)?.is_some());
         Ok(membership)
     }
 
@@ -139,14 +140,14 @@ impl Membership {
         }
     }
 
-    /// Whether the cluster keeps the way back to etcd open. `apply/etcd_mode.rs` lists the rules.
-    pub fn is_etcd_mode(&self) -> bool {
-        self.is_etcd_mode
+    /// Returns what differs while the cluster keeps the way back to etcd open.
+    pub fn etcd_mode(&self) -> EtcdMode {
+        self.etcd_mode
     }
 
     /// Whether members may run etcd. A member without a member list does not know the mode yet.
     pub fn may_have_etcd(&self) -> bool {
-        self.is_etcd_mode || self.is_empty()
+        self.etcd_mode.may_have_etcd_members || self.is_empty()
     }
 
     pub(crate) fn set_etcd_mode(&mut self, is_on: bool, out: &Generation) {
@@ -155,14 +156,22 @@ impl Membership {
         } else {
             out.delete_small(Table::Meta, meta::ETCD_MODE);
         }
-        self.is_etcd_mode = is_on;
+        self.update_etcd_mode(is_on);
     }
 
-    /// Whether the cluster version is below one such as `3.6`, or is not decided.
-    pub fn is_before(&self, version: &str) -> bool {
+    /// Derives the mode from the cluster version, after either of them has changed.
+    fn update_etcd_mode(&mut self, is_on: bool) {
+        self.etcd_mode = if is_on {
+            EtcdMode::at(self.cluster_version())
+        } else {
+            EtcdMode::default()
+        };
+    }
+
+    /// Whether the cluster version is that of a release. It is not until all members are known.
+    pub fn has_release_version(&self) -> bool {
         self.cluster_version()
-            .and_then(|own| compare_versions(own, version))
-            .is_none_or(|order| order.is_lt())
+            .is_some_and(|version| version != UNDECIDED_CLUSTER_VERSION)
     }
 
     /// Returns the members, ordered by id.
@@ -294,11 +303,13 @@ impl Membership {
             None => out.delete_small(Table::Meta, meta::DOWNGRADE),
         }
         self.downgrade = target;
+        self.update_etcd_mode(self.etcd_mode.is_on);
     }
 
     pub fn set_cluster_version(&mut self, version: String, out: &Generation) {
         out.put_small(Table::Meta, meta::CLUSTER_VERSION, version.as_bytes());
         self.cluster_version = Some(version);
+        self.update_etcd_mode(self.etcd_mode.is_on);
     }
 }
 

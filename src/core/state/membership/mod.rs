@@ -3,6 +3,7 @@
 //! - [`Membership`] stores the members, removed ids and the cluster version
 //! - [`change`] decides whether a membership change is allowed; [`mod@quorum`] protects the quorum
 //! - [`etcd_form`] encodes members and their changes as etcd does
+//! - [`EtcdMode`] lists what differs while members may run etcd
 //! - [`mod@format`] lets a cluster change how it applies entries
 //! - [`ids`] derives the ids of members and clusters
 //! - [`urls`] parses the URLs of members
@@ -10,6 +11,7 @@
 
 mod change;
 mod etcd_form;
+mod etcd_mode;
 mod format;
 mod ids;
 mod members;
@@ -18,6 +20,7 @@ mod urls;
 mod version;
 
 pub use change::{MemberChange, Operation};
+pub use etcd_mode::EtcdMode;
 pub use format::{FORMAT, FormatChange, OLDEST_FORMAT, format_of};
 pub use ids::{added_member_id, cluster_id, member_id};
 pub use members::{Member, Membership, ORIGIN_IN_ETCD};

@@ -37,7 +37,7 @@ pub fn compare_versions(left: &str, right: &str) -> Option<Ordering> {
     Some(major_minor(left)?.cmp(&major_minor(right)?))
 }
 
-fn major_minor(version: &str) -> Option<(u64, u64)> {
+pub(super) fn major_minor(version: &str) -> Option<(u64, u64)> {
     let mut parts = version.split('.').map(|part| part.parse().ok());
     Some((parts.next()??, parts.next()??))
 }

@@ -41,6 +41,17 @@ impl View {
             .is_some())
     }
 
+    /// Whether any key exists that was created before the view's revision.
+    pub fn has_older_keys(&self) -> Result<bool> {
+        let mut scan = self.scan(&KeyRange::From(Bytes::new()))?;
+        while let Some((_, found)) = scan.next_key()? {
+            if found.version.create < self.upper().main {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Creates a view of all changes up to main revision `main`, inclusive.
     pub fn new(state: Arc<State>, main: i64) -> Self {
         Self {

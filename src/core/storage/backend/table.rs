@@ -155,6 +155,8 @@ pub mod meta {
     pub const FORMAT: &[u8] = b"format";
     /// Present from the conversion of etcd's directory until `quorate migrate finish`.
     pub const ETCD_MODE: &[u8] = b"etcd_mode";
+    /// The kind of alarm that etcd 3.5 no longer enforces, as one byte.
+    pub const IGNORED_ALARM: &[u8] = b"ignored_alarm";
     /// Present while authentication is enabled.
     pub const AUTH_ENABLED: &[u8] = b"auth_enabled";
     /// Revision of users and roles, little-endian u64; absent while it is 1.
