@@ -10,7 +10,7 @@ use std::{hint::black_box, sync::Arc};
 
 use bytes::Bytes;
 use divan::{Bencher, Divan};
-use quorate_core::parts::{End, RangeIndex};
+use quorate_core::internals::{End, RangeIndex};
 use quorate_proto::etcdserverpb::PutRequest;
 use quorate_raft::{Committed, EntryKind};
 use quorate_state::{

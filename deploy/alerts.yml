@@ -120,9 +120,9 @@ groups:
   # The job of `quorate backup run` has "backup" in its name, and not "quorate".
   - name: quorate-backup
     rules:
-      # The age of the newest uploaded moment is never below that of the last upload.
+      # The age of the newest uploaded restore point is never below that of the last upload.
       - alert: QuorateBackupIsOld
-        expr: time() - quorate_backup_last_moment_timestamp_seconds > 120
+        expr: time() - quorate_backup_last_restore_point_timestamp_seconds > 120
           or up{job=~".*backup.*"} == 0
         for: 3m
         labels: {severity: critical}
@@ -134,4 +134,4 @@ groups:
         for: 30m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has uploaded no snapshot since its history began, or for a day."
+          summary: "{{ $labels.instance }} has uploaded no snapshot since its timeline began, or for a day."

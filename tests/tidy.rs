@@ -21,7 +21,7 @@ use std::{
 /// The modules of a crate, from the lowest to the highest. A module may use those before it.
 const LAYERS: &[(&str, &[&str])] = &[
     (
-        "src/core/backup/",
+        "src/backup/",
         &[
             "names", "error", "store", "contents", "catalog", "restore", "record", "undo",
         ],
@@ -74,35 +74,14 @@ const LAYERS: &[(&str, &[&str])] = &[
             "etcd",
         ],
     ),
-    (
-        "src/core/",
-        &[
-            "runtime", "watch", "security", "config", "peer", "server", "listener", "api",
-            "offline", "startup", "embed", "parts",
-        ],
-    ),
-];
-
-/// The folders of the crates in `src`. A folder comes before the one that contains it.
-const CRATES: &[&str] = &[
-    "src/bench/",
-    "src/core/backup/",
-    "src/core/net/",
-    "src/core/platform/",
-    "src/core/proxy/",
-    "src/core/raft/",
-    "src/core/storage/",
-    "src/core/state/",
-    "src/core/",
-    "src/client/",
-    "src/",
 ];
 
 /// Prefixes of files without clock, randomness, threads, network and files: equal inputs give equal
 /// outputs. [`IMPURE_FILES`] are exceptions: they access the disk for their folder.
 const PURE: &[&str] = &[
     "src/core/config/limits.rs",
-    "src/core/peer/routing/routes.rs",
+    "src/core/peer/routing/routes/",
+    "src/core/planner/",
     "src/core/raft/",
     "src/core/server/join/rules/",
     "src/core/state/",
@@ -147,12 +126,12 @@ const USERS: &[(&str, &[&str])] = &[
             "src/core/storage/batch_compression.rs",
             "src/core/storage/backend/compression/",
             "src/core/storage/backend/dictionaries.rs",
-            "src/core/backup/contents/segment.rs",
+            "src/backup/contents/segment.rs",
         ],
     ),
-    ("object_store", &["src/core/backup/store/"]),
-    ("age", &["src/core/backup/contents/encryption.rs"]),
-    ("quorate_core::parts", &[]),
+    ("object_store", &["src/backup/store/"]),
+    ("age", &["src/backup/contents/encryption.rs"]),
+    ("quorate_core::internals", &[]),
     ("rustls", &["src/core/net/tls/"]),
     ("tokio_rustls", &["src/core/net/tls/"]),
     ("webpki", &["src/core/net/tls/"]),
@@ -303,12 +282,26 @@ impl File {
     }
 }
 
+/// The folders of the libraries in `src`. A folder comes before the one that contains it.
+static CRATES: LazyLock<Vec<String>> = LazyLock::new(|| {
+    let mut crates = Vec::new();
+    for parent in ["src/core", "src"] {
+        for entry in fs::read_dir(root().join(parent)).unwrap() {
+            let entry = entry.unwrap();
+            if entry.path().join("Cargo.toml").exists() {
+                crates.push(format!("{parent}/{}/", entry.file_name().display()));
+            }
+        }
+    }
+    crates
+});
+
 /// Returns the folder of a file's crate; empty for a file outside `src`.
 fn crate_of(name: &str) -> &'static str {
-    CRATES
-        .iter()
-        .find(|folder| name.starts_with(**folder))
-        .copied()
+    let folders = CRATES.iter().map(String::as_str);
+    folders
+        .chain(["src/"])
+        .find(|folder| name.starts_with(folder))
         .unwrap_or_default()
 }
 
@@ -435,8 +428,9 @@ fn quoted(text: &str, quote: char) -> usize {
 /// Removes each item with `#[cfg(test)]`, up to its closing brace or semicolon.
 fn without_tests(code: &str) -> String {
     const MARK: &str = "#[cfg(test)]";
+    let code = code.replace("#[cfg(any(test, feature = \"\"))]", MARK);
     let mut kept = String::with_capacity(code.len());
-    let mut rest = code;
+    let mut rest = code.as_str();
     while let Some(at) = rest.find(MARK) {
         kept += &rest[..at];
         rest = &rest[at + MARK.len()..];
@@ -507,22 +501,11 @@ enum Reach {
 fn reached_by_modules() -> BTreeMap<String, Reach> {
     let root = root();
     let mut reached = BTreeMap::new();
-    let mut open = [
-        "src/bench/lib.rs",
-        "src/client/lib.rs",
-        "src/cmd/mod.rs",
-        "src/core/lib.rs",
-        "src/core/backup/lib.rs",
-        "src/core/net/lib.rs",
-        "src/core/platform/lib.rs",
-        "src/core/proxy/lib.rs",
-        "src/core/raft/lib.rs",
-        "src/core/state/lib.rs",
-        "src/core/storage/lib.rs",
-        "tests/sim/verify/lib.rs",
-    ]
-    .map(|name| (name.to_owned(), Reach::Always))
-    .to_vec();
+    let libraries = CRATES.iter().map(|folder| format!("{folder}lib.rs"));
+    let mut open: Vec<_> = libraries
+        .chain(["src/cmd/mod.rs".into(), "tests/sim/verify/lib.rs".into()])
+        .map(|name| (name, Reach::Always))
+        .collect();
     while let Some((name, reach)) = open.pop() {
         let file = File::read(&root, &root.join(&name));
         let folder = match name
@@ -625,6 +608,53 @@ fn is_above(layers: &[&str], module: &str, used: &str) -> bool {
         (Some(module), Some(used)) => used > module,
         _ => module != used,
     }
+}
+
+#[test]
+fn folders_of_core_are_crates_and_deeper_ones_are_not() {
+    for file in FILES.iter().filter(|file| file.name.starts_with("src/")) {
+        let folder = crate_of(&file.name);
+        let is_in_subfolder = file.name[folder.len()..].contains('/');
+        assert!(folder != "src/core/" || !is_in_subfolder, "{}", file.name);
+        let is_root = file.name.ends_with("/lib.rs");
+        assert!(!is_root || !is_in_subfolder, "{}", file.name);
+    }
+}
+
+/// Files that import each other must be understood together. A parent may use its children, and
+/// they may use it, so those imports do not count.
+#[test]
+fn no_files_import_each_other_in_a_circle() {
+    let by_module: BTreeMap<_, _> = sources()
+        .map(|file| ((crate_of(&file.name), &file.module[..]), file))
+        .collect();
+    let mut imports = BTreeMap::<&str, BTreeSet<&str>>::new();
+    for file in sources().filter(|file| file.name.starts_with("src/")) {
+        for path in file.named() {
+            let Some(inner) = path.strip_prefix("crate::") else {
+                continue;
+            };
+            let words: Vec<String> = inner.split("::").map(str::to_owned).collect();
+            let used = (1..=words.len())
+                .rev()
+                .find_map(|len| by_module.get(&(crate_of(&file.name), &words[..len])));
+            if let Some(used) = used
+                && !used.module.starts_with(&file.module)
+                && !file.module.starts_with(&used.module)
+            {
+                imports.entry(&file.name).or_default().insert(&used.name);
+            }
+        }
+    }
+    // What remains without the files that import nothing is in a circle, or leads to one.
+    loop {
+        let importers: BTreeSet<_> = imports.keys().copied().collect();
+        imports.retain(|_, used| !used.is_disjoint(&importers));
+        if imports.len() == importers.len() {
+            break;
+        }
+    }
+    assert_none(&imports.into_keys().map(str::to_owned).collect::<Vec<_>>());
 }
 
 #[test]

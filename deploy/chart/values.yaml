@@ -70,8 +70,8 @@ backup:
 restore:
   # If no member has data, the cluster begins with the backup at this URL.
   url: ""
-  # A history of `quorate backup list`, or "newest", if the backup has several.
-  history: ""
+  # A timeline of `quorate backup list`, or "newest", if the backup has several.
+  timeline: ""
   # A Secret whose key "identity" decrypts the backup.
   identitySecret: ""
 

@@ -1,7 +1,7 @@
 //! Decodes both streams of etcd's peer protocol, with the entries in their messages.
 
 use prost::Message as _;
-use quorate_core::parts::{StreamDecoder, StreamKind, message_type::APPEND};
+use quorate_core::internals::{StreamDecoder, StreamKind, message_type::APPEND};
 use quorate_proto::{
     etcdserverpb::PutRequest,
     peer::{Entry, Message},

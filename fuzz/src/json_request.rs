@@ -3,7 +3,7 @@
 //! The first byte of the input selects the type of request. The second is the size of the pieces in
 //! which the body arrives.
 
-use quorate_core::parts::ObjectScanner;
+use quorate_core::internals::ObjectScanner;
 use quorate_proto::json::{MessageType, Style};
 use serde::de::IgnoredAny;
 

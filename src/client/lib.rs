@@ -25,12 +25,9 @@
 //! |---|---|
 //! | endpoints, TLS, users, timeouts | [`Options`] |
 //! | reading and writing | [`Client::get`], [`Client::put`], [`Client::delete`], [`Client::txn`] |
-//! | large ranges, directories, copies | [`keys`] |
+//! | large ranges | [`keys`] |
 //! | following changes | [`Client::watch`] |
 //! | leases, locks, elections | [`Client::lease`], [`Client::lock`], [`Client::campaign`] |
-//! | the health of all members | [`cluster`], [`doctor`] |
-//! | adding, removing and replacing members | [`membership`] |
-//! | keeping a copy in another cluster | [`mirror`] |
 //! | passing on the calls of other clients | [`relay`] |
 //! | any other method | [`call!`], with the messages in [`proto`] |
 //!
@@ -49,9 +46,7 @@
 
 mod address;
 mod client;
-pub mod cluster;
 mod connection;
-pub mod doctor;
 mod error;
 pub mod gotext;
 mod http_page;
@@ -60,13 +55,10 @@ mod lease;
 pub mod lease_renewal;
 mod lock;
 mod login;
-pub mod membership;
-pub mod mirror;
 mod options;
 pub mod relay;
 pub mod revision_watch;
 pub mod rpc_error;
-pub mod values;
 pub mod watcher;
 
 pub use address::address;

@@ -79,7 +79,7 @@ const TOO_MANY_OPS: &str = "etcdserver: too many operations in txn request";
 const REQUEST_TOO_LARGE: &str = "etcdserver: request is too large";
 
 /// Whether a server or a proxy has refused a request for its bytes or its number of operations.
-pub(crate) fn is_too_large(status: &Status) -> bool {
+pub fn is_too_large(status: &Status) -> bool {
     let text = status.message();
     // "grpc: trying to send" is about a response, so that request was applied.
     matches!(text, TOO_MANY_OPS | REQUEST_TOO_LARGE)

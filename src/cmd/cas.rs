@@ -2,11 +2,12 @@
 
 use std::{ffi::OsString, fs, path::PathBuf};
 
-use quorate_client::keys::{requests, tree};
+use quorate_client::keys::requests;
 use quorate_proto::etcdserverpb::{
     Compare,
     compare::{CompareTarget, TargetUnion},
 };
+use quorate_tools::keys::tree;
 
 use super::support::{context::Session, error::CliError, key, output::row};
 

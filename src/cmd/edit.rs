@@ -3,20 +3,16 @@
 use std::{env, ffi::OsString, fs, path::Path};
 
 use bytes::Bytes;
-use quorate_client::{
-    Client,
-    gotext::quote,
-    keys::{requests, tree},
-};
+use quorate_client::{Client, gotext::quote, keys::requests};
 use quorate_proto::mvccpb::KeyValue;
+use quorate_tools::keys::tree;
 
 use super::support::{
     context::Session,
     error::{CliError, Kind, note},
     key,
     keys::text_diff,
-    output,
-    output::{Decode, row},
+    output::{self, Decode, row},
     signals::Signals,
 };
 

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use quorate_client::keys::children::Children;
+use quorate_tools::keys::children::Children;
 
 use super::support::{context::Session, error::CliError, key, keys::children::child_row};
 

@@ -3,10 +3,8 @@
 use std::{ffi::OsString, num::NonZeroUsize, time::Duration};
 
 use clap::ArgAction;
-use quorate_client::{
-    gotext::{flag_int, parse_bool},
-    mirror::{Mirror, MirrorOptions},
-};
+use quorate_client::gotext::{flag_int, parse_bool};
+use quorate_tools::mirror::{Mirror, MirrorOptions};
 
 use super::support::{args::global::Global, context::Context, error::CliError, key, output};
 

@@ -1,6 +1,6 @@
 //! `mv`: renames keys.
 
-use quorate_client::keys::copy::Mode;
+use quorate_tools::keys::copy::Mode;
 
 use super::support::{context::Session, error::CliError, keys::copy::CopyArgs};
 

@@ -6,20 +6,17 @@ use std::{
 };
 
 use console::{Color, style};
-use quorate_client::{
-    cluster::{
-        overview,
-        status::StatusCollector,
-        view::{MemberStatus, MemberView, View},
-    },
-    gotext::{format_duration, parse_duration},
+use quorate_client::gotext::{format_duration, parse_duration};
+use quorate_tools::cluster::{
+    overview,
+    status::StatusCollector,
+    view::{MemberStatus, MemberView, View},
 };
 
 use super::support::{
     context::Context,
     error::{CliError, Kind, note},
-    output,
-    output::{Cell, Row, row},
+    output::{self, Cell, Row, row},
     signals::Signals,
 };
 

@@ -3,10 +3,14 @@
 use std::ffi::OsString;
 
 use console::style;
-use quorate_client::keys::children::Children;
+use quorate_tools::keys::children::Children;
 
 use super::support::{
-    context::Session, error::CliError, key, keys::children::child_row, output, output::row,
+    context::Session,
+    error::CliError,
+    key,
+    keys::children::child_row,
+    output::{self, row},
 };
 
 /// Draw the keys below a prefix as a tree, with counts

@@ -10,7 +10,7 @@ use std::{
 use serde_json::Value;
 
 /// All flags of etcd 3.7 with their defaults. Tools pass them explicitly.
-pub const DEFAULTS: [(&str, &str); 117] = [
+pub const DEFAULTS: [(&str, &str); 118] = [
     ("name", "default"),
     ("data-dir", ""),
     ("wal-dir", ""),
@@ -101,6 +101,7 @@ pub const DEFAULTS: [(&str, &str); 117] = [
     ("auth-token-ttl", "300"),
     ("audit-log", ""),
     ("max-unread-bytes", "0"),
+    ("memory-bytes", "0"),
     ("enable-pprof", "false"),
     ("metrics", "basic"),
     ("listen-metrics-urls", ""),

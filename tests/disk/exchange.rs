@@ -6,13 +6,13 @@ use std::{fs, io::Read, path::Path};
 use flate2::read::GzDecoder;
 use quorate_core::{
     config::ServerConfig,
+    internals::open_member,
     offline::{
         DataPaths,
         convert::{convert, needs_conversion},
         etcd_files::{EtcdMember, Source},
         export::export_in_place,
     },
-    parts::open_member,
 };
 use quorate_raft::{LogEntry, LogState, LogStore};
 use quorate_storage::{data_dir::etcd_files::kept_etcd_files, wal::LogSettings};

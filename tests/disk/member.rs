@@ -9,7 +9,7 @@ use std::{
 
 use quorate_core::{
     config::ServerConfig,
-    parts::{BackendFiles, Defragmentation, OpenedMember, open_member},
+    internals::{BackendFiles, Defragmentation, OpenedMember, open_member},
 };
 use quorate_raft::{HardState, LogPoint, LogState, LogStore, LogWrite, Node, NodeOptions, recover};
 use quorate_storage::{

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use quorate_core::parts::SweepProgress;
+use quorate_core::internals::SweepProgress;
 use quorate_raft::{Committed, EntryKind, LogEntry, LogKind, LogPoint};
 use quorate_state::{
     apply::{Applier, ClosedGeneration, Effect, Reads, SharedState},

@@ -3,7 +3,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_core::parts::{NewStateFile, open_member, replace_state_and_log};
+use quorate_core::internals::{NewStateFile, open_member, replace_state_and_log};
 use quorate_raft::LogStore;
 use quorate_storage::{
     data_dir::{DataDir, notes},

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use http::Extensions;
 use prost::Message;
-use quorate_core::parts::{
+use quorate_core::internals::{
     ApiError, AuthService, LeaseService, PREFIX_QUOTA_EXCEEDED, RequestCredentials, ServerHandle,
     local_range,
 };
@@ -65,20 +65,22 @@ impl Services {
             Call::Range(request) => local_range(server, credentials, request)
                 .await
                 .map(|reply| Answer::Range(reencode(&reply))),
-            Call::Put(request) => quorate_core::parts::put(server, credentials, request)
+            Call::Put(request) => quorate_core::internals::put(server, credentials, request)
                 .await
                 .map(|reply| Answer::Put(reencode(&reply))),
             Call::DeleteRange(request) => {
-                quorate_core::parts::delete_range(server, credentials, request)
+                quorate_core::internals::delete_range(server, credentials, request)
                     .await
                     .map(|reply| Answer::DeleteRange(reencode(&reply)))
             }
-            Call::Txn(request) => quorate_core::parts::local_txn(server, credentials, request)
+            Call::Txn(request) => quorate_core::internals::local_txn(server, credentials, request)
                 .await
                 .map(|reply| Answer::Txn(reencode(&reply))),
-            Call::Compact(request) => quorate_core::parts::compact(server, credentials, request)
-                .await
-                .map(Answer::Compact),
+            Call::Compact(request) => {
+                quorate_core::internals::compact(server, credentials, request)
+                    .await
+                    .map(Answer::Compact)
+            }
             Call::LeaseGrant(request) => lease
                 .grant(&credentials, request)
                 .await

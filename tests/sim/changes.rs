@@ -1,6 +1,6 @@
 //! Membership changes, as an operator requests them through the service of the client port.
 
-use quorate_core::parts::{ApiError, ClusterService, RequestCredentials, ServerHandle};
+use quorate_core::internals::{ApiError, ClusterService, RequestCredentials, ServerHandle};
 use quorate_proto::etcdserverpb::{
     Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest,
     MemberUpdateRequest, cluster_server::Cluster as _,

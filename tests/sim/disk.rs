@@ -13,7 +13,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorate_core::parts::{BackendFiles, GroupWriter, Persisted, StartWriter};
+use quorate_core::internals::{BackendFiles, GroupWriter, Persisted, StartWriter};
 use quorate_raft::{LogEntry, LogFault, LogState, LogStore, LogWrite};
 use quorate_storage::backend::{BackendError, Batch, Durable, DurableRead, Result, Sizes};
 use quorate_testing::{MemoryLog, MemoryStore};

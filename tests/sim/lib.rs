@@ -4,7 +4,7 @@
 //! seed -> plan -> cluster: members, clients, operators, faults -> history -> checkers -> findings
 //! ```
 //!
-//! Members are the same objects that a server runs on threads ([`quorate_core::parts::Assembly`]).
+//! Members are the same objects that a server runs on threads ([`quorate_core::internals::Assembly`]).
 //! Client requests go through the services of the client port. Time, network, disks and the order
 //! of steps are simulated. The same seed therefore repeats a run exactly.
 //!

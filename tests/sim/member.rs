@@ -15,10 +15,11 @@ use bytes::Bytes;
 use futures_util::future::{AbortHandle, abortable};
 use parking_lot::Mutex;
 use quorate_core::{
-    parts::{
+    config::ServerConfig,
+    internals::{
         Assembly, AuthService, Authenticator, ClusterService, Flushing, Identity, LeaseService,
-        LocalClient, LoopOptions, Metrics, OnDisk, Parts, RequestLimits, ServerHandle, Transport,
-        Turn, Wake, first_proposal_id, peers_of, publish, run_background_jobs,
+        LocalClient, LoopOptions, Metrics, OnDisk, Parts, ServerHandle, Transport, Turn, Wake,
+        first_proposal_id, peers_of, publish, run_background_jobs,
     },
     runtime::clock::Clock,
 };
@@ -201,20 +202,21 @@ pub(crate) fn position_of(url: &str) -> Option<usize> {
     number.checked_sub(1)
 }
 
-fn request_limits(options: &MemberOptions) -> RequestLimits {
-    RequestLimits {
-        request_bytes_max: 1 << 20,
-        txn_ops_max: 128,
+fn server_config(options: &MemberOptions) -> ServerConfig {
+    ServerConfig {
+        max_request_bytes: 1 << 20,
         // The simulation has no transport that counts unread bytes.
-        unread_bytes_max: usize::MAX,
-        calls_bytes_max: usize::MAX,
-        quota_bytes: options.quota_bytes,
-        lease_ttl_secs_min: 2,
-        lease_checkpoints: false,
-        request_timeout: REQUEST_TIMEOUT,
+        memory_bytes: usize::MAX,
+        max_unread_bytes: usize::MAX,
+        quota_backend_bytes: options.quota_bytes,
+        lease_checkpoint: false,
+        fixed_request_timeout: Some(REQUEST_TIMEOUT),
         election_timeout: ELECTION,
-        strict_reconfig: options.strict_reconfig,
-        learners_max: options.learners_max,
+        strict_reconfig_check: options.strict_reconfig,
+        max_learners: options.learners_max as usize,
+        warning_apply_duration: Duration::from_secs(3600),
+        compression: true,
+        ..ServerConfig::default()
     }
 }
 
@@ -321,9 +323,7 @@ impl Member {
                 member_id: self.id,
             },
             options: self.loop_options(options, unix_millis, random),
-            limits: request_limits(options),
-            slow_apply: Duration::from_secs(3600),
-            compresses: true,
+            config: server_config(options),
             state,
             applier,
             log: Arc::clone(&self.disk) as Arc<dyn LogStore>,
@@ -576,7 +576,7 @@ impl Process {
                 // Small steps, so that flushes, snapshots and crashes come between them.
                 const STEP_BYTES: usize = 4096;
                 if flusher.defragment_step(STEP_BYTES).map_err(text)? {
-                    flusher.signal.now();
+                    flusher.signal.request_flush();
                 }
                 flusher.sweep_slice(&mut self.on_disk).map_err(text)?;
                 planted::damage_history(self.bug, &self.assembly.server.state.store)
@@ -598,7 +598,7 @@ impl Process {
             Some((flushing, true)) => {
                 let more = flusher.finish(flushing, &mut self.on_disk).map_err(text)?;
                 if more {
-                    flusher.signal.now();
+                    flusher.signal.request_flush();
                 }
             }
         }

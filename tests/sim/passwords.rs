@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, future::BoxFuture};
 use quorate_core::{
-    parts::{Authenticator, Hashing, PasswordError, Passwords, RandomNumbers},
+    internals::{Authenticator, Hashing, PasswordError, Passwords, RandomNumbers},
     runtime::clock::Clock,
     security::users::AuthConfig,
 };

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use quorate_core::parts::Metrics;
+use quorate_core::internals::Metrics;
 use quorate_verify::{check, history::History};
 
 use super::{

@@ -8,7 +8,7 @@ use std::{
 use parking_lot::Mutex;
 use quorate_core::{
     config::limits,
-    parts::{LeaderFuture, LeaderLink, Transport},
+    internals::{LeaderFuture, LeaderLink, Transport},
 };
 use quorate_proto::peer as wire;
 use quorate_state::auth::Author;

@@ -92,7 +92,7 @@ spec:
             {{- end }}
             {{- if $restore.url }}
             - {{ print "--initial-restore=" $restore.url | quote }}
-            - {{ print "--initial-restore-history=" ($restore.history | default "") | quote }}
+            - {{ print "--initial-restore-timeline=" ($restore.timeline | default "") | quote }}
             {{- end }}
             {{- if $secrets.restore }}
             - --initial-restore-identity=/etc/quorate/restore/identity

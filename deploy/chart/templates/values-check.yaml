@@ -46,7 +46,7 @@ and types, because its messages cannot name a remedy. upgrade-check.yaml checks 
 {{- include "quorate.refuseIgnored" (list "while no backup runs. Set backup.url" (dict "backup.recipient" $v.backup.recipient "backup.extraArgs" $v.backup.extraArgs)) }}
 {{- end }}
 {{- if not $v.restore.url }}
-{{- include "quorate.refuseIgnored" (list "without a backup to restore. Set restore.url" (dict "restore.history" $v.restore.history "restore.identitySecret" $v.restore.identitySecret)) }}
+{{- include "quorate.refuseIgnored" (list "without a backup to restore. Set restore.url" (dict "restore.timeline" $v.restore.timeline "restore.identitySecret" $v.restore.identitySecret)) }}
 {{- end }}
 {{- if not (or $v.backup.url $v.restore.url) }}
 {{- include "quorate.refuseIgnored" (list "without a backup or a restore. Set backup.url or restore.url" (dict "backupStore.envSecret" $v.backupStore.envSecret "backupStore.volume" $v.backupStore.volume)) }}

@@ -6,10 +6,10 @@ use quorate_backup::{Backup, SecretKeys, Stretch, StretchKind, format_time};
 use crate::cmd::support::{
     backup::open_store,
     error::{CliError, Kind, note},
-    output::{Cell, Output, Row, row},
+    output::{Cell, Layout, Output, Row, row},
 };
 
-/// List the moments that can be restored, and the gaps between them
+/// List the restore points, and the gaps between them
 ///
 /// A row in the state "complete" has each revision and each time between its ends. A row "no-times"
 /// has only the revisions, because no backup process was running. The list is made from the names
@@ -31,15 +31,25 @@ impl Args {
             &|_, _| {},
         )
         .await?;
-        let rows: Vec<_> = backup.catalog().stretches().iter().map(describe).collect();
+        let mut rows: Vec<_> = backup.catalog().stretches().iter().map(describe).collect();
         if rows.is_empty() {
             return Err(CliError::new(
                 Kind::General,
                 format!(
-                    "{} has no complete snapshot, so no moment can be restored",
+                    "{} has no complete snapshot, so it has no restore point",
                     self.url
                 ),
             ));
+        }
+        if matches!(
+            output.layout(),
+            Layout::Json | Layout::Ndjson | Layout::Yaml
+        ) {
+            // Scripts may know the timeline by its former name.
+            for row in &mut rows {
+                let timeline = row.iter().find(|(name, _)| *name == "timeline");
+                row.extend(timeline.map(|(_, id)| ("history", id.clone())));
+            }
         }
         output.rows(&rows)
     }
@@ -61,7 +71,7 @@ fn describe(stretch: &Stretch) -> Row<'static> {
         "snapshots" => stretch.snapshots,
         "segments" => stretch.segments,
         "size" => Cell::Size(stretch.bytes as i64),
-        "history" => id(stretch.history),
+        "timeline" => id(stretch.timeline),
         "cluster" => id(stretch.cluster),
         "encrypted" => (stretch.kind != StretchKind::Gap).then_some(stretch.is_encrypted),
     ]

@@ -10,7 +10,7 @@ mod verify;
 
 use super::support::{context::Context, error::CliError};
 
-/// Back up each change to an object store, and restore any moment
+/// Back up each change to an object store, and restore any point in time
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Verb {
     Run(run::Args),

@@ -2,9 +2,9 @@
 
 use std::io::{self, IsTerminal};
 
-use quorate_backup::{Catalog, Error, History, Store, StretchKind, format_time, now};
+use quorate_backup::{Catalog, Error, Store, StretchKind, Timeline, format_time, now};
 
-use super::source::parse_history_id;
+use super::source::parse_timeline_id;
 use crate::cmd::support::{
     backup::open_store,
     error::{CliError, Kind, note},
@@ -12,14 +12,14 @@ use crate::cmd::support::{
     terminal::confirm,
 };
 
-/// A history may still be written if its last moment is younger. `backup run` saves one at least
+/// A timeline may still be written if its last restore point is younger. `backup run` saves one at least
 /// every 30 s.
 const RUNNING_MILLIS: i64 = 60_000;
 
-/// Delete all objects of one history
+/// Delete all objects of one timeline
 ///
-/// A new history begins when a cluster is restored or replaced. `backup run` never deletes the last
-/// moment of the old one, because it may be the only copy of the data. Remove it when you are sure
+/// A new timeline begins when a cluster is restored or replaced. `backup run` never deletes the last
+/// restore point of the old one, because it may be the only copy of the data. Remove it when you are sure
 /// that you do not need it.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -27,11 +27,11 @@ pub(crate) struct Args {
     #[arg(value_name = "URL")]
     url: String,
 
-    /// The history of `backup list` to delete
-    #[arg(long, value_name = "ID", value_parser = parse_history_id)]
-    history: u64,
+    /// The timeline of `backup list` to delete
+    #[arg(long, alias = "history", value_name = "ID", value_parser = parse_timeline_id)]
+    timeline: u64,
 
-    /// Keep the history, and release only its dead ends, of which `backup restore` warns
+    /// Keep the timeline, and release only its dead ends, of which `backup restore` warns
     #[arg(long)]
     dead_ends: bool,
 
@@ -45,23 +45,23 @@ impl Args {
         output.check_rows()?;
         let store = open_store(&self.url, false)?;
         let catalog = Catalog::read(&store).await?;
-        let histories = catalog.histories();
-        let history = histories
+        let timelines = catalog.timelines();
+        let timeline = timelines
             .iter()
-            .find(|history| history.id == self.history)
-            .ok_or(Error::NoHistory(self.history))?;
+            .find(|timeline| timeline.id == self.timeline)
+            .ok_or(Error::NoTimeline(self.timeline))?;
         let count = if self.dead_ends {
-            self.remove_dead_ends(&store, &catalog, history).await?
+            self.remove_dead_ends(&store, &catalog, timeline).await?
         } else {
-            check_is_spare(&catalog, &histories, history)?;
-            note(format_args!("history {history}"));
+            check_is_spare(&catalog, &timelines, timeline)?;
+            note(format_args!("timeline {timeline}"));
             self.ask()?;
-            store.remove_history(&catalog, history.id).await?
+            store.remove_timeline(&catalog, timeline.id).await?
         };
-        let id = format!("{:x}", history.id);
+        let id = format!("{:x}", timeline.id);
         output.result(
-            &format!("Deleted {count} objects of history {id}"),
-            row!["history" => id.clone(), "objects" => count],
+            &format!("Deleted {count} objects of timeline {id}"),
+            row!["timeline" => id.clone(), "objects" => count],
         )
     }
 
@@ -69,14 +69,14 @@ impl Args {
         &self,
         store: &Store,
         catalog: &Catalog,
-        history: &History,
+        timeline: &Timeline,
     ) -> Result<usize, CliError> {
-        let mut ends = catalog.dead_ends(history);
-        ends.retain(|end| catalog.can_release(history, end));
+        let mut ends = catalog.dead_ends(timeline);
+        ends.retain(|end| catalog.can_release(timeline, end));
         if ends.is_empty() {
             let error = CliError::new(
                 Kind::Unmet,
-                "this history has no dead end, or other moments still need its snapshots",
+                "this timeline has no dead end, or other restore points still need its snapshots",
             );
             return Err(error.hint(
                 "Run the command again when the dead end is older than --keep and \
@@ -105,29 +105,29 @@ impl Args {
     }
 }
 
-/// Refuses the only history that can be restored, and the one that is being written.
+/// Refuses the only timeline that can be restored, and the one that is being written.
 fn check_is_spare(
     catalog: &Catalog,
-    histories: &[History],
-    history: &History,
+    timelines: &[Timeline],
+    timeline: &Timeline,
 ) -> Result<(), CliError> {
     let stretches = catalog.stretches();
     if !stretches
         .iter()
-        .any(|stretch| stretch.kind == StretchKind::Complete && stretch.history != history.id)
+        .any(|stretch| stretch.kind == StretchKind::Complete && stretch.timeline != timeline.id)
     {
         let error = CliError::new(
             Kind::Unmet,
-            "no other history can be restored, so nothing was deleted",
+            "no other timeline can be restored, so nothing was deleted",
         );
         return Err(error
             .hint("Wait until `quorate backup run` has saved a snapshot of the present cluster."));
     }
-    let is_recent = |other: &&History| (now() - other.times[1]).abs() < RUNNING_MILLIS;
-    if histories.iter().rfind(is_recent) == Some(history) {
+    let is_recent = |other: &&Timeline| (now() - other.times[1]).abs() < RUNNING_MILLIS;
+    if timelines.iter().rfind(is_recent) == Some(timeline) {
         let error = CliError::new(
             Kind::Unmet,
-            "`quorate backup run` may still write this history, so nothing was deleted",
+            "`quorate backup run` may still write this timeline, so nothing was deleted",
         );
         return Err(error.hint("Stop that process, and run this command again after a minute."));
     }

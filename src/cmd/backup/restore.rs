@@ -8,7 +8,7 @@ use std::{
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use quorate_backup::{
-    Backup, Millis, Moment, Rebuilt, format_time,
+    Backup, Millis, Rebuilt, RestorePoint, format_time,
     undo::{Namespace, Selection, Undo, parse_name, parse_root},
 };
 use quorate_core::offline::etcd_files::Source as RestoreSource;
@@ -37,11 +37,11 @@ const OF_DIRECTORY: [&str; 9] = [
     "keep_revision",
 ];
 
-/// Restore a moment as a data directory or a snapshot, or bring back a prefix or a Kubernetes
+/// Make a data directory or a snapshot from a restore point, or bring back a prefix or a Kubernetes
 /// namespace
 ///
-/// Without --at and --rev it takes the newest moment. If several histories could be meant, it lists
-/// them and asks for --history.
+/// Without --at and --rev it takes the newest restore point. If several timelines could be meant, it lists
+/// them and asks for --timeline.
 ///
 /// For a cluster of several members, make one snapshot with --snapshot-file, and restore that for
 /// each member. A data directory gets a revision above all that clients have seen, so that their
@@ -96,7 +96,7 @@ pub(crate) struct Args {
     )]
     kubernetes_prefix: String,
 
-    /// Also delete the keys of the prefix or namespace that did not exist at that moment
+    /// Also delete the keys of the prefix or namespace that did not exist at that restore point
     #[arg(long, requires = "selection")]
     delete_added: bool,
 
@@ -125,12 +125,12 @@ impl Args {
                 check_new_file(path)?;
                 output.check_rows()?;
             }
-            None => self.target.check_for_moment()?,
+            None => self.target.check_for_point()?,
         }
-        let moment = self.named_moment().unwrap_or(Moment::Newest);
+        let point = self.named_point().unwrap_or(RestorePoint::Newest);
         let rebuilt = self
             .source
-            .read(async |backup| Ok(backup.rebuild(moment).await?))
+            .read(async |backup| Ok(backup.rebuild(point).await?))
             .await?;
         report(&rebuilt);
         match &self.snapshot_file {
@@ -153,16 +153,16 @@ impl Args {
             Selection::Prefix(_) => None,
         };
         let rebuild = async |mut backup: Backup<'_>| {
-            let moment = match (self.named_moment(), &selection) {
-                (Some(moment), _) => moment,
+            let point = match (self.named_point(), &selection) {
+                (Some(point), _) => point,
                 (None, Selection::Namespace(namespace)) => {
                     namespace
-                        .moment_before_deletion(&mut backup, present_namespace.as_ref())
+                        .point_before_deletion(&mut backup, present_namespace.as_ref())
                         .await?
                 }
-                (None, Selection::Prefix(_)) => Moment::Newest,
+                (None, Selection::Prefix(_)) => RestorePoint::Newest,
             };
-            Ok(backup.rebuild(moment).await?)
+            Ok(backup.rebuild(point).await?)
         };
         let rebuilt = self.source.read(rebuild).await?;
         report(&rebuilt);
@@ -179,8 +179,10 @@ impl Args {
         dialogue.run(session, &undo, rebuilt).await
     }
 
-    fn named_moment(&self) -> Option<Moment> {
-        self.at.map(Moment::Time).or(self.rev.map(Moment::Revision))
+    fn named_point(&self) -> Option<RestorePoint> {
+        self.at
+            .map(RestorePoint::Time)
+            .or(self.rev.map(RestorePoint::Revision))
     }
 
     /// The keys to write back into the cluster, if that is the target.
@@ -200,11 +202,11 @@ fn report(rebuilt: &Rebuilt) {
     let Rebuilt {
         revision,
         time,
-        history,
+        timeline,
         ..
     } = rebuilt;
     note(format_args!(
-        "read revision {revision} as of {}, from history {history:x}",
+        "read revision {revision} as of {}, from timeline {timeline:x}",
         format_time(*time)
     ));
 }

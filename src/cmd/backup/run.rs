@@ -37,7 +37,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "KEY")]
     recipient: Vec<String>,
 
-    /// Keep the moments of this period, such as 36h or 7d, and the last moment of each history;
+    /// Keep the restore points of this period, such as 36h or 7d, and the last restore point of each timeline;
     /// delete the rest
     #[arg(long, value_name = "DURATION", default_value = "3d", value_parser = parse_period)]
     keep: Duration,

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use quorate_backup::{Backup, HistoryChoice, SecretKeys};
+use quorate_backup::{Backup, SecretKeys, TimelineChoice};
 
 use crate::cmd::support::{
     backup::{open_store, progress_bar},
@@ -20,9 +20,9 @@ pub(crate) struct Source {
     #[arg(long, value_name = "FILE")]
     pub identity: Vec<PathBuf>,
 
-    /// Read only this history of `backup list`, or "newest" for the one with the latest time
-    #[arg(long, value_name = "ID", value_parser = parse_history)]
-    pub history: Option<HistoryChoice>,
+    /// Read only this timeline of `backup list`, or "newest" for the one with the latest time
+    #[arg(long, alias = "history", value_name = "ID", value_parser = parse_timeline)]
+    pub timeline: Option<TimelineChoice>,
 }
 
 impl Source {
@@ -40,7 +40,7 @@ impl Source {
             bar.set_position(bytes);
         };
         let mut backup = Backup::open(store, keys, &warn, &progress).await?;
-        if let Some(choice) = self.history {
+        if let Some(choice) = self.timeline {
             backup.choose(choice)?;
         }
         let done = work(backup).await;
@@ -49,16 +49,16 @@ impl Source {
     }
 }
 
-pub(crate) fn parse_history(text: &str) -> Result<HistoryChoice, String> {
+pub(crate) fn parse_timeline(text: &str) -> Result<TimelineChoice, String> {
     if text == "newest" {
-        Ok(HistoryChoice::Newest)
+        Ok(TimelineChoice::Newest)
     } else {
-        parse_history_id(text).map(HistoryChoice::Id)
+        parse_timeline_id(text).map(TimelineChoice::Id)
     }
 }
 
-pub(super) fn parse_history_id(text: &str) -> Result<u64, String> {
+pub(super) fn parse_timeline_id(text: &str) -> Result<u64, String> {
     u64::from_str_radix(text, 16).map_err(|_| {
-        "expected the hexadecimal id of a history, as `quorate backup list` shows it".into()
+        "expected the hexadecimal id of a timeline, as `quorate backup list` shows it".into()
     })
 }

@@ -104,13 +104,13 @@ async fn write(client: &Client, plan: &Plan, count: &str) -> Result<(), CliError
 fn explain(remarks: &Remarks) {
     if remarks.expired > 0 {
         note(format_args!(
-            "not restored, because the TTL of that moment has ended: {}",
+            "not restored, because the TTL of that restore point has ended: {}",
             progress::keys(remarks.expired)
         ));
     }
     if remarks.added > 0 {
         note(format_args!(
-            "added since that moment, and kept without --delete-added: {}",
+            "added since that restore point, and kept without --delete-added: {}",
             progress::keys(remarks.added)
         ));
     }
@@ -123,7 +123,7 @@ fn explain(remarks: &Remarks) {
     }
     for claim in &remarks.claims {
         note(format_args!(
-            "Warning: {claim} was created after that moment, and stays, because its deletion \
+            "Warning: {claim} was created after that restore point, and stays, because its deletion \
              could delete its volume"
         ));
     }

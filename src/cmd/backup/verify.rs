@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_backup::{CLOCK_SKEW_MILLIS_MAX, Error, History, Verified, format_time, now};
+use quorate_backup::{CLOCK_SKEW_MILLIS_MAX, Error, Timeline, Verified, format_time, now};
 use quorate_client::gotext::{format_duration, human_bytes};
 
 use super::source::Source;
@@ -15,15 +15,15 @@ use crate::cmd::support::{
 /// Read a whole backup, compare it with the hashes of the cluster, and print its age
 ///
 /// It exits with 1 if an object is damaged, a segment is missing between two others, no snapshot is
-/// left, a hash differs, or the newest moment is older than --max-age. Only --max-age can notice
+/// left, a hash differs, or the newest restore point is older than --max-age. Only --max-age can notice
 /// that the newest segments are lost.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
     source: Source,
 
-    /// Fail if the newest moment is older than this, such as 5m or 1d; an idle cluster gets a new
-    /// moment every 30s
+    /// Fail if the newest restore point is older than this, such as 5m or 1d; an idle cluster gets a new
+    /// restore point every 30s
     #[arg(long, value_name = "DURATION", value_parser = parse_period)]
     max_age: Option<Duration>,
 }
@@ -45,7 +45,7 @@ impl Args {
             );
             return Err(error.hint(
                 "Put the objects back. A restart of `quorate backup run` saves a new snapshot, \
-                 for the moments from then on.",
+                 for the restore points from then on.",
             ));
         }
         match self.max_age {
@@ -65,12 +65,12 @@ fn print(output: &Output, verified: &Verified, age_millis: i64) -> Result<(), Cl
         ended,
         problems,
     } = verified;
-    for history in ended {
+    for timeline in ended {
         note(format_args!(
-            "Warning: the backup also has the ended history {history}"
+            "Warning: the backup also has the ended timeline {timeline}"
         ));
     }
-    let History {
+    let Timeline {
         id,
         revisions: [_, revision],
         times: [_, time],
@@ -82,7 +82,7 @@ fn print(output: &Output, verified: &Verified, age_millis: i64) -> Result<(), Cl
         _ => format!("{hashes} of the cluster's hashes agree, up to revision {hashed_revision}"),
     };
     let text = format!(
-        "Read {objects} objects of {}; {compared}\nThe newest moment is revision {revision} of \
+        "Read {objects} objects of {}; {compared}\nThe newest restore point is revision {revision} of \
          {}, {} ago",
         human_bytes(*bytes),
         format_time(time),
@@ -93,7 +93,7 @@ fn print(output: &Output, verified: &Verified, age_millis: i64) -> Result<(), Cl
         "size" => Cell::Size(*bytes as i64),
         "hashes" => *hashes,
         "hashed_revision" => *hashed_revision,
-        "history" => format!("{id:x}"),
+        "timeline" => format!("{id:x}"),
         "newest_revision" => revision,
         "newest_time" => format_time(time),
         "age_seconds" => age.as_secs(),
@@ -102,13 +102,13 @@ fn print(output: &Output, verified: &Verified, age_millis: i64) -> Result<(), Cl
     output.result(&text, row)
 }
 
-/// Fails if the backup's newest moment is older than `max_age`, or more than
+/// Fails if the backup's newest restore point is older than `max_age`, or more than
 /// `CLOCK_SKEW_MILLIS_MAX` in the future.
 fn check_age(age_millis: i64, max_age: Duration) -> Result<(), CliError> {
     if age_millis < -CLOCK_SKEW_MILLIS_MAX {
         let error = CliError::new(
             Kind::General,
-            "the newest moment is in the future, so its age is unknown",
+            "the newest restore point is in the future, so its age is unknown",
         );
         return Err(error
             .hint("Check the clocks of this machine and of the one with `quorate backup run`."));
@@ -116,7 +116,7 @@ fn check_age(age_millis: i64, max_age: Duration) -> Result<(), CliError> {
     if age_millis > max_age.as_millis() as i64 {
         let age = format_duration(whole_seconds(age_millis));
         let text = format!(
-            "the newest moment is {age} old, and --max-age allows {}",
+            "the newest restore point is {age} old, and --max-age allows {}",
             format_duration(max_age)
         );
         return Err(CliError::new(Kind::General, text)
@@ -130,11 +130,11 @@ fn whole_seconds(millis: i64) -> Duration {
     Duration::from_secs(millis.max(0) as u64 / 1000)
 }
 
-/// An ended history may have another key than the present one.
+/// An ended timeline may have another key than the present one.
 fn with_hint(error: Error) -> CliError {
     match error {
         Error::WrongKey(_) | Error::NotEncrypted(_) => CliError::from(error).hint(
-            "--identity may be repeated. With --history, only one history of `backup list` is \
+            "--identity may be repeated. With --timeline, only one timeline of `backup list` is \
              read.",
         ),
         other => other.into(),

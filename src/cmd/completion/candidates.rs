@@ -3,17 +3,17 @@
 use std::{ffi::OsString, time::Duration};
 
 use clap::{Arg, Command};
-use quorate_client::{Client, call, gotext::Hex16, keys::children::Children};
+use quorate_client::{Client, call, gotext::Hex16};
 use quorate_proto::etcdserverpb::{
     AuthRoleListRequest, AuthUserListRequest, LeaseLeasesRequest, MemberListRequest,
 };
+use quorate_tools::keys::children::Children;
 
 use crate::cmd::{
     help,
     support::{
         args::{
-            command_line,
-            command_line::Line,
+            command_line::{self, Line},
             operands::{Operand, operand},
         },
         error::CliError,

@@ -1,11 +1,11 @@
 //! `doctor`: examines a cluster of quorate or etcd, and reports findings with remedies.
 //!
-//! The measurements and checks are in [`quorate_client::doctor`].
+//! The measurements and checks are in [`quorate_tools::doctor`].
 
 mod report;
 
-use quorate_client::doctor::{Finding, Hashing, Severity, examine, examine_ports};
 use quorate_core::config::limits::ETCD_HASH_BYTES_MAX;
+use quorate_tools::doctor::{Finding, Hashing, Severity, examine, examine_ports};
 pub(super) use report::print;
 
 use super::support::{

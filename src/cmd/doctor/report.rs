@@ -1,7 +1,7 @@
 //! Prints findings: as a report with the worst ones last, or as rows.
 
 use console::{Color, Term, style};
-use quorate_client::doctor::{Finding, Severity};
+use quorate_tools::doctor::{Finding, Severity};
 
 use crate::cmd::support::{
     error::CliError,

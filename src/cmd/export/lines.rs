@@ -1,7 +1,8 @@
 //! The lines of an export. `import/input.rs` reads them.
 
-use quorate_client::{gotext::Hex16, keys::tree::Tree};
+use quorate_client::gotext::Hex16;
 use quorate_proto::mvccpb::KeyValue;
+use quorate_tools::keys::tree::Tree;
 use serde_json::{Value, json};
 
 use crate::cmd::support::output::lossless;

@@ -21,17 +21,21 @@ use bytes::Bytes;
 use lines::{directory_lines, lines};
 use quorate_client::{
     Client,
-    keys::{requests::with_prefix, scan, scan::Scan, tree::Tree},
+    keys::{
+        requests::with_prefix,
+        scan::{self, Scan},
+    },
     rpc_error::REQUIRED_COMPACTED,
 };
 use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
+use quorate_tools::keys::tree::Tree;
 use resume::{Checkpoint, open_partial};
 
 use super::support::{
     context::Session,
     error::{CliError, Kind},
     key,
-    keys::{progress, progress::RateLimit},
+    keys::progress::{self, RateLimit},
     output::{Decode, Layout, row},
 };
 

@@ -3,11 +3,9 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use quorate_client::{
-    gotext::parse_int,
-    keys::{requests::BATCH_BYTES_MAX, tree},
-};
+use quorate_client::{gotext::parse_int, keys::requests::BATCH_BYTES_MAX};
 use quorate_proto::etcdserverpb::PutRequest;
+use quorate_tools::keys::tree;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 

@@ -14,23 +14,21 @@ use input::{Input, Line};
 use quorate_client::{
     Client,
     gotext::quote,
-    keys::{
-        parts::Parts,
-        requests,
-        requests::{BATCH_BYTES_MAX, BATCH_KEYS_MAX},
-        tree,
-        tree::{ExpiringDirectories, Tree},
-    },
+    keys::requests::{self, BATCH_BYTES_MAX, BATCH_KEYS_MAX},
 };
 use quorate_proto::{
     etcdserverpb::{ResponseOp, request_op::Request, response_op::Response},
     storage::tree_entry::Action,
 };
+use quorate_tools::keys::{
+    parts::Parts,
+    tree::{self, ExpiringDirectories, Tree},
+};
 
 use super::support::{
     context::Session,
     error::{CliError, Kind, note},
-    keys::{progress, progress::RateLimit},
+    keys::progress::{self, RateLimit},
     output::row,
 };
 

@@ -2,16 +2,15 @@
 
 use std::{ffi::OsString, time::Duration};
 
-use quorate_client::{
-    call,
+use quorate_client::{call, gotext::parse_duration};
+use quorate_proto::etcdserverpb::MemberAddRequest;
+use quorate_tools::{
     cluster::view::View,
-    gotext::parse_duration,
     membership::{
         Goal, NewMember,
         describe::{self, PlanStep},
     },
 };
-use quorate_proto::etcdserverpb::MemberAddRequest;
 
 use super::{guided, peer_urls::peer_urls};
 use crate::cmd::support::{

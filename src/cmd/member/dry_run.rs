@@ -1,6 +1,6 @@
 //! The steps that a dry run of a member change prints.
 
-use quorate_client::{cluster::view::VoteCount, membership::describe::PlanStep};
+use quorate_tools::{cluster::view::VoteCount, membership::describe::PlanStep};
 use serde_json::json;
 
 use crate::cmd::support::{

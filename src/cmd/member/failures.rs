@@ -1,7 +1,7 @@
 //! Explains refusals with a remedy.
 
-use quorate_client::{
-    Error as RpcError,
+use quorate_client::Error as RpcError;
+use quorate_tools::{
     cluster::view::View,
     membership::{
         Goal, Obstacle, describe,

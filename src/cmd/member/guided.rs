@@ -10,13 +10,13 @@
 
 use std::{mem::discriminant, time::Duration};
 
-use quorate_client::{
-    Error as RpcError,
+use quorate_client::{Error as RpcError, gotext::format_duration};
+use quorate_proto::etcdserverpb::{Member, MemberAddResponse, MemberListResponse};
+use quorate_tools::{
     cluster::{
         status::{ClusterStatus, StatusCollector},
         view::View,
     },
-    gotext::format_duration,
     membership::{
         Changed, Goal, Obstacle, Step,
         describe::{self, PlanStep},
@@ -25,7 +25,6 @@ use quorate_client::{
         plan, view_after,
     },
 };
-use quorate_proto::etcdserverpb::{Member, MemberAddResponse, MemberListResponse};
 use tokio::time::{Instant, sleep};
 
 use super::{dry_run::print_plan, failures};

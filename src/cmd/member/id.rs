@@ -2,7 +2,8 @@
 
 use std::ffi::OsString;
 
-use quorate_client::{cluster::view::View, gotext::parse_uint};
+use quorate_client::gotext::parse_uint;
+use quorate_tools::cluster::view::View;
 
 use crate::cmd::support::{
     error::{CliError, Kind},

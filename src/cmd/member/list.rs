@@ -1,13 +1,11 @@
 //! `member list`.
 
-use quorate_client::{
-    call,
-    cluster::{
-        status::StatusCollector,
-        view::{MemberView, View},
-    },
-};
+use quorate_client::call;
 use quorate_proto::etcdserverpb::MemberListRequest;
+use quorate_tools::cluster::{
+    status::StatusCollector,
+    view::{MemberView, View},
+};
 
 use crate::cmd::{
     get::serializable,

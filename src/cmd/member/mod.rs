@@ -2,7 +2,7 @@
 //!
 //! etcdctl's plain commands send one request each. The guided changes are `add --wait`, `replace`,
 //! and `remove` when the binary is called as `quorate`. They need several steps, which
-//! [`quorate_client::membership`] plans and executes. [`guided`] reports them, and [`failures`]
+//! [`quorate_tools::membership`] plans and executes. [`guided`] reports them, and [`failures`]
 //! explains refusals. They work on clusters of etcd too.
 
 mod add;
@@ -20,7 +20,7 @@ mod update;
 
 pub(crate) use guided::print_step;
 use id::unknown_id;
-use quorate_client::{cluster::view::View, membership::describe::PlanStep};
+use quorate_tools::{cluster::view::View, membership::describe::PlanStep};
 
 use super::support::{
     context::Context,

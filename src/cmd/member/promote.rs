@@ -2,12 +2,12 @@
 
 use std::ffi::OsString;
 
-use quorate_client::{
-    call,
+use quorate_client::call;
+use quorate_proto::etcdserverpb::MemberPromoteRequest;
+use quorate_tools::{
     cluster::view::View,
     membership::describe::{self, PlanStep},
 };
-use quorate_proto::etcdserverpb::MemberPromoteRequest;
 
 use super::{guided, id::member_id};
 use crate::cmd::support::{

@@ -7,13 +7,12 @@
 
 use std::{ffi::OsString, time::Duration};
 
-use quorate_client::{
-    call,
+use quorate_client::{call, gotext::parse_duration};
+use quorate_proto::etcdserverpb::MemberRemoveRequest;
+use quorate_tools::{
     cluster::{status::ClusterStatus, view::Found},
-    gotext::parse_duration,
     membership::Goal,
 };
-use quorate_proto::etcdserverpb::MemberRemoveRequest;
 
 use super::{guided, id::member_id};
 use crate::cmd::support::{

@@ -2,14 +2,12 @@
 
 use std::time::Duration;
 
-use quorate_client::{
-    Client, call,
-    cluster::{
-        status::StatusCollector,
-        view::{Found, View},
-    },
-};
+use quorate_client::{Client, call};
 use quorate_proto::{etcdserverpb::AlarmType, storage::RepairRequest};
+use quorate_tools::cluster::{
+    status::StatusCollector,
+    view::{Found, View},
+};
 use tokio::time::{sleep, timeout};
 
 use super::{guided, id::ambiguous_name};

@@ -2,9 +2,9 @@
 
 use std::{ffi::OsString, time::Duration};
 
-use quorate_client::{
+use quorate_client::gotext::parse_duration;
+use quorate_tools::{
     cluster::view::{Found, View},
-    gotext::parse_duration,
     membership::{Goal, NewMember, resume_replacement},
 };
 
@@ -116,7 +116,7 @@ fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goa
 
 #[cfg(test)]
 mod tests {
-    use quorate_client::cluster::view::{Answer, MemberView};
+    use quorate_tools::cluster::view::{Answer, MemberView};
 
     use super::*;
 

@@ -2,8 +2,9 @@
 
 use std::ffi::OsString;
 
-use quorate_client::{call, cluster::view::View, membership::describe::PlanStep};
+use quorate_client::call;
 use quorate_proto::etcdserverpb::MemberUpdateRequest;
+use quorate_tools::{cluster::view::View, membership::describe::PlanStep};
 
 use super::{guided, id::member_id, peer_urls::peer_urls};
 use crate::cmd::support::{

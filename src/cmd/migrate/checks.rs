@@ -1,13 +1,12 @@
 //! The checks before a member of etcd is replaced: some of `doctor`, and some of their own.
 
 use http::{Response, StatusCode};
-use quorate_client::{
-    Client,
+use quorate_client::{Client, fetch_page};
+use quorate_core::config::etcd_releases::{EtcdMode, check_etcd_release};
+use quorate_tools::{
     cluster::view::{MemberStatus, MemberView, View},
     doctor::{self, Finding, Hashing, Severity, Verdict},
-    fetch_page,
 };
-use quorate_core::config::etcd_releases::{EtcdMode, check_etcd_release};
 use serde_json::Value;
 
 use crate::cmd::support::error::{CliError, Kind};

@@ -2,16 +2,13 @@
 
 use std::time::Duration;
 
-use quorate_client::{
-    call,
-    cluster::{
-        overview,
-        status::StatusCollector,
-        view::{Answer, MemberStatus, MemberView, View},
-    },
-    gotext::parse_duration,
-};
+use quorate_client::{call, gotext::parse_duration};
 use quorate_proto::{metadata::NOT_ALL_QUORATE, storage::EndEtcdModeRequest};
+use quorate_tools::cluster::{
+    overview,
+    status::StatusCollector,
+    view::{Answer, MemberStatus, MemberView, View},
+};
 use tokio::time::{Instant, sleep};
 
 use crate::cmd::support::{

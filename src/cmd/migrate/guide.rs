@@ -1,6 +1,6 @@
 //! `migrate check` and `migrate status`: guide the replacement of etcd, one member at a time.
 
-use quorate_client::{
+use quorate_tools::{
     cluster::{
         overview,
         view::{MemberStatus, View},

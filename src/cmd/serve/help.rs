@@ -141,7 +141,7 @@ mod tests {
                 .get_arguments()
                 .filter(|arg| arg.get_id() != "help")
                 .count(),
-            130
+            flags::shown().count()
         );
     }
 }

@@ -1,14 +1,14 @@
-//! `--initial-restore`: reads the newest moment of a backup, for a member that founds a cluster.
+//! `--initial-restore`: reads the newest restore point of a backup, for a member that founds a cluster.
 
 use std::sync::Arc;
 
 use anyhow::anyhow;
-use quorate_backup::{Moment, Store};
+use quorate_backup::{RestorePoint, Store};
 use quorate_core::startup::FetchSnapshot;
 
 use super::{flags, settings::Settings};
 use crate::cmd::{
-    backup::source::{Source, parse_history},
+    backup::source::{Source, parse_timeline},
     support::runtime::runtime,
 };
 
@@ -23,19 +23,20 @@ pub(super) fn fetcher(settings: &Settings) -> anyhow::Result<Option<FetchSnapsho
         return Ok(None);
     }
     Store::check_place(&url).map_err(|error| anyhow!("--initial-restore: {error}"))?;
-    let history = match settings.get(flags::INITIAL_RESTORE_HISTORY).as_str() {
+    let timeline = match settings.get(flags::INITIAL_RESTORE_TIMELINE).as_str() {
         "" => None,
         text => {
-            Some(parse_history(text).map_err(|why| anyhow!("--initial-restore-history: {why}"))?)
+            Some(parse_timeline(text).map_err(|why| anyhow!("--initial-restore-timeline: {why}"))?)
         }
     };
     let source = Source {
         url,
         identity: Vec::from_iter(settings.get(flags::INITIAL_RESTORE_IDENTITY)),
-        history,
+        timeline,
     };
     Ok(Some(Arc::new(move || {
-        let reading = source.read(async |backup| Ok(backup.rebuild(Moment::Newest).await?.file));
+        let reading =
+            source.read(async |backup| Ok(backup.rebuild(RestorePoint::Newest).await?.file));
         let runtime = runtime().map_err(|error| error.to_string())?;
         let file = runtime.block_on(reading);
         file.map_err(|error| with_flags_of_serve(&error.to_string()))
@@ -44,7 +45,7 @@ pub(super) fn fetcher(settings: &Settings) -> anyhow::Result<Option<FetchSnapsho
 
 /// Renames the flags of `backup restore` in the text of an error.
 fn with_flags_of_serve(text: &str) -> String {
-    text.replace(" --history", " --initial-restore-history")
+    text.replace(" --timeline", " --initial-restore-timeline")
         .replace(" --identity", " --initial-restore-identity")
 }
 
@@ -54,8 +55,8 @@ mod tests {
 
     #[test]
     fn remedies_name_the_flags_of_serve() {
-        let error = quorate_backup::Error::SeveralHistories(Vec::new());
+        let error = quorate_backup::Error::SeveralTimelines(Vec::new());
         let text = with_flags_of_serve(&error.to_string());
-        assert!(text.contains("with --initial-restore-history"), "{text}");
+        assert!(text.contains("with --initial-restore-timeline"), "{text}");
     }
 }

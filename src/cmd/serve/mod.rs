@@ -39,13 +39,10 @@ use std::{
 pub(super) use config::initial_cluster;
 pub(crate) use help::command;
 use quorate_core::{config::limits, startup};
+use quorate_logging::{EXIT, FATAL, LogConfig, LogFormat, LogOutput};
 use settings::{Action, Settings};
 
-use super::support::{
-    logging::{EXIT, FATAL, LogConfig, LogFormat, LogOutput},
-    notify::notify_ready,
-    open_files,
-};
+use super::support::{notify::notify_ready, open_files};
 
 /// The name under which the server was started.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -103,7 +100,7 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
         let colour = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
         log.format = LogFormat::Terminal { colour };
     }
-    let set_log_level = Arc::new(super::support::logging::install(&log)?);
+    let set_log_level = Arc::new(quorate_logging::install(&log)?);
     let (_, mut warnings) = configured?;
 
     let server = config::server_config(&settings, &mut warnings);

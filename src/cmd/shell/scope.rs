@@ -8,7 +8,8 @@ use std::{
 
 use bytes::Bytes;
 use clap::Command;
-use quorate_client::{gotext::unquote, keys::children::directory};
+use quorate_client::gotext::unquote;
+use quorate_tools::keys::children::directory;
 
 use super::{
     error::invalid,
@@ -18,8 +19,7 @@ use crate::cmd::{
     catalog::parser_definitions,
     support::{
         args::{
-            command_line,
-            command_line::Line,
+            command_line::{self, Line},
             operands::{Operand, operand},
         },
         error::CliError,

@@ -99,7 +99,7 @@ pub(crate) struct RestoreTarget {
 
 impl RestoreTarget {
     /// Checks the flags before a moment of a continuous backup is read, which can take long.
-    pub(crate) fn check_for_moment(&self) -> Result<(), CliError> {
+    pub(crate) fn check_for_point(&self) -> Result<(), CliError> {
         let is_bumped = self.bump_revision != 0;
         if is_bumped != self.mark_compacted {
             return Err(failure(OfflineError::BumpAlone));

@@ -191,7 +191,7 @@ impl From<Error> for CliError {
                  changed.",
             ),
             Error::UnsupportedTtl(_) => Self::new(Kind::Unsupported, text).hint(
-                "Restore the moment with --data-dir and serve it. Then use `quorate export`, and \
+                "Restore it with --data-dir and serve it. Then use `quorate export`, and \
                  `quorate import --expiring`.",
             ),
             _ => Self::new(Kind::General, text),

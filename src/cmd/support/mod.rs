@@ -17,7 +17,6 @@ pub(crate) mod context;
 pub(crate) mod error;
 pub(crate) mod key;
 pub(crate) mod keys;
-pub(crate) mod logging;
 pub(crate) mod name_server;
 pub(crate) mod notify;
 pub(crate) mod open_files;

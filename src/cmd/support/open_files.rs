@@ -2,8 +2,8 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Raises the soft limit to the hard limit, as Go programs do at start. This limit also bounds the
-/// number of client connections.
+/// Raises the soft limit as far as the system allows, as Go programs do at start. This limit also
+/// bounds the number of client connections.
 pub(crate) fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let highest = quorate_platform::open_files_max();

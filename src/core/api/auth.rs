@@ -20,6 +20,12 @@ use quorate_proto::{
         AuthenticateResponse, ResponseHeader, auth_server,
     },
 };
+use quorate_security::{audit::Change, users::passwords::Passwords};
+use quorate_server::{
+    ServerHandle,
+    api_error::{ApiError, unexpected_reply},
+    login::{IssuedToken, Login, LoginError, authenticate, hash_password},
+};
 use quorate_state::{
     apply::{Command, Reply},
     auth::{AuthCommand, AuthStore, Author, ROOT},
@@ -30,14 +36,6 @@ use tonic::{Request, Response, Status};
 use super::grpc::{
     audited,
     credentials::{RequestCredentials, accept_request, check_metadata},
-    error::{ApiError, unexpected_reply},
-};
-use crate::{
-    security::{audit::Change, users::passwords::Passwords},
-    server::{
-        ServerHandle,
-        login::{IssuedToken, Login, LoginError, authenticate, hash_password},
-    },
 };
 
 /// Serves `etcdserverpb.Auth`.

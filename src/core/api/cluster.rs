@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use quorate_peer::LeaderLink;
 use quorate_proto::{
     etcdserverpb::{
         Member, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse,
@@ -11,25 +12,22 @@ use quorate_proto::{
     metadata::WAS_REMOVED,
     peer::PromoteVerdict,
 };
+use quorate_security::audit::Change;
+use quorate_server::{
+    ChangeError, ServerHandle, Unavailable,
+    api_error::ApiError,
+    members::changes::{add_member, promote_member_here, remove_member},
+};
 use quorate_state::{
     apply::Command,
     membership::{self, check_peer_urls},
     refusal::Refusal,
 };
-use tonic::{Code, Request, Response, Status, metadata::MetadataValue};
+use tonic::{Request, Response, Status, metadata::MetadataValue};
 
 use super::grpc::{
     audited,
     credentials::{RequestCredentials, accept_request},
-    error::ApiError,
-};
-use crate::{
-    peer::LeaderLink,
-    security::audit::Change,
-    server::{
-        ChangeError, ServerHandle, Unavailable,
-        members::changes::{add_member, promote_member_here, remove_member},
-    },
 };
 
 /// Pause before the next attempt to promote a member at the leader.
@@ -138,7 +136,7 @@ impl ClusterService {
         let service = self.clone();
         let token = credentials.token().map(str::to_owned);
         let promoting = async move {
-            let limit = service.server.limits.request_timeout;
+            let limit = service.server.config.request_timeout();
             let promoted = service
                 .server
                 .clock
@@ -211,20 +209,6 @@ fn to_wire(member: membership::Member) -> Member {
         peer_ur_ls: member.peer_urls,
         client_ur_ls: member.client_urls,
         is_learner: member.is_learner,
-    }
-}
-
-impl From<ChangeError> for Status {
-    fn from(error: ChangeError) -> Self {
-        match error {
-            ChangeError::Refused(refusal) => ApiError::from(refusal).into(),
-            ChangeError::Unavailable(error) => error.into(),
-            ChangeError::Unhealthy => ApiError::Unhealthy.into(),
-            ChangeError::LearnerNotReady => ApiError::LearnerNotReady.into(),
-            ChangeError::NotLeader => {
-                Self::new(Code::Unavailable, ApiError::NotLeader.code_and_text().1)
-            }
-        }
     }
 }
 

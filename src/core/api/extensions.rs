@@ -13,6 +13,12 @@ use quorate_proto::{
         WriteTreeRequest, storage_server,
     },
 };
+use quorate_security::{audit::Change, users::Caller};
+use quorate_server::{
+    ServerHandle,
+    api_error::{ApiError, read_result},
+    corruption::has_quorum_without,
+};
 use quorate_state::{
     alarm::AlarmKind,
     apply::Command,
@@ -27,14 +33,9 @@ use super::{
         audited,
         blocking::run_blocking,
         credentials::{RequestCredentials, accept_request},
-        error::{ApiError, read_result},
         reads::admit_long_read,
     },
     kv::tree,
-};
-use crate::{
-    security::{audit::Change, users::Caller},
-    server::{ServerHandle, corruption::has_quorum_without},
 };
 
 /// Longest time for which activity is counted.
@@ -45,12 +46,12 @@ type Read<T> = Result<Result<(T, i64), RevisionRefusal>, BackendError>;
 
 /// Serves `quorate.storage.Storage`.
 #[derive(Clone)]
-pub(crate) struct ExtensionsService {
+pub struct ExtensionsService {
     server: ServerHandle,
 }
 
 impl ExtensionsService {
-    pub(crate) fn new(server: ServerHandle) -> Self {
+    pub fn new(server: ServerHandle) -> Self {
         Self { server }
     }
 

@@ -125,7 +125,7 @@ impl std::fmt::Display for Release {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::limits::SERVER_VERSION;
+    use crate::limits::SERVER_VERSION;
 
     #[test]
     fn releases_from_the_oldest_of_each_line_on_are_accepted() {

@@ -7,14 +7,13 @@ use std::{
     sync::Arc,
 };
 
+use quorate_config::{ListenAddress, ListenUrl, ServerConfig};
 use quorate_net::{
     accept,
     tls::{ServerTls, TlsError},
 };
 use thiserror::Error;
 use tokio::net::UnixListener;
-
-use crate::config::{ListenAddress, ListenUrl, ServerConfig};
 
 /// Why listening on an address failed.
 #[derive(Debug, Error)]
@@ -54,7 +53,7 @@ pub enum ListenError {
 }
 
 /// A bound address. The file of a unix socket is removed on drop.
-pub(crate) struct Listener {
+pub struct Listener {
     pub socket: accept::Listener,
     /// The URL from the configuration, with the actual port if it was 0.
     url: String,
@@ -66,7 +65,7 @@ impl Listener {
     ///
     /// Errors name the flag that the URLs came from (`flag`) and the TLS flags, which begin with
     /// `prefix`. URLs with and without TLS may share an address.
-    pub(crate) fn bind_all(
+    pub fn bind_all(
         urls: &[ListenUrl],
         flag: &'static str,
         prefix: &'static str,
@@ -108,7 +107,7 @@ impl Listener {
     }
 
     /// Binds one address without TLS.
-    pub(crate) fn bind(
+    pub fn bind(
         url: &ListenUrl,
         flag: &'static str,
         config: &ServerConfig,
@@ -152,13 +151,13 @@ impl Listener {
     }
 
     /// The URL with the actual port.
-    pub(crate) fn url(&self) -> &str {
+    pub fn url(&self) -> &str {
         &self.url
     }
 
     /// The bound TCP address. `None` for a unix socket.
-    #[cfg(test)]
-    pub(crate) fn local_addr(&self) -> Option<std::net::SocketAddr> {
+    #[cfg(any(test, feature = "testing"))]
+    pub fn local_addr(&self) -> Option<std::net::SocketAddr> {
         self.socket.local_addr()
     }
 }

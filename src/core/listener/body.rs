@@ -14,21 +14,18 @@ use http_body_util::{BodyExt, Either, Full, combinators::UnsyncBoxBody};
 use tonic::Status;
 
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
-pub(crate) const PREFIX_BYTES: usize = 5;
+pub const PREFIX_BYTES: usize = 5;
 
 /// A boxed error.
-pub(crate) type BoxError = Box<dyn StdError + Send + Sync>;
+pub type BoxError = Box<dyn StdError + Send + Sync>;
 
 /// The body of a request or a response.
-pub(crate) trait ByteBody:
-    Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static
-{
-}
+pub trait ByteBody: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static {}
 
 impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static> ByteBody for B {}
 
 /// The body of a request on a client's connection.
-pub(crate) enum Incoming {
+pub enum Incoming {
     Http1(hyper::body::Incoming),
     Http2(RecvStream),
 }
@@ -69,15 +66,15 @@ impl Body for Incoming {
 /// The body of a gRPC request: from a connection, or one message or a stream from the JSON gateway.
 ///
 /// It is one type, so that the gRPC services are compiled only once.
-pub(crate) type CallBody = Either<Incoming, Either<Full<Bytes>, UnsyncBoxBody<Bytes, Status>>>;
+pub type CallBody = Either<Incoming, Either<Full<Bytes>, UnsyncBoxBody<Bytes, Status>>>;
 
 /// Creates the body of a call from one encoded message.
-pub(crate) fn one_message(message: Bytes) -> CallBody {
+pub fn one_message(message: Bytes) -> CallBody {
     Either::Right(Either::Left(Full::new(message)))
 }
 
 /// Creates the body of a call from messages that this process produces.
-pub(crate) fn message_stream(
+pub fn message_stream(
     messages: impl Body<Data = Bytes, Error = Status> + Send + 'static,
 ) -> CallBody {
     Either::Right(Either::Right(messages.boxed_unsync()))
@@ -87,7 +84,7 @@ pub(crate) fn message_stream(
 ///
 /// A call has few fields. Comparing their names costs less than a lookup, which validates and
 /// hashes `name`.
-pub(crate) fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a HeaderValue> {
+pub fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a HeaderValue> {
     headers
         .iter()
         .find_map(|(field, value)| (field.as_str() == name).then_some(value))

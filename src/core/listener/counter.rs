@@ -7,18 +7,18 @@ use std::sync::{
 
 /// A count that its clones share.
 #[derive(Clone, Default)]
-pub(crate) struct Counter(Arc<AtomicUsize>);
+pub struct Counter(Arc<AtomicUsize>);
 
 /// Counts as one in a [`Counter`] until it is dropped.
-pub(crate) struct Counted(Arc<AtomicUsize>);
+pub struct Counted(Arc<AtomicUsize>);
 
 impl Counter {
-    pub(crate) fn add(&self) -> Counted {
+    pub fn add(&self) -> Counted {
         self.0.fetch_add(1, Relaxed);
         Counted(Arc::clone(&self.0))
     }
 
-    pub(crate) fn get(&self) -> usize {
+    pub fn get(&self) -> usize {
         self.0.load(Relaxed)
     }
 }

@@ -29,14 +29,14 @@ type StatusOf = Arc<dyn Fn(&Request<Incoming>) -> StatusCode + Send + Sync>;
 
 /// The versions of HTTP that are answered.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Versions {
+pub enum Versions {
     /// A gRPC client gets no connection. It connects again, where a refused call would fail.
     Http1,
     Both,
 }
 
 /// Serves the listeners until the future is dropped.
-pub(crate) async fn answer(
+pub async fn answer(
     listeners: &[&Listener],
     versions: Versions,
     status: impl Fn(&Request<Incoming>) -> StatusCode + Send + Sync + 'static,

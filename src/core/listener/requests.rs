@@ -7,7 +7,10 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use futures_util::{FutureExt, future, future::BoxFuture};
+use futures_util::{
+    FutureExt,
+    future::{self, BoxFuture},
+};
 use http::{
     HeaderMap, Request, Response, StatusCode, Version,
     header::{CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, DATE, TRANSFER_ENCODING, UPGRADE},
@@ -15,6 +18,8 @@ use http::{
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::Either;
 use parking_lot::Mutex;
+use quorate_runtime::clock;
+use quorate_server::{Charge, Phase, Unavailable};
 use tonic::Status;
 use tower_service::Service;
 
@@ -29,10 +34,6 @@ use super::{
     http::handler::{Body as HttpBody, HttpHandler, failure},
     limits::connections::{ConnectionUsage, UnreadData},
 };
-use crate::{
-    runtime::clock,
-    server::{Charge, Phase, Unavailable},
-};
 
 /// A body of at least this size counts as unread as soon as it exists. A smaller one counts only
 /// when the HTTP library takes it, which is soon.
@@ -40,7 +41,7 @@ const HELD_BYTES_MIN: usize = 4 * 1024;
 
 /// Which requests a listener serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Serves {
+pub enum Serves {
     GrpcAndHttp,
     Grpc,
     Http,
@@ -180,7 +181,7 @@ fn for_http2(mut response: Response<HttpBody>) -> Response<HttpBody> {
 }
 
 /// Passes a call to the gRPC services, counts it, and limits the time for its request to arrive.
-pub(crate) fn call_grpc<G, GB>(
+pub fn call_grpc<G, GB>(
     grpc: &Mutex<G>,
     connection: &Arc<ConnectionInfo>,
     request: Request<CallBody>,

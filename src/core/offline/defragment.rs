@@ -2,13 +2,13 @@
 
 use std::{path::Path, sync::Arc};
 
+use quorate_server::{DEFRAGMENT_STEP_BYTES, Defragmentation};
 use quorate_storage::{
     backend::Durable,
     data_dir::{DataDir, check_owner, is_used},
 };
 
 use super::error::OfflineError;
-use crate::server::{DEFRAGMENT_STEP_BYTES, Defragmentation};
 
 /// Rewrites the state file without its free pages. Returns its size in bytes before and after.
 pub fn defragment(data_dir: &Path) -> Result<(u64, u64), OfflineError> {

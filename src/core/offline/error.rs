@@ -2,13 +2,13 @@
 
 use std::{io, path::Path};
 
+use quorate_config::BootstrapError;
 use quorate_raft::LogFault;
+use quorate_server::DefragmentError;
 use quorate_state::{apply::Fault, etcd::EtcdFileError};
 use quorate_storage::{
     backend::BackendError, bbolt::BboltError, data_dir::DataDirError, etcd_log::EtcdLogError,
 };
-
-use crate::{config::BootstrapError, server::DefragmentError};
 
 /// Why a backup or a directory cannot be read or written.
 #[derive(Debug, thiserror::Error)]

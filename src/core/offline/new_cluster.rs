@@ -3,9 +3,8 @@
 //! All members begin with the same state at the same index, so each of their directories can be
 //! made separately.
 
+use quorate_config::{BootstrapError, InitialMember, ServerConfig};
 use quorate_state::membership::{Member, cluster_id, member_id};
-
-use crate::config::{BootstrapError, InitialMember, ServerConfig};
 
 /// Ids and members of the new cluster.
 #[derive(Clone, Debug)]
@@ -39,7 +38,7 @@ impl NewCluster {
     }
 
     /// Like [`Self::of`], for flags that are already checked.
-    pub(crate) fn derive(
+    pub fn derive(
         name: &str,
         initial_cluster: &[InitialMember],
         token: &str,

@@ -14,6 +14,7 @@ use std::{fs, io::Write, path::Path, sync::Arc};
 use prost::Message;
 use quorate_proto::mvccpb::KeyValue;
 use quorate_raft::recovered_state;
+use quorate_server::corruption::DIFFERS_FROM_PEERS;
 use quorate_state::{
     apply::read_applied,
     etcd::{add_empty_record, export},
@@ -21,10 +22,9 @@ use quorate_state::{
     mvcc::StoredRevisions,
 };
 use quorate_storage::{
-    backend,
     backend::{
-        Backend, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version, index,
-        index::{AllVersions, VersionList},
+        self, Backend, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version,
+        index::{self, AllVersions, VersionList},
         table, unpack_record,
     },
     bbolt::{digest::DigestWriter, measure, write},
@@ -44,7 +44,6 @@ use super::{
         survivor::refuse_inside,
     },
 };
-use crate::server::corruption::DIFFERS_FROM_PEERS;
 
 /// The tables with the history of keys. They are mended from each other.
 const HISTORY: [Table; 3] = [Table::Record, Table::Node, Table::Dictionary];

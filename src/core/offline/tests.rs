@@ -8,6 +8,7 @@ use std::{
 };
 
 use flate2::read::GzDecoder;
+use quorate_config::InitialMember;
 use quorate_raft::{HardState, LogPoint, LogStore};
 use quorate_state::{
     apply::{SharedState, read_applied},
@@ -29,7 +30,6 @@ use super::{
     restore::{Restore, restore},
     support::data_paths::DataPaths,
 };
-use crate::config::InitialMember;
 
 fn unpack(bytes: &[u8], path: &Path) {
     let mut out = Vec::new();

@@ -44,7 +44,7 @@ pub(super) fn checked_messages(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peer::message_type::APPEND;
+    use crate::message_type::APPEND;
 
     #[test]
     fn only_large_batches_of_small_entries_are_compressed() {

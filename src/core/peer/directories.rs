@@ -29,14 +29,14 @@ use parking_lot::Mutex;
 use quorate_proto::peer as wire;
 
 /// Ids of data directories, by member.
-pub(crate) type DirectoryIds = BTreeMap<u64, u64>;
+pub type DirectoryIds = BTreeMap<u64, u64>;
 
 /// Saves the known ids durably. May block.
 pub(crate) type SaveDirectories = Box<dyn Fn(&DirectoryIds) -> Result<(), String> + Send + Sync>;
 
 /// The key under which the cluster's origin is stored among the directory ids. No member has the id
 /// 0.
-pub(crate) const CLUSTER: u64 = 0;
+pub const CLUSTER: u64 = 0;
 
 /// Number of members that are remembered. Each replaced member adds one, because member ids are not
 /// reused.
@@ -70,7 +70,7 @@ fn describe(about: &[u64]) -> String {
 
 /// Why no messages may be exchanged on a new connection.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum CompareError {
+pub enum CompareError {
     #[error(transparent)]
     DirectoryMismatch(#[from] DirectoryMismatch),
     #[error("the ids of data directories can't be written: {0}")]
@@ -78,7 +78,7 @@ pub(crate) enum CompareError {
 }
 
 /// The known ids of data directories.
-pub(crate) struct Directories {
+pub struct Directories {
     /// The id of this member.
     own: u64,
     known: Mutex<DirectoryIds>,
@@ -88,7 +88,7 @@ pub(crate) struct Directories {
 
 impl Directories {
     /// Starts with the known ids, including that of this member.
-    pub(crate) fn new(own: u64, known: DirectoryIds, save: SaveDirectories) -> Self {
+    pub fn new(own: u64, known: DirectoryIds, save: SaveDirectories) -> Self {
         Self {
             own,
             known: Mutex::new(known),
@@ -97,12 +97,12 @@ impl Directories {
     }
 
     /// Starts without ids: sends none and accepts every peer.
-    pub(crate) fn unknown() -> Self {
+    pub fn unknown() -> Self {
         Self::new(0, DirectoryIds::new(), Box::new(|_| Ok(())))
     }
 
     /// The ids to send to a peer.
-    pub(crate) fn announced(&self) -> Vec<wire::Directory> {
+    pub fn announced(&self) -> Vec<wire::Directory> {
         self.known
             .lock()
             .iter()
@@ -111,7 +111,7 @@ impl Directories {
     }
 
     /// The random id of this member's data directory. 0 if it has none.
-    pub(crate) fn own_id(&self) -> u64 {
+    pub fn own_id(&self) -> u64 {
         self.known
             .lock()
             .get(&self.own)
@@ -123,12 +123,12 @@ impl Directories {
     ///
     /// # Errors
     /// A mismatch means that this member has met peers of another cluster.
-    pub(crate) async fn set_origin(self: &Arc<Self>, origin: u64) -> Result<(), CompareError> {
+    pub async fn set_origin(self: &Arc<Self>, origin: u64) -> Result<(), CompareError> {
         self.save_new([(CLUSTER, origin)].into()).await
     }
 
     /// Compares the known ids with those that `member` sent, and saves the id of its directory.
-    pub(crate) async fn compare(
+    pub async fn compare(
         self: &Arc<Self>,
         member: u64,
         announced: &[wire::Directory],

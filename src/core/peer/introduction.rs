@@ -27,14 +27,14 @@ pub(crate) const OTHER_CLUSTER: &str = "cluster id mismatch";
 
 /// The ids of this member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Ids {
+pub struct Ids {
     pub cluster_id: u64,
     pub member_id: u64,
 }
 
 /// Adds the metadata to each call to one peer.
 #[derive(Clone)]
-pub(crate) struct Introduction {
+pub struct Introduction {
     cluster_id: MetadataValue<Ascii>,
     from: MetadataValue<Ascii>,
     to: MetadataValue<Ascii>,
@@ -43,7 +43,7 @@ pub(crate) struct Introduction {
 }
 
 impl Introduction {
-    pub(crate) fn new(ids: Ids, to: u64) -> Self {
+    pub fn new(ids: Ids, to: u64) -> Self {
         Self {
             cluster_id: ids.cluster_id.into(),
             from: ids.member_id.into(),
@@ -54,7 +54,7 @@ impl Introduction {
     }
 
     /// Asks the member `relay` to pass the calls on.
-    pub(crate) fn via(self, relay: u64) -> Self {
+    pub fn via(self, relay: u64) -> Self {
         Self {
             via: Some(relay.into()),
             ..self
@@ -62,7 +62,7 @@ impl Introduction {
     }
 
     /// Adds the URL that was dialled, if it is ASCII.
-    pub(crate) fn at(self, url: &str) -> Self {
+    pub fn at(self, url: &str) -> Self {
         Self {
             url: url.parse().ok(),
             ..self
@@ -89,7 +89,7 @@ impl Interceptor for Introduction {
 
 /// Returns whether a request of a member, be it one of ours or an etcd, is for this cluster or this
 /// member.
-pub(crate) fn is_call_for(headers: &http::HeaderMap, ids: Ids) -> bool {
+pub fn is_call_for(headers: &http::HeaderMap, ids: Ids) -> bool {
     let has = |name, radix, id| {
         headers
             .get(name)

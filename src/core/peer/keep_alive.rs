@@ -16,12 +16,11 @@ use std::{
 };
 
 use quorate_net::tls;
+use quorate_runtime::clock;
 use tokio::{
     io::{AsyncRead, ReadBuf},
     time::Sleep,
 };
-
-use crate::runtime::clock;
 
 /// Timeout of HTTP/2 for its own pings. It is so long that [`IdleTimeout`] always expires first.
 pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);

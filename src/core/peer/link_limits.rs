@@ -7,14 +7,13 @@
 
 use std::time::Duration;
 
+use quorate_config::limits::REQUEST_BYTES_CAP;
 use quorate_net::tls::accept::HANDSHAKE_TIMEOUT;
-
-use crate::config::limits::REQUEST_BYTES_CAP;
 
 /// Limits of the connections that the peer port accepts. There are few members, and only members
 /// connect to this port.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct AcceptLimits {
+pub struct AcceptLimits {
     /// Connections that have not completed TLS handshake and HTTP/2 preface yet.
     pub half_open_max: usize,
     /// Timeout of each step of a half-open connection: the TLS handshake, the check of the names in
@@ -26,7 +25,7 @@ pub(crate) struct AcceptLimits {
 }
 
 impl AcceptLimits {
-    pub(crate) const DEFAULT: Self = Self {
+    pub const DEFAULT: Self = Self {
         half_open_max: 128,
         half_open_timeout: HANDSHAKE_TIMEOUT,
         connections_max: 256,
@@ -37,7 +36,7 @@ impl AcceptLimits {
 /// in flight and what a follower forwards to its leader.
 pub(crate) const REPLICATE_QUEUE_MESSAGES_MAX: usize = 16 * 1024;
 /// Bytes that may wait for one peer on its replicate stream. A large message counts only as
-/// [`COUNTED_BYTES_MAX`](crate::config::limits::COUNTED_BYTES_MAX).
+/// [`COUNTED_BYTES_MAX`](quorate_config::limits::COUNTED_BYTES_MAX).
 pub(crate) const REPLICATE_QUEUE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Messages that may wait for one peer on its control stream: several seconds of heartbeats and
 /// read-index requests.
@@ -97,7 +96,7 @@ pub(crate) const QUICK_RETRY_AFTER: Duration = Duration::from_millis(200);
 pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Longest pause while the peer cannot be reached, as in etcd. A member that starts without its
 /// data waits for such a call before it begins a new cluster.
-pub(crate) const RETRY_PAUSE_UNREACHABLE: Duration = Duration::from_millis(100);
+pub const RETRY_PAUSE_UNREACHABLE: Duration = Duration::from_millis(100);
 /// Idle time after which the caller of a connection sends a ping.
 pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// Idle time after which the called side sends a ping. It is longer, since this side only has to

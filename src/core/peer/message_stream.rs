@@ -12,6 +12,7 @@ use std::{
 };
 
 use quorate_proto::peer as wire;
+use quorate_runtime::clock;
 use quorate_storage::batch_compression::BatchCompressor;
 use tokio::time::Interval;
 use tokio_stream::Stream;
@@ -25,7 +26,6 @@ use super::{
     links::{dial::Removal, outbox::Outbox, queue::Outgoing, remote::Peer},
     message_type::Route,
 };
-use crate::runtime::clock;
 
 /// Batches that one stream delivers before other streams on the same thread get their turn.
 const BATCHES_PER_TURN: usize = 32;

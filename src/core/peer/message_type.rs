@@ -14,7 +14,7 @@ pub const APPEND_RESPONSE: i32 = 4;
 pub(crate) const REQUEST_VOTE: i32 = 5;
 pub const REQUEST_VOTE_RESPONSE: i32 = 6;
 pub const SNAPSHOT: i32 = 7;
-pub(crate) const HEARTBEAT: i32 = 8;
+pub const HEARTBEAT: i32 = 8;
 pub const HEARTBEAT_RESPONSE: i32 = 9;
 #[cfg(test)]
 pub(crate) const UNREACHABLE: i32 = 10;
@@ -24,7 +24,7 @@ pub(crate) const SNAP_STATUS: i32 = 11;
 pub(crate) const CHECK_QUORUM: i32 = 12;
 pub(crate) const TRANSFER_LEADER: i32 = 13;
 pub(crate) const TIMEOUT_NOW: i32 = 14;
-pub(crate) const READ_INDEX: i32 = 15;
+pub const READ_INDEX: i32 = 15;
 pub(crate) const READ_INDEX_RESP: i32 = 16;
 pub(crate) const REQUEST_PRE_VOTE: i32 = 17;
 pub(crate) const REQUEST_PRE_VOTE_RESPONSE: i32 = 18;

@@ -7,19 +7,18 @@ use std::task::{Context, Poll};
 
 use futures_util::future::{BoxFuture, Either};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Version, header};
+use quorate_config::limits::{CLUSTER_VERSION, SERVER_VERSION};
 use tonic::body::Body;
 use tower_service::Service;
 
-use super::etcd::client::QUORATE;
 use super::{
     etcd::{
-        client::CLUSTER_ID,
+        client::{CLUSTER_ID, QUORATE},
         serve::{EtcdService, members_page},
     },
     introduction::RelayedCall,
     routing::relay::relay,
 };
-use crate::config::limits::{CLUSTER_VERSION, SERVER_VERSION};
 
 /// Serves the pages. Other requests go to the gRPC service in HTTP/2, and else to that for members
 /// of etcd. Calls between two other members are relayed.
@@ -30,7 +29,7 @@ pub(super) struct WithPages<S> {
 }
 
 /// Returns the body of `/version`. `cluster` is the cluster's version, once it is decided.
-pub(crate) fn version_page(cluster: Option<&str>) -> String {
+pub fn version_page(cluster: Option<&str>) -> String {
     page_of_version(SERVER_VERSION, cluster)
 }
 

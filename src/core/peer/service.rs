@@ -6,11 +6,13 @@
 use std::{io, sync::Arc};
 
 use futures_util::{StreamExt, TryStreamExt, stream::BoxStream};
+use quorate_config::limits::PEER_VERSION;
 use quorate_net::{accept::Listener, http_limits, log_limiter::LogLimiter};
-use quorate_proto::{
-    peer as wire,
-    peer::peer_server::{Peer, PeerServer},
+use quorate_proto::peer::{
+    self as wire,
+    peer_server::{Peer, PeerServer},
 };
+use quorate_runtime::background::spawn_task;
 use quorate_state::auth::Author;
 use tokio::{
     runtime::Handle,
@@ -41,7 +43,6 @@ use super::{
     pages::WithPages,
     snapshot::{receive, receive_slot::ReceiveSlot},
 };
-use crate::{config::limits::PEER_VERSION, runtime::background::spawn_task};
 
 /// Serves the peer protocol on bound listeners until `shutdown` completes.
 ///
@@ -50,7 +51,7 @@ use crate::{config::limits::PEER_VERSION, runtime::background::spawn_task};
 ///
 /// # Errors
 /// When a listener cannot be used at all. A failed accept is logged and tried again.
-pub(crate) async fn serve(
+pub async fn serve(
     listeners: Vec<Listener>,
     handshake_runtime: Handle,
     inbound: Arc<dyn Inbound>,

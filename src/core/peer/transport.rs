@@ -35,13 +35,13 @@ pub trait Transport: Send + Sync + 'static {
     }
 }
 
-pub(crate) type SharedTransport = Arc<dyn Transport>;
+pub type SharedTransport = Arc<dyn Transport>;
 
 /// A transport without peers, for tests.
-#[cfg(test)]
-pub(crate) struct NoPeers;
+#[cfg(any(test, feature = "testing"))]
+pub struct NoPeers;
 
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 impl Transport for NoPeers {
     fn send(&self, _: Vec<wire::Message>) {}
     fn set_peers(&self, _: Vec<(u64, Vec<String>)>) {}

@@ -13,7 +13,7 @@ use futures_util::FutureExt;
 use tokio::task::{JoinHandle, JoinSet};
 use tracing::debug;
 
-use crate::runtime::clock;
+use crate::clock;
 
 /// Niceness of background threads. Such a thread gets about a fifth of the CPU time of a busy
 /// normal thread.
@@ -23,7 +23,7 @@ use crate::runtime::clock;
 /// after it are discarded meanwhile.
 const NICENESS: i32 = 7;
 /// The shortest time between two returns of a thread's free memory.
-pub(crate) const RETURN_INTERVAL: Duration = Duration::from_secs(5);
+pub const RETURN_INTERVAL: Duration = Duration::from_secs(5);
 
 static MEMORY_COLLECTOR: OnceLock<fn()> = OnceLock::new();
 
@@ -36,7 +36,7 @@ pub fn set_memory_collector(collect: fn()) {
 }
 
 /// Returns this thread's free memory to the system, unless it has just done so.
-pub(crate) fn return_free_memory() {
+pub fn return_free_memory() {
     thread_local!(static DUE: Cell<Option<Instant>> = const { Cell::new(None) });
     let Some(collect) = MEMORY_COLLECTOR.get() else {
         return;
@@ -50,21 +50,21 @@ pub(crate) fn return_free_memory() {
 
 /// Runs `work` as a task. The box lets all tasks share tokio's code, which would otherwise be
 /// compiled again for each of them.
-pub(crate) fn spawn_task<T: Send + 'static>(
+pub fn spawn_task<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> JoinHandle<T> {
     tokio::spawn(work.boxed())
 }
 
 /// Frees each task as it ends, until none is left. May be cancelled.
-pub(crate) async fn all_ended(tasks: &mut JoinSet<()>) {
+pub async fn all_ended(tasks: &mut JoinSet<()>) {
     while let Some(ended) = tasks.join_next().await {
         ended.unwrap_or_else(|error| tracing::error!(%error, "a task ended in a panic"));
     }
 }
 
 /// Runs `work` on a new low-priority thread.
-pub(crate) fn spawn_background(
+pub fn spawn_background(
     name: &str,
     work: impl FnOnce() + Send + 'static,
 ) -> io::Result<thread::JoinHandle<()>> {

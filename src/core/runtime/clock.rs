@@ -85,7 +85,7 @@ impl Clock {
 
     /// Returns a ticker with this period. The first tick is immediate; a late tick delays the ticks
     /// after it.
-    pub(crate) fn ticker(&self, period: Duration) -> Ticker {
+    pub fn ticker(&self, period: Duration) -> Ticker {
         Ticker {
             clock: self.clone(),
             period,
@@ -109,8 +109,8 @@ impl Ticker {
     }
 }
 
-/// Lets the unit tests of this crate control the time.
-#[cfg(test)]
+/// Lets the unit tests control the time.
+#[cfg(any(test, feature = "testing"))]
 impl TimeSource for quorate_testing::SimulatedClock {
     fn now(&self) -> Instant {
         self.now()

@@ -7,11 +7,15 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use parking_lot::{Mutex, RwLock};
+use quorate_config::ServerConfig;
+use quorate_peer::SharedTransport;
 use quorate_raft::{LogFault, LogStore, announce_snapshot, is_logged};
+use quorate_runtime::clock::Clock;
+use quorate_security::users::Authenticator;
 use quorate_state::{
     apply::{Applier, SharedState},
     membership::Membership,
@@ -39,7 +43,7 @@ use super::{
         flush_signal::FlushSignal, flusher::Flusher, received_snapshots::ReceivedSnapshots,
         state_files::BackendFiles, sweep_progress::SweepProgress,
     },
-    handle::{Identity, RequestLimits, ServerHandle, ServerParts},
+    handle::{Identity, ServerHandle, ServerParts},
     leases::clock::LeaseClock,
     members::{
         directory_conflicts::DirectoryConflicts,
@@ -49,20 +53,12 @@ use super::{
     peer_handler::PeerHandler,
     watch::{handle::WatchHandle, history::StoreHistory, watch_loop::WatchLoop},
 };
-use crate::{
-    config::limits::generation_bytes_max, peer::SharedTransport, runtime::clock::Clock,
-    security::users::Authenticator,
-};
 
 /// What a member is built from.
 pub struct Parts {
     pub identity: Identity,
     pub options: LoopOptions,
-    pub limits: RequestLimits,
-    /// Applying a batch for longer than this is logged.
-    pub slow_apply: Duration,
-    /// Whether new records are compressed on disk.
-    pub compresses: bool,
+    pub config: ServerConfig,
     pub state: SharedState,
     pub applier: Applier,
     pub log: Arc<dyn LogStore>,
@@ -111,12 +107,10 @@ impl Assembly {
         let Parts {
             identity,
             options,
-            limits,
-            slow_apply,
+            config,
             state,
             applier,
             log,
-            compresses,
             start_writer,
             files,
             transport,
@@ -132,9 +126,17 @@ impl Assembly {
         let received = Arc::new(ReceivedSnapshots::new(Arc::clone(&files)));
 
         // Consensus.
+        let progress = Arc::new(ApplyProgress::default());
+        progress.advance(applied.index, applied.term);
+        let leases = Arc::new(LeaseClock::new(
+            Arc::clone(&state.lessor),
+            config.election_timeout,
+            clock.now(),
+        ));
+        let overdue_index = Arc::<AtomicU64>::default();
         let pending_requests = Arc::new(PendingRequests::new(
             first_proposal_id(identity.member_id, clock.unix_millis()),
-            limits.request_timeout,
+            config.request_timeout(),
         ));
         let (tasks, task_queue) = unbounded_channel();
         let wiring = Wiring {
@@ -153,6 +155,11 @@ impl Assembly {
                 Box::new(move || members.read().may_have_etcd())
             },
             metrics: Arc::clone(&metrics),
+            on_effects: on_effects(
+                Arc::clone(&leases),
+                Arc::clone(&overdue_index),
+                Arc::clone(&progress),
+            ),
             start_writer,
             clock: clock.clone(),
         };
@@ -162,36 +169,23 @@ impl Assembly {
         }
 
         // What the threads share with requests.
-        let progress = Arc::new(ApplyProgress::default());
-        progress.advance(applied.index, applied.term);
-        let leases = Arc::new(LeaseClock::new(
-            Arc::clone(&state.lessor),
-            limits.election_timeout,
-            clock.now(),
-        ));
-        let overdue_index = Arc::<AtomicU64>::default();
-        raft.on_effects = on_effects(
-            Arc::clone(&leases),
-            Arc::clone(&overdue_index),
-            Arc::clone(&progress),
-        );
-        let (flush, woken) = FlushSignal::new(slow_apply);
+        let (flush, woken) = FlushSignal::new(config.warning_apply_duration);
         let StoredRevisions { compact, swept, .. } =
             StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
         let sweep = Arc::new(SweepProgress::new(compact, swept));
         let history = Arc::new(StoreHistory(Arc::clone(&state.store)));
-        let (watch, watch_loop) = WatchHandle::new(history, limits.calls_bytes_max);
+        let shares = config.memory_shares();
+        let (watch, watch_loop) = WatchHandle::new(history, shares);
         let (compact_hashes, hash_jobs) = CompactHashes::new(Arc::clone(&sweep), flush.clone());
         let compact_hashes = Arc::new(compact_hashes);
-        let memory = MemoryBudget::new(limits.calls_bytes_max, limits.unread_bytes_max).account();
-        let generation_bytes_max = generation_bytes_max(limits.calls_bytes_max);
+        let memory = MemoryBudget::new(shares).account();
 
         // The entry points for clients and for other members.
         let removed = Arc::<AtomicBool>::default();
         let server = ServerHandle::new(ServerParts {
             removed: Arc::clone(&removed),
             identity,
-            limits,
+            config,
             state: state.clone(),
             node: node.clone(),
             pending_requests: Arc::clone(&pending_requests),
@@ -228,7 +222,8 @@ impl Assembly {
         let applier = Arc::new(Mutex::new(applier));
         let apply = ApplyLoop {
             tasks: task_queue,
-            generation_bytes_max,
+            // One generation takes changes while the other is flushed.
+            generation_bytes_max: shares.unflushed_changes / 2,
             applier: Arc::clone(&applier),
             backend: Arc::clone(&backend),
             node: node.clone(),
@@ -265,7 +260,7 @@ impl Assembly {
             files,
             metrics,
             clock,
-            compressor: compresses.then(Mutex::default),
+            compressor: server.config.compression.then(Mutex::default),
             defragmenting: Mutex::default(),
             log_syncs: Mutex::default(),
         };

@@ -130,7 +130,7 @@ mod tests {
     use quorate_state::apply::LeaseExpiry;
 
     use super::*;
-    use crate::server::testing::isolated_server;
+    use crate::testing::isolated_server;
 
     /// Regression: one loop ran all jobs and waited for its own lost proposal. Only that loop could
     /// have ended the wait, so no request timed out any more and no lease expired.

@@ -9,14 +9,14 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use quorate_peer::message_type::HEARTBEAT;
 use quorate_proto::{etcdserverpb::AlarmRequest, peer as wire};
 use quorate_state::apply::Command;
 
 use super::handle::ServerHandle;
-use crate::peer::message_type::HEARTBEAT;
 
 /// Returns whether the last check has failed, and nothing was committed since.
-pub(crate) fn cannot_commit(server: &ServerHandle) -> bool {
+pub fn cannot_commit(server: &ServerHandle) -> bool {
     let status = server.node.status();
     status.leader != 0 && status.committed < server.overdue_index.load(Relaxed)
 }
@@ -50,7 +50,7 @@ pub(super) async fn run_commit_check(server: &ServerHandle) {
         let is_commit_expected = before.last_index > before.committed
             || !server.pending_requests.is_empty()
             || cannot_commit(server);
-        server.clock.sleep(server.limits.election_timeout).await;
+        server.clock.sleep(server.config.election_timeout).await;
         let now = server.node.status();
         // A missing leader is reported as such.
         if !is_commit_expected || now.committed > before.committed || now.leader == 0 {

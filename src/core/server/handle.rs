@@ -14,7 +14,14 @@ use bytes::Bytes;
 use crossbeam_utils::atomic::AtomicCell;
 use futures_util::FutureExt;
 use prost::Message;
+use quorate_config::{ServerConfig, limits};
+use quorate_peer::SharedTransport;
 use quorate_proto::etcdserverpb::{ResponseHeader, alarm_request::AlarmAction};
+use quorate_runtime::clock::{self, Clock};
+use quorate_security::{
+    audit::Change,
+    users::{Authenticator, Caller},
+};
 use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, Proposal, Reply, SharedState},
@@ -42,13 +49,6 @@ use super::{
     metrics::{Metrics, stages::Stage},
     unavailable::Unavailable,
 };
-use crate::security::{audit::Change, users::Caller};
-use crate::{
-    config::limits,
-    peer::SharedTransport,
-    runtime::clock::{self, Clock},
-    security::users::Authenticator,
-};
 
 /// The ids of this member and its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,46 +57,10 @@ pub struct Identity {
     pub member_id: u64,
 }
 
-/// Limits for requests.
-#[derive(Clone, Copy, Debug)]
-pub struct RequestLimits {
-    pub request_bytes_max: usize,
-    pub txn_ops_max: usize,
-    /// Bytes of responses that clients have not read yet, for all clients together. Approximate.
-    pub unread_bytes_max: usize,
-    /// Bytes of calls in progress and their messages, likewise.
-    pub calls_bytes_max: usize,
-    /// Bytes in use on disk at which writes are refused; negative for no space quota.
-    pub quota_bytes: i64,
-    /// Shortest TTL in seconds. Shorter ones are raised to it.
-    pub lease_ttl_secs_min: i64,
-    /// Whether the remaining time of long leases is replicated every 5 minutes.
-    pub lease_checkpoints: bool,
-    /// How long a request may wait for its verdict.
-    pub request_timeout: Duration,
-    pub election_timeout: Duration,
-    /// Whether membership changes that endanger the quorum are refused.
-    pub strict_reconfig: bool,
-    /// The largest number of learners.
-    pub learners_max: u64,
-}
-
-impl RequestLimits {
-    /// Returns the size of the largest gRPC message that a client may send.
-    pub(crate) fn message_bytes_max(&self) -> usize {
-        self.request_bytes_max + limits::GRPC_OVERHEAD_BYTES
-    }
-
-    /// Returns the space quota in bytes, or `u64::MAX` if there is none.
-    pub(crate) fn space_quota(&self) -> u64 {
-        self.quota_bytes.try_into().unwrap_or(u64::MAX)
-    }
-}
-
 /// The parts of a running member that requests and background jobs use.
 pub struct ServerParts {
     pub identity: Identity,
-    pub limits: RequestLimits,
+    pub config: ServerConfig,
     /// The state machine, for reading.
     pub state: SharedState,
     /// The raft thread.
@@ -169,7 +133,7 @@ impl ServerHandle {
     /// # Errors
     /// [`Unavailable`] if there is no verdict within the request timeout. The command may still be
     /// applied.
-    pub(crate) async fn propose_for(
+    pub async fn propose_for(
         &self,
         author: &Author,
         writer: Writer<'_>,
@@ -229,7 +193,7 @@ impl ServerHandle {
     }
 
     /// Writes a change to the audit log that this member has made without a client's request.
-    pub(crate) async fn audit_own_change(&self, change: Option<Change>) {
+    pub async fn audit_own_change(&self, change: Option<Change>) {
         if let (Some(audit), Some(change)) = (self.auth.audit(), change) {
             audit.record(&Caller::default(), &change, "ok").await;
         }
@@ -241,9 +205,9 @@ impl ServerHandle {
         mut change: MemberChange,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         let as_etcd = self.state.etcd_mode().changes_members_as_etcd;
-        change.learners_max = self.limits.learners_max;
+        change.learners_max = self.config.max_learners as u64;
         // etcd checks the quorum only before it proposes a change.
-        change.strict = self.limits.strict_reconfig && !as_etcd;
+        change.strict = self.config.strict_reconfig_check && !as_etcd;
         let enqueue = |id| {
             change.proposal = id;
             if as_etcd {
@@ -263,10 +227,10 @@ impl ServerHandle {
         writer: Writer<'_>,
     ) -> Result<Option<WritePermit>, Unavailable> {
         let admitted = if let Some(deposit) = deposit {
-            if deposit.bytes > self.limits.request_bytes_max {
+            if deposit.bytes > self.config.max_request_bytes {
                 return Err(Unavailable::TooLarge);
             }
-            let timeout = self.limits.request_timeout;
+            let timeout = self.config.request_timeout();
             self.write_queue
                 .admit(deposit, writer, &self.clock, timeout)
                 .await
@@ -371,7 +335,7 @@ impl ServerHandle {
 
     /// Checks the size of an encoded proposal.
     fn check_size(&self, data: &[u8]) -> Result<(), Unavailable> {
-        if data.len() > self.limits.request_bytes_max {
+        if data.len() > self.config.max_request_bytes {
             Err(Unavailable::TooLarge)
         } else {
             Ok(())
@@ -414,7 +378,7 @@ impl ServerHandle {
 
     /// Like [`Self::linearizable`]. With `refuse_after`, it fails with [`Unavailable::NoLeader`] if
     /// this member is cut off when that time has passed.
-    pub(crate) async fn linearizable_or_refused(
+    pub async fn linearizable_or_refused(
         &self,
         refuse_after: Option<Duration>,
     ) -> Result<(), Unavailable> {
@@ -443,8 +407,8 @@ impl ServerHandle {
         refuse_after: Option<Duration>,
     ) -> Result<(), Unavailable> {
         let (limit, error) = match refuse_after {
-            Some(limit) if limit < self.limits.request_timeout => (limit, Unavailable::NoLeader),
-            _ => (self.limits.request_timeout, Unavailable::Timeout),
+            Some(limit) if limit < self.config.request_timeout() => (limit, Unavailable::NoLeader),
+            _ => (self.config.request_timeout(), Unavailable::Timeout),
         };
         let mut cut_off = self.node.cut_off();
         loop {
@@ -481,7 +445,7 @@ impl ServerHandle {
         };
         let confirmed = self
             .clock
-            .timeout(self.limits.request_timeout, confirmed)
+            .timeout(self.config.request_timeout(), confirmed)
             .await;
         (index_known, confirmed.unwrap_or(Err(Unavailable::Timeout)))
     }
@@ -493,7 +457,7 @@ impl ServerHandle {
             let server = self.clone();
             async move {
                 let round = server.node.read_index(is_closed);
-                let index = server.clock.timeout(server.limits.request_timeout, round);
+                let index = server.clock.timeout(server.config.request_timeout(), round);
                 index.await.unwrap_or(Err(Unavailable::Timeout))
             }
         };
@@ -515,10 +479,7 @@ impl ServerHandle {
 
     /// Makes a call to the leader, if that is another member. Returns `None` if there is none, and
     /// as soon as this member follows it no longer: a former leader may never answer.
-    pub(crate) async fn call_leader<F: Future>(
-        &self,
-        call: impl FnOnce(u64) -> F,
-    ) -> Option<F::Output> {
+    pub async fn call_leader<F: Future>(&self, call: impl FnOnce(u64) -> F) -> Option<F::Output> {
         let mut leadership = self.node.leadership();
         let called = *leadership.borrow_and_update();
         if called.leader == 0 || called.is_self {
@@ -533,7 +494,7 @@ impl ServerHandle {
 
     /// Returns the other members that may run etcd: in etcd mode, all that are not connected as
     /// Quorate.
-    pub(crate) fn possible_etcd_members(&self) -> Vec<Member> {
+    pub fn possible_etcd_members(&self) -> Vec<Member> {
         if !self.state.etcd_mode().may_have_etcd_members {
             return Vec::new();
         }
@@ -586,10 +547,10 @@ impl ServerHandle {
     ///
     /// # Errors
     /// [`Unavailable::Timeout`] after the request timeout.
-    pub(crate) async fn flush_applied(&self) -> Result<(), Unavailable> {
+    pub async fn flush_applied(&self) -> Result<(), Unavailable> {
         let flushed = self.flush.flush_until(self.progress.index());
         self.clock
-            .timeout(self.limits.request_timeout, flushed)
+            .timeout(self.config.request_timeout(), flushed)
             .await
             .map_err(|_| Unavailable::Timeout)
     }
@@ -598,16 +559,16 @@ impl ServerHandle {
     ///
     /// # Errors
     /// `Unavailable` if nothing is deleted for ten request timeouts.
-    pub(crate) async fn wait_for_sweep(&self, revision: i64) -> Result<(), tonic::Status> {
+    pub async fn wait_for_sweep(&self, revision: i64) -> Result<(), tonic::Status> {
         let swept = self
             .sweep
-            .completed_unless_stalled(revision, &self.clock, self.limits.request_timeout * 10)
+            .completed_unless_stalled(revision, &self.clock, self.config.request_timeout() * 10)
             .await;
         swept.map_err(|stalled| tonic::Status::unavailable(format!("quorate: {stalled}")))
     }
 
     /// Raises or disarms an alarm. A failure is logged; the caller tries again at its next check.
-    pub(crate) async fn set_alarm(&self, kind: AlarmKind, action: AlarmAction, member: u64) {
+    pub async fn set_alarm(&self, kind: AlarmKind, action: AlarmAction, member: u64) {
         let outcome = self
             .propose(Command::Alarm(kind.request(action, member)))
             .await;

@@ -4,6 +4,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::InternalAuthenticateRequest;
+use quorate_security::users::{
+    Authenticator, Provider,
+    failed_logins::LoginKey,
+    jwt::SignError,
+    passwords::{LoginPassword, PasswordError, StoredUser},
+    source::Source,
+};
 use quorate_state::{
     apply::{Command, Reply},
     auth::{AuthCommand, Author, TokenIssue, token_digest},
@@ -11,13 +18,6 @@ use quorate_state::{
 };
 
 use super::{handle::ServerHandle, unavailable::Unavailable};
-use crate::security::users::{
-    Authenticator, Provider,
-    failed_logins::LoginKey,
-    jwt::SignError,
-    passwords::{LoginPassword, PasswordError, StoredUser},
-    source::Source,
-};
 
 /// Letters in a simple token. Source: etcd 3.7, `server/auth/simple_token.go`.
 const TOKEN_LETTERS: usize = 16;
@@ -29,7 +29,7 @@ const ATTEMPTS_MAX: usize = 16;
 
 /// The credentials of a request.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Credentials<'a> {
+pub struct Credentials<'a> {
     /// Without the prefix `Bearer `.
     pub token: Option<&'a str>,
     /// The common name of the client certificate, which the listener has verified.
@@ -37,14 +37,14 @@ pub(crate) struct Credentials<'a> {
 }
 
 /// A login attempt: name, password and where it comes from.
-pub(crate) struct Login {
+pub struct Login {
     pub name: String,
     pub password: String,
     pub source: Source,
 }
 
 /// The token that a login returns.
-pub(crate) struct IssuedToken {
+pub struct IssuedToken {
     pub token: String,
     /// The store's revision at which the token was issued.
     pub revision: i64,
@@ -95,7 +95,7 @@ impl From<SignError> for LoginError {
 ///
 /// # Errors
 /// [`LoginError::InvalidToken`] for an invalid token.
-pub(crate) async fn identify(
+pub async fn identify(
     server: &ServerHandle,
     credentials: Credentials<'_>,
 ) -> Result<Author, LoginError> {
@@ -164,10 +164,7 @@ async fn author_of(server: &ServerHandle, token: &str) -> Result<Author, LoginEr
 /// # Errors
 /// See [`LoginError`]. An unknown user takes as long as a wrong password and gets the same
 /// error.
-pub(crate) async fn authenticate(
-    server: &ServerHandle,
-    login: Login,
-) -> Result<IssuedToken, LoginError> {
+pub async fn authenticate(server: &ServerHandle, login: Login) -> Result<IssuedToken, LoginError> {
     server.linearizable().await?;
     let Login {
         name,
@@ -203,10 +200,7 @@ pub(crate) async fn authenticate(
 ///
 /// # Errors
 /// Those of [`authenticate`].
-pub(crate) async fn verify_password(
-    server: &ServerHandle,
-    login: Login,
-) -> Result<Author, LoginError> {
+pub async fn verify_password(server: &ServerHandle, login: Login) -> Result<Author, LoginError> {
     let Login {
         name,
         password,
@@ -285,7 +279,7 @@ async fn issue_simple_token(
     name: &str,
     revision: u64,
 ) -> Result<IssuedToken, LoginError> {
-    let letters = server.auth.random_letters();
+    let letters = random_letters(&server.auth);
     let login = if server.state.etcd_mode().issues_tokens_as_etcd {
         AuthCommand::Login(InternalAuthenticateRequest {
             name: name.to_owned(),
@@ -329,10 +323,7 @@ async fn issue_simple_token(
 ///
 /// # Errors
 /// When the password is too long, or too many passwords are being hashed.
-pub(crate) async fn hash_password(
-    server: &ServerHandle,
-    password: &str,
-) -> Result<Vec<u8>, LoginError> {
+pub async fn hash_password(server: &ServerHandle, password: &str) -> Result<Vec<u8>, LoginError> {
     with_hash_timeout(server, server.auth.passwords.hash(password)).await
 }
 
@@ -352,13 +343,11 @@ fn parse_simple_token(token: &str) -> Option<(&str, u64)> {
     (index.to_string() == text).then_some((letters, index))
 }
 
-impl Authenticator {
-    /// Draws the letters of a new token before the login is proposed.
-    fn random_letters(&self) -> String {
-        (0..TOKEN_LETTERS)
-            .map(|_| char::from(LETTERS[(self.random)() as usize % LETTERS.len()]))
-            .collect()
-    }
+/// Draws the letters of a new token before the login is proposed.
+fn random_letters(auth: &Authenticator) -> String {
+    (0..TOKEN_LETTERS)
+        .map(|_| char::from(LETTERS[(auth.random)() as usize % LETTERS.len()]))
+        .collect()
 }
 
 #[cfg(test)]
@@ -445,11 +434,11 @@ mod tests {
             assert_eq!(parse_simple_token(wrong), None, "{wrong}");
         }
         let auth = Authenticator::default();
-        let letters = auth.random_letters();
+        let letters = random_letters(&auth);
         assert!(
             letters.len() == TOKEN_LETTERS
                 && letters.bytes().all(|letter| letter.is_ascii_alphabetic())
         );
-        assert_ne!(letters, auth.random_letters());
+        assert_ne!(letters, random_letters(&auth));
     }
 }

@@ -6,10 +6,15 @@ use std::{
 };
 
 use prost::Message;
+use quorate_config::limits::SERVER_VERSION;
+use quorate_peer::{
+    DirectoryMismatch, EtcdCluster, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows,
+    RepairStep, SnapshotSink, SnapshotTransferEvent, join::JoinPage,
+};
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer as wire};
 use quorate_raft::AppliedState;
-use quorate_state::auth::Author;
-use quorate_state::{alarm::AlarmKind, apply::Command, refusal::Refusal};
+use quorate_security::audit::Change;
+use quorate_state::{alarm::AlarmKind, apply::Command, auth::Author, refusal::Refusal};
 
 use super::{
     commit_check::note_overdue,
@@ -23,14 +28,6 @@ use super::{
         removal::RemovalConfirmations,
     },
     unavailable::Unavailable,
-};
-use crate::security::audit::Change;
-use crate::{
-    config::limits::SERVER_VERSION,
-    peer::{
-        DirectoryMismatch, EtcdCluster, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows,
-        RepairStep, SnapshotSink, SnapshotTransferEvent, join::JoinPage,
-    },
 };
 
 /// Handles what other members send.

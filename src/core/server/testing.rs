@@ -2,9 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
+use quorate_config::ServerConfig;
+use quorate_peer::NoPeers;
 use quorate_proto::etcdserverpb::{
     AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest,
 };
+use quorate_runtime::clock::Clock;
 use quorate_state::{
     apply::SharedState,
     auth::{AuthCommand, Author},
@@ -18,19 +21,18 @@ use super::{
     consensus::{node_handle::NodeHandle, pending_requests::PendingRequests},
     corruption::compact_hashes::CompactHashes,
     disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress},
-    handle::{Identity, RequestLimits, ServerHandle, ServerParts},
+    handle::{Identity, ServerHandle, ServerParts},
     leases::clock::LeaseClock,
     metrics::Metrics,
 };
-use crate::{peer::NoPeers, runtime::clock::Clock};
 
 /// Returns a member that believes it leads and whose proposals are lost.
-pub(crate) fn isolated_server() -> ServerHandle {
+pub fn isolated_server() -> ServerHandle {
     isolated_server_with_timeout(Duration::from_millis(20))
 }
 
 /// Returns such a member with authentication, whose only user is root.
-pub(crate) fn isolated_server_with_users() -> ServerHandle {
+pub fn isolated_server_with_users() -> ServerHandle {
     let server = isolated_server();
     for command in [
         AuthCommand::UserAdd(AuthUserAddRequest {
@@ -64,12 +66,12 @@ pub(crate) fn isolated_server_with_timeout(timeout: Duration) -> ServerHandle {
 }
 
 /// Returns such a member with this request timeout and clock.
-pub(crate) fn isolated_server_with(timeout: Duration, clock: Clock) -> ServerHandle {
+pub fn isolated_server_with(timeout: Duration, clock: Clock) -> ServerHandle {
     ServerHandle::new(isolated_parts(timeout, clock))
 }
 
 /// Returns the parts of such a member, for tests that change some of them.
-pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
+pub fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
     let state = SharedState::load(Arc::new(
         Backend::open(Arc::new(MemoryStore::default())).unwrap(),
     ))
@@ -83,18 +85,14 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
             cluster_id: 1,
             member_id: node.status().leader,
         },
-        limits: RequestLimits {
-            request_bytes_max: 1000,
-            txn_ops_max: 1,
-            unread_bytes_max: 1 << 20,
-            calls_bytes_max: 1 << 20,
-            quota_bytes: -1,
-            lease_ttl_secs_min: 1,
-            lease_checkpoints: false,
-            request_timeout: timeout,
+        config: ServerConfig {
+            max_request_bytes: 1000,
+            max_txn_ops: 1,
+            quota_backend_bytes: -1,
+            lease_checkpoint: false,
+            fixed_request_timeout: Some(timeout),
             election_timeout: timeout,
-            strict_reconfig: true,
-            learners_max: 1,
+            ..ServerConfig::default()
         },
         leases: Arc::new(LeaseClock::new(
             Arc::clone(&state.lessor),
@@ -111,7 +109,7 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
         on_fault: Arc::new(drop),
         transport: Arc::new(NoPeers),
         auth: Arc::default(),
-        memory: MemoryBudget::new(1 << 20, 1 << 20).account(),
+        memory: MemoryBudget::with_limits(1 << 20, 1 << 20).account(),
         write_queue: super::admission::write_queue::WriteQueue::default(),
         overdue_index: Arc::default(),
         shared_reads: Default::default(),

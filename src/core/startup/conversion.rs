@@ -2,30 +2,21 @@
 
 use std::time::Duration;
 
+use quorate_config::ServerConfig;
+use quorate_offline::{
+    DataPaths,
+    convert::convert,
+    etcd_files::{EtcdMember, Source},
+};
+use quorate_runtime::clock::now;
 use quorate_storage::data_dir::etcd_files::kept_etcd_files;
 
 use super::{
     error::ServeError, joining::refuse_etcd_peers, ports::BoundPorts, threads::run_blocking,
 };
-use crate::{
-    config::ServerConfig,
-    offline::{
-        DataPaths,
-        convert::convert,
-        etcd_files::{EtcdMember, Source},
-    },
-    runtime::clock::now,
-};
 
 /// Shortest time between two lines about the progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
-
-pub(crate) fn paths_of(config: &ServerConfig) -> DataPaths {
-    DataPaths {
-        data_dir: config.data_dir.clone(),
-        wal_dir: config.wal_dir.clone(),
-    }
-}
 
 /// Converts the directory, and answers `/livez` meanwhile. The process may end at any moment.
 pub(crate) async fn convert_directory(
@@ -39,7 +30,7 @@ pub(crate) async fn convert_directory(
 }
 
 async fn check_and_convert(config: &ServerConfig) -> Result<(), ServeError> {
-    let source = Source::Member(paths_of(config));
+    let source = Source::Member(DataPaths::of_member(config));
     let began = now();
     let etcd = run_blocking(move || EtcdMember::open(&source)).await?;
     // A forced new cluster has no other members.
@@ -52,7 +43,7 @@ async fn check_and_convert(config: &ServerConfig) -> Result<(), ServeError> {
         refuse_etcd_peers(config, &urls).await?;
     }
     tracing::info!(data_dir = %config.data_dir.display(), "converting the files of etcd");
-    let paths = paths_of(config);
+    let paths = DataPaths::of_member(config);
     let name = config.name.clone();
     let mut logged = now();
     let mut progress = move |bytes, total| {

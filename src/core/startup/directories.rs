@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use quorate_peer::{CLUSTER, Directories, DirectoryIds};
 use quorate_storage::data_dir::DataDir;
 
 use super::error::ServeError;
-use crate::peer::{CLUSTER, Directories, DirectoryIds};
 
 /// Loads the directory ids that member `own` knows. A new directory gets one now.
 ///

@@ -1,17 +1,15 @@
 //! The reasons why a member does not start, or stops without being told to.
 
+use quorate_config::{BootstrapError, etcd_releases::UnsupportedEtcd};
+use quorate_listener::traces::TracesError;
 use quorate_net::tls::TlsError;
+use quorate_offline::OfflineError;
 use quorate_raft::LogFault;
+use quorate_security::users::AuthSetupError;
 use quorate_storage::{backend::BackendError, data_dir::DataDirError};
 use thiserror::Error;
 
 use super::discovery::DiscoveryError;
-use crate::{
-    config::{BootstrapError, etcd_releases::UnsupportedEtcd},
-    listener::traces::TracesError,
-    offline::OfflineError,
-    security::users::AuthSetupError,
-};
 
 /// The remedy for a damaged member that the other members cannot help.
 const WITHOUT_QUORUM: &str = "\
@@ -23,7 +21,7 @@ const WITHOUT_QUORUM: &str = "\
 pub enum ServeError {
     /// An address cannot be bound.
     #[error(transparent)]
-    Listen(#[from] crate::listener::bind::ListenError),
+    Listen(#[from] quorate_listener::bind::ListenError),
     /// A TLS file cannot be read or used.
     #[error(transparent)]
     Tls(#[from] TlsError),

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use quorate_client::keys::range::prefix_range;
+use quorate_config::InitialUser;
 use quorate_proto::{
     authpb::{Permission, UserAddOptions, permission::Type},
     etcdserverpb::{
@@ -14,16 +15,12 @@ use quorate_proto::{
         AuthUserGrantRoleRequest,
     },
 };
+use quorate_security::audit::Change;
+use quorate_server::{ServerHandle, login::hash_password};
 use quorate_state::{
     apply::Command,
     auth::AuthCommand,
     refusal::{AuthRefusal, Refusal},
-};
-
-use crate::security::audit::Change;
-use crate::{
-    config::InitialUser,
-    server::{ServerHandle, login::hash_password},
 };
 
 /// Pause before a command without a result is proposed again.

@@ -1,12 +1,9 @@
 //! What a new data directory is created from. `joining` finds it, and `opening` writes it.
 
+use quorate_config::{BootstrapError, ServerConfig};
+use quorate_offline::new_cluster::NewCluster;
+use quorate_server::Identity;
 use quorate_state::membership::Member;
-
-use crate::{
-    config::{BootstrapError, ServerConfig},
-    offline::new_cluster::NewCluster,
-    server::Identity,
-};
 
 /// Identity of a new member, and what its log starts with.
 #[derive(Clone, Debug)]

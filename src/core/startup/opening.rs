@@ -8,7 +8,13 @@
 
 use std::sync::Arc;
 
+use quorate_config::ServerConfig;
+use quorate_offline::DataPaths;
+use quorate_offline::{
+    OfflineError, check_origin, commit_for_repair, log_lost, recovery::force_new_cluster, scan_log,
+};
 use quorate_raft::{HardState, LogFault, LogState, LogStore, LogWrite, bootstrap, recovered_state};
+use quorate_server::Identity;
 use quorate_state::{
     apply::{Applier, EtcdSettings, SharedState, read_applied},
     membership::{Member, Membership},
@@ -22,15 +28,7 @@ use quorate_storage::{
     wal::{LogScan, LogSettings, SegmentLog},
 };
 
-use super::{conversion::paths_of, error::ServeError, new_member::NewMember};
-use crate::{
-    config::ServerConfig,
-    offline::{
-        OfflineError, check_origin, commit_for_repair, log_lost, recovery::force_new_cluster,
-        scan_log,
-    },
-    server::Identity,
-};
+use super::{error::ServeError, new_member::NewMember};
 
 /// Term of the first log entries.
 const FIRST_TERM: u64 = 1;
@@ -100,7 +98,7 @@ fn open_used(
     dir: Arc<DataDir>,
     stored: &StoredIdentity,
 ) -> Result<OpenedMember, ServeError> {
-    let paths = paths_of(config);
+    let paths = DataPaths::of_member(config);
     let scan = match scan_log(&paths, Some(stored)) {
         Ok(scan) => scan,
         Err(OfflineError::Log(foreign @ LogFault::Foreign { .. })) => {
@@ -173,7 +171,7 @@ fn load_or_repair(
             loaded => return Ok(loaded?),
         },
     };
-    let Some(commit) = commit_for_repair(&paths_of(config), log, has_opened) else {
+    let Some(commit) = commit_for_repair(&DataPaths::of_member(config), log, has_opened) else {
         return Err(damage.into());
     };
     commit.restore()?;
@@ -246,7 +244,7 @@ fn create(
         }
         scan.check(found.start)?;
     } else if has_applied {
-        return Err(log_lost(&paths_of(config)).into());
+        return Err(log_lost(&DataPaths::of_member(config)).into());
     }
 
     let NewMember {
@@ -266,7 +264,7 @@ fn create(
     dir.set_identity(owner, &config.name)?;
     if members.is_empty() && term > 0 {
         // A term near its own is always plausible to a member, even if its clock is set back. See
-        // `raft/message_checks.rs`.
+        // `raft/message_checks/`.
         log.write(&[LogWrite {
             hard_state: Some(HardState {
                 term,
@@ -325,10 +323,10 @@ fn check_same_member(
 mod tests {
     use std::time::Duration;
 
+    use quorate_config::{JoinConfig, JoinList, Secret};
     use quorate_storage::backend::Generation;
 
     use super::*;
-    use crate::config::{JoinConfig, JoinList, Secret};
 
     /// Checks the directory of member 7, "a", in a cluster with "b" at `http://b:1`.
     fn check(name: &str, url: &str) -> Result<(), String> {

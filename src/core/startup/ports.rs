@@ -4,33 +4,38 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
 use http::{Request, StatusCode};
+use quorate_api::{
+    health::server_facts::ServerHealth,
+    http::{
+        log_level::{LogLevelService, SetLogLevel},
+        pages::HttpService,
+        router::HttpRouter,
+    },
+    json_gateway::JsonGateway,
+    v2::KeysApi,
+};
+use quorate_config::{ListenUrl, ServerConfig};
+use quorate_listener::{
+    accept,
+    bind::Listener,
+    early::{self, Versions},
+    http::origins::AllowedOrigins,
+    limits::connection_limits::ConnectionLimits,
+    requests::Serves,
+    traces::Traces,
+};
+use quorate_peer::{
+    self as peer,
+    join::{JoinPage, serve_newcomer},
+};
+use quorate_runtime::background::all_ended;
+use quorate_server::metrics::Metrics;
 use tokio::{sync::watch, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use super::{
     error::ServeError, running_member::RunningMember, services::grpc_router, threads::Runtimes,
     tls_files::MemberTls,
-};
-use crate::{
-    api::{
-        health::server_facts::ServerHealth,
-        http::{
-            log_level::{LogLevelService, SetLogLevel},
-            pages::HttpService,
-            router::HttpRouter,
-        },
-        json_gateway::JsonGateway,
-        v2::KeysApi,
-    },
-    config::{ListenUrl, ServerConfig},
-    listener::{
-        accept, bind::Listener, early, early::Versions, http::origins::AllowedOrigins,
-        limits::connection_limits::ConnectionLimits, requests::Serves, traces::Traces,
-    },
-    peer,
-    peer::join::{JoinPage, serve_newcomer},
-    runtime::background::all_ended,
-    server::metrics::Metrics,
 };
 
 /// Connections wait this long before [`BoundPorts::answer_probes`] takes them. A small directory is

@@ -3,12 +3,9 @@
 use std::{error::Error, io, time::Duration};
 
 use quorate_platform::memory_bytes;
+use quorate_runtime::{background::spawn_background, clock};
+use quorate_server::ServerHandle;
 use quorate_storage::backend::Preload;
-
-use crate::{
-    runtime::{background::spawn_background, clock},
-    server::ServerHandle,
-};
 
 /// A file is read if it takes at most this part (1/2) of the memory. A larger one would displace
 /// the pages that clients use.

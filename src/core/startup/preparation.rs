@@ -1,5 +1,8 @@
 //! The steps before the data directory is opened: conversion, repair or joining, and binding.
 
+use quorate_config::ServerConfig;
+use quorate_offline::DataPaths;
+use quorate_offline::convert::needs_conversion;
 use quorate_storage::data_dir::notes;
 
 use super::{
@@ -17,7 +20,6 @@ use super::{
     threads::run_blocking,
     tls_files::MemberTls,
 };
-use crate::{config::ServerConfig, offline::convert::needs_conversion};
 
 /// A member that can open its data directory.
 pub(super) struct Prepared {
@@ -38,7 +40,7 @@ pub(super) async fn prepare(
     unusable: Option<String>,
     snapshot: Option<FetchSnapshot>,
 ) -> Result<Prepared, ServeError> {
-    if needs_conversion(&conversion::paths_of(config))? {
+    if needs_conversion(&DataPaths::of_member(config))? {
         // The ports answer probes during the conversion.
         let ports = bind(config, tls)?;
         conversion::convert_directory(config, &ports).await?;

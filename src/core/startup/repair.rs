@@ -17,22 +17,23 @@
 
 use std::{sync::Arc, time::Duration};
 
+use quorate_config::ServerConfig;
+use quorate_peer::{Ids, PackedRows, RepairClient, SnapshotSink};
 use quorate_raft::{LogFault, OLDER_COPY, start_after_repair};
+use quorate_runtime::clock::now;
+use quorate_server::NewStateFile;
 use quorate_state::apply::read_applied;
 use quorate_storage::{
     backend::{DAMAGE_REMEDY, Durable, Table},
-    data_dir::{DataDir, LogOwner, notes, notes::LastRun},
+    data_dir::{
+        DataDir, LogOwner,
+        notes::{self, LastRun},
+    },
     wal::{LogScan, LogSettings, SegmentLog},
 };
 
 use super::{
     directories::open_directories, error::ServeError, opening::open_member, tls_files::MemberTls,
-};
-use crate::{
-    config::ServerConfig,
-    peer::{Ids, PackedRows, RepairClient, SnapshotSink},
-    runtime::clock::now,
-    server::NewStateFile,
 };
 
 /// Pause before the damaged member asks again whether the repair may begin.

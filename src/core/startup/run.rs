@@ -4,6 +4,15 @@ use std::{path::Path, sync::Arc, thread, time::Duration};
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
+use quorate_api::http::log_level::SetLogLevel;
+use quorate_config::{ListenUrl, ServerConfig};
+use quorate_listener::{grpc::call_metrics, traces::Traces};
+use quorate_peer::{Outbox, Transport};
+use quorate_runtime::{background::return_free_memory, clock::now};
+use quorate_server::{
+    ServerHandle, agree_on_origin, join::manager::Manager, metrics::Metrics, peers_of, publish,
+    run_auto_compaction, run_background_jobs,
+};
 use quorate_storage::data_dir::{DataDir, check_layout, notes};
 use tokio::{runtime::Handle, sync::watch, time::timeout};
 use tokio_util::sync::CancellationToken;
@@ -25,17 +34,6 @@ use super::{
     threads::{RuntimeThreads, Runtimes},
     tls_files::MemberTls,
     upkeep,
-};
-use crate::{
-    api::http::log_level::SetLogLevel,
-    config::{ListenUrl, ServerConfig},
-    listener::{grpc::call_metrics, traces::Traces},
-    peer::{Outbox, Transport},
-    runtime::{background::return_free_memory, clock::now},
-    server::{
-        ServerHandle, agree_on_origin, join::manager::Manager, metrics::Metrics, peers_of, publish,
-        run_auto_compaction, run_background_jobs,
-    },
 };
 
 /// Callbacks into the program that runs the member.
@@ -135,7 +133,7 @@ pub fn run(
 }
 
 /// Waits until the background threads of a stopped member have closed its files.
-pub(crate) fn wait_until_closed(data_dir: &Path) {
+pub fn wait_until_closed(data_dir: &Path) {
     let deadline = now() + READERS_WAIT_MAX;
     while DataDir::is_open(data_dir) {
         if now() >= deadline {

@@ -7,12 +7,27 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
     thread::JoinHandle,
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use parking_lot::Mutex;
+use quorate_config::ServerConfig;
+use quorate_peer::{Detour, Ids, Outbox, Transport};
 use quorate_proto::peer as wire;
 use quorate_raft::{APPEND_BYTES_MAX, LogStore, NodeOptions};
+use quorate_runtime::clock::{Clock, unix_millis};
+use quorate_security::users::Authenticator;
+use quorate_server::{
+    Assembly, AssemblyError, BackendSnapshotSource, FlushSignal, Identity, MeasuredLog, OnRemoved,
+    Parts, PeerHandler, ServerHandle,
+    apply::apply_loop::SharedApplyLoop,
+    consensus::{group_writer::group_writer, node_loop::LoopOptions},
+    corruption::CheckThreads,
+    first_proposal_id,
+    metrics::Metrics,
+    peers_of,
+    watch::handle::WatchHandle,
+};
 use quorate_storage::{data_dir::DataDir, disk_space::DiskSpace, wal::LogSettings};
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
@@ -20,36 +35,15 @@ use tokio_util::sync::CancellationToken;
 use super::{
     directories::open_directories,
     error::ServeError,
-    memory::client_memory_bytes,
     new_member::NewMember,
     opening::{OpenedMember, open_or_create},
     tls_files::MemberTls,
-};
-use crate::{
-    config::{ServerConfig, limits},
-    peer::{Detour, Ids, Outbox, Transport},
-    runtime::clock::{Clock, unix_millis},
-    security::users::Authenticator,
-    server::{
-        Assembly, AssemblyError, BackendSnapshotSource, FlushSignal, Identity, MeasuredLog,
-        OnRemoved, Parts, PeerHandler, RequestLimits, ServerHandle,
-        apply::apply_loop::SharedApplyLoop,
-        consensus::{group_writer::group_writer, node_loop::LoopOptions},
-        corruption::CheckThreads,
-        first_proposal_id,
-        metrics::Metrics,
-        peers_of,
-        watch::handle::WatchHandle,
-    },
 };
 
 /// The log is truncated in steps of at least this number of entries.
 const CUT_ENTRIES_MIN: u64 = 256;
 /// Beyond the size of this many segments, flushed entries are kept only for lagging followers.
 const KEPT_SEGMENTS: u64 = 2;
-/// The request timeout is this plus two election timeouts. Source: etcd 3.7,
-/// `server/config/config.go`.
-const REQUEST_TIMEOUT_BASE: Duration = Duration::from_secs(5);
 
 /// Stores the first fault of any thread, and stops the server.
 #[derive(Clone)]
@@ -198,14 +192,10 @@ impl RunningMember {
             stop: stop.clone(),
         };
         let transport = Arc::new(LateOutbox::default());
-        let request_timeout = REQUEST_TIMEOUT_BASE + config.election_timeout * 2;
-        let limits = request_limits(config, request_timeout);
         let assembly = Assembly::new(Parts {
             identity,
-            options: loop_options(config, identity, request_timeout),
-            limits,
-            compresses: config.compression,
-            slow_apply: config.warning_apply_duration,
+            options: loop_options(config, identity),
+            config: config.clone(),
             start_writer: group_writer(Arc::clone(&log)),
             log: Arc::clone(&log),
             state: state.clone(),
@@ -223,7 +213,7 @@ impl RunningMember {
             server,
             watch,
             inbound,
-            mut raft,
+            raft,
             apply,
             flusher,
             watch_loop,
@@ -237,7 +227,7 @@ impl RunningMember {
         };
         let source = Arc::new(BackendSnapshotSource {
             backend,
-            quota_bytes: server.limits.quota_bytes,
+            quota_bytes: server.config.quota_bytes(),
         });
         let own_urls = config.initial_advertise_peer_urls.clone();
         let outbox = Outbox::new(
@@ -268,8 +258,8 @@ impl RunningMember {
         let _ = transport.0.set(Arc::downgrade(&outbox));
 
         let (shared_apply, apply) = SharedApplyLoop::new(apply, faults.reporter());
-        raft.try_apply = Box::new(move |entry| shared_apply.try_apply(entry));
-        let raft = peers.spawn(raft.run(server.node.clone(), faults.reporter()));
+        let try_apply = Box::new(move |entry: &_| shared_apply.try_apply(entry));
+        let raft = peers.spawn(raft.run(server.node.clone(), try_apply, faults.reporter()));
         watch_loop
             .spawn(faults.reporter())
             .map_err(ServeError::Runtime)?;
@@ -440,11 +430,7 @@ impl From<AssemblyError> for ServeError {
     }
 }
 
-fn loop_options(
-    config: &ServerConfig,
-    identity: Identity,
-    request_timeout: Duration,
-) -> LoopOptions {
+fn loop_options(config: &ServerConfig, identity: Identity) -> LoopOptions {
     let election_ticks = (config.election_timeout.as_millis()
         / config.heartbeat_interval.as_millis().max(1))
     .max(2) as usize;
@@ -459,39 +445,15 @@ fn loop_options(
             election_seed: rand::random(),
             pre_vote: config.pre_vote,
             start_nonce: first_proposal_id(identity.member_id, unix_millis()),
-            window_bytes_max: limits::recent_bytes_max(client_memory_bytes()),
+            window_bytes_max: config.memory_shares().recent_entries,
             cut_entries_min: CUT_ENTRIES_MIN,
             kept_bytes_max: KEPT_SEGMENTS * log_settings(config).segment_bytes,
             append_bytes_max: APPEND_BYTES_MAX,
         },
         tick: config.heartbeat_interval,
-        request_timeout,
+        request_timeout: config.request_timeout(),
         catch_up_entries: config.snapshot_catchup_entries,
         initial_election_tick_advance: config.initial_election_tick_advance,
-    }
-}
-
-/// Returns the limit for unread responses: the configured one, or a part of the memory.
-fn unread_bytes_max(config: &ServerConfig) -> usize {
-    if config.max_unread_bytes != 0 {
-        return config.max_unread_bytes;
-    }
-    client_memory_bytes().min(limits::UNREAD_BYTES_DEFAULT)
-}
-
-fn request_limits(config: &ServerConfig, request_timeout: Duration) -> RequestLimits {
-    RequestLimits {
-        request_bytes_max: config.max_request_bytes,
-        txn_ops_max: config.max_txn_ops,
-        unread_bytes_max: unread_bytes_max(config),
-        calls_bytes_max: client_memory_bytes(),
-        quota_bytes: config.quota_bytes(),
-        lease_ttl_secs_min: config.lease_ttl_secs_min(),
-        lease_checkpoints: config.lease_checkpoint,
-        request_timeout,
-        election_timeout: config.election_timeout,
-        strict_reconfig: config.strict_reconfig_check,
-        learners_max: config.max_learners as u64,
     }
 }
 

@@ -2,6 +2,18 @@
 
 use std::sync::Arc;
 
+use quorate_api::{
+    auth::AuthService,
+    cluster::ClusterService,
+    coordination::{ElectionService, LocalClient, LockService},
+    extensions::ExtensionsService,
+    grpc::{leader_loss::LeaderLoss, router::GrpcRouter},
+    health::grpc::{HealthCheck, report_health},
+    lease::LeaseService,
+    maintenance::MaintenanceService,
+    watch::WatchService,
+};
+use quorate_config::ServerConfig;
 use quorate_proto::{
     etcdserverpb::{
         auth_server::AuthServer, cluster_server::ClusterServer,
@@ -15,20 +27,6 @@ use tokio::runtime::Handle;
 use tonic_health::{pb::health_server::HealthServer, server::HealthReporter};
 
 use super::running_member::RunningMember;
-use crate::{
-    api::{
-        auth::AuthService,
-        cluster::ClusterService,
-        coordination::{ElectionService, LocalClient, LockService},
-        extensions::ExtensionsService,
-        grpc::{leader_loss::LeaderLoss, router::GrpcRouter},
-        health::grpc::{HealthCheck, report_health},
-        lease::LeaseService,
-        maintenance::MaintenanceService,
-        watch::WatchService,
-    },
-    config::ServerConfig,
-};
 
 /// Creates all gRPC services. Their background tasks run on `jobs`.
 pub(super) fn grpc_router(
@@ -37,10 +35,10 @@ pub(super) fn grpc_router(
     jobs: &Handle,
 ) -> GrpcRouter {
     let server = member.server().clone();
-    let bytes_max = server.limits.message_bytes_max();
+    let bytes_max = server.config.message_bytes_max();
     let reporter = HealthReporter::new();
     jobs.spawn(report_health(reporter.clone(), server.node.cut_off()));
-    let (leader_loss, job) = LeaderLoss::new(server.node.cut_off(), server.limits.election_timeout);
+    let (leader_loss, job) = LeaderLoss::new(server.node.cut_off(), server.config.election_timeout);
     jobs.spawn(job);
     let leases = LeaseService::new(server.clone(), Arc::clone(member.outbox()) as _);
     let coordinator = LocalClient::new(server.clone(), leases.clone(), member.watch().clone());

@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use quorate_runtime::background::{RETURN_INTERVAL, return_free_memory};
 use tokio::{
     runtime::{Builder, Handle},
     time::timeout,
@@ -17,7 +18,6 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::error::ServeError;
-use crate::runtime::background::{RETURN_INTERVAL, return_free_memory};
 
 /// How often a runtime takes a task that another thread has woken. By default it runs 30 local
 /// tasks first, so clients that send very many requests would delay the responses of all others.

@@ -4,12 +4,13 @@
 use std::{path::Path, sync::Arc};
 
 use http::Uri;
+use quorate_config::ServerConfig;
 use quorate_net::tls::{
     ClientTls, Expiries, Expiry, PeerCertificate, ServerTls, TlsError, TlsSettings, reload,
 };
+use quorate_server::metrics::Metrics;
 
 use super::error::ServeError;
-use crate::{config::ServerConfig, server::metrics::Metrics};
 
 /// The TLS configurations that the settings require.
 #[derive(Clone, Default)]
@@ -25,7 +26,7 @@ pub(crate) struct MemberTls {
 impl MemberTls {
     /// Reads the files and starts the thread that reloads them.
     pub(crate) fn new(config: &ServerConfig) -> Result<Self, ServeError> {
-        let listening = |urls: &[crate::config::ListenUrl]| urls.iter().any(|url| url.tls);
+        let listening = |urls: &[quorate_config::ListenUrl]| urls.iter().any(|url| url.tls);
         let serves_clients = [
             &config.listen_client,
             &config.listen_client_http,

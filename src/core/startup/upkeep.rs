@@ -3,20 +3,17 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
+use quorate_config::ServerConfig;
+use quorate_peer::Outbox;
+use quorate_runtime::background::spawn_task;
+use quorate_server::{
+    ServerHandle,
+    corruption::{Comparison, exclusion},
+    run_nospace_recovery, run_pin_expiry, run_space_warnings, space_of_quorum,
+};
 use quorate_storage::data_dir::{
     etcd_files::{kept_etcd_files, remove_kept_etcd_files},
     notes::LastRun,
-};
-
-use crate::{
-    config::ServerConfig,
-    peer::Outbox,
-    runtime::background::spawn_task,
-    server::{
-        ServerHandle,
-        corruption::{Comparison, exclusion},
-        run_nospace_recovery, run_pin_expiry, run_space_warnings, space_of_quorum,
-    },
 };
 
 /// How often the member checks whether a CORRUPT alarm names it, and whether its peers have

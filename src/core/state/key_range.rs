@@ -73,7 +73,7 @@ impl KeyRange {
         self.ends_after(start) && end.is_none_or(|end| **self.start() < *end)
     }
 
-    /// Returns whether `key` lies below the end of the range. The caller checks that it is not
+    /// Returns whether `key` does not lie beyond the range. The caller checks that it is not
     /// below the start.
     pub(crate) fn ends_after(&self, key: &[u8]) -> bool {
         match self {

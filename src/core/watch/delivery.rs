@@ -136,7 +136,7 @@ const FRAGMENT_FLAG_BYTES: usize = 2;
 /// size of a response without events. An event that is larger than the limit is sent alone.
 ///
 /// Source: etcd 3.7, `server/etcdserver/api/v3rpc/watch.go`.
-pub(crate) fn fragments(events: &Events, overhead: usize, limit: usize) -> Vec<Events> {
+pub fn fragments(events: &Events, overhead: usize, limit: usize) -> Vec<Events> {
     if overhead + events.encoded_len() < limit {
         return vec![events.clone()];
     }
@@ -157,14 +157,14 @@ pub(crate) fn fragments(events: &Events, overhead: usize, limit: usize) -> Vec<E
 
 /// The outlet of a stream is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Full;
+pub struct Full;
 
 /// The memory of a watcher, which counts for its client until this is dropped.
-pub(crate) type Reservation = Box<dyn Send + Sync>;
+pub type Reservation = Box<dyn Send + Sync>;
 
 /// The queue of responses from a watch stream to its client, with limited capacity. A closed one
 /// accepts everything and drops it.
-pub(crate) trait Outlet: Send + Sync {
+pub trait Outlet: Send + Sync {
     /// Queues events, progress or the end of a compacted watcher.
     ///
     /// # Errors

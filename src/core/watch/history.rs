@@ -45,11 +45,11 @@ pub struct WatchFault(pub String);
 
 /// Whether there are any watchers. A member without watchers need not pass revisions to the hub.
 #[derive(Debug, Default)]
-pub(crate) struct Interest(AtomicBool);
+pub struct Interest(AtomicBool);
 
 impl Interest {
     /// Whether the hub needs new revisions. Must be called *after* a revision was made readable.
-    pub(crate) fn any(&self) -> bool {
+    pub fn any(&self) -> bool {
         self.0.load(Ordering::SeqCst)
     }
 

@@ -120,7 +120,7 @@ impl<T> Default for RangeIndex<T> {
 }
 
 impl<T: Copy> RangeIndex<T> {
-    pub(crate) fn get(&self, start: &Bytes, end: &End) -> Option<T> {
+    pub fn get(&self, start: &Bytes, end: &End) -> Option<T> {
         let mut link = self.root;
         while let Some(at) = link {
             let node = &self.nodes[at];
@@ -148,7 +148,7 @@ impl<T: Copy> RangeIndex<T> {
         self.root = Some(self.insert_below(self.root, new));
     }
 
-    pub(crate) fn remove(&mut self, start: &Bytes, end: &End) {
+    pub fn remove(&mut self, start: &Bytes, end: &End) {
         self.root = self.remove_below(self.root, start, end);
     }
 

@@ -18,7 +18,7 @@ use super::{Delivery, Full, History, HistoryError, Notice, Outlet, Reservation};
 
 /// A history in memory.
 #[derive(Default)]
-pub(crate) struct MemoryHistory(Mutex<Inner>);
+pub struct MemoryHistory(Mutex<Inner>);
 
 #[derive(Default)]
 struct Inner {
@@ -33,16 +33,16 @@ struct Inner {
 
 /// A change to commit.
 #[derive(Clone, Debug)]
-pub(crate) enum Op {
+pub enum Op {
     Put(String, String),
     Delete(String),
 }
 
-pub(crate) fn put(key: &str, value: &str) -> Op {
+pub fn put(key: &str, value: &str) -> Op {
     Op::Put(key.into(), value.into())
 }
 
-pub(crate) fn delete(key: &str) -> Op {
+pub fn delete(key: &str) -> Op {
     Op::Delete(key.into())
 }
 
@@ -64,7 +64,7 @@ impl Inner {
 impl MemoryHistory {
     /// Commits the operations as one revision, which is readable at once. The caller may pass it to
     /// the hub or not.
-    pub(crate) fn commit(&self, ops: &[Op]) -> Arc<RevisionChanges> {
+    pub fn commit(&self, ops: &[Op]) -> Arc<RevisionChanges> {
         let mut inner = self.0.lock();
         let revision = inner.current() + 1;
         let changes = ops
@@ -110,7 +110,7 @@ impl MemoryHistory {
     }
 
     /// Removes what a compaction at `at` removes.
-    pub(crate) fn compact(&self, at: i64) {
+    pub fn compact(&self, at: i64) {
         let mut inner = self.0.lock();
         inner.compact_revision = Some(at);
         let mut kept = BTreeSet::<Bytes>::new();
@@ -137,12 +137,12 @@ impl MemoryHistory {
     }
 
     /// Makes all further reads fail.
-    pub(crate) fn fail_reads(&self, why: &str) {
+    pub fn fail_reads(&self, why: &str) {
         self.0.lock().fault = Some(why.into());
     }
 
     /// The number of slices that were read.
-    pub(crate) fn reads(&self) -> usize {
+    pub fn reads(&self) -> usize {
         self.0.lock().reads
     }
 }
@@ -232,11 +232,11 @@ impl History for MemoryHistory {
     }
 }
 
-pub(crate) const RESERVATIONS_MAX: usize = 20_000;
+pub const RESERVATIONS_MAX: usize = 20_000;
 
 /// Stores responses until a test takes them. Accepts events while it has fewer than `capacity`
 /// responses, and grants [`RESERVATIONS_MAX`] reservations.
-pub(crate) struct MemoryOutlet {
+pub struct MemoryOutlet {
     pub queue: Mutex<VecDeque<Delivery>>,
     pub capacity: usize,
     /// How often a response was refused.
@@ -246,7 +246,7 @@ pub(crate) struct MemoryOutlet {
 }
 
 impl MemoryOutlet {
-    pub(crate) fn new(capacity: usize) -> Arc<Self> {
+    pub fn new(capacity: usize) -> Arc<Self> {
         Arc::new(Self {
             queue: Mutex::default(),
             capacity,
@@ -280,7 +280,7 @@ impl Outlet for MemoryOutlet {
 }
 
 /// Decodes the events of a delivery.
-pub(crate) fn decode(delivery: &Delivery) -> Vec<Event> {
+pub fn decode(delivery: &Delivery) -> Vec<Event> {
     let Notice::Events(events) = &delivery.notice else {
         return Vec::new();
     };
@@ -292,7 +292,7 @@ pub(crate) fn decode(delivery: &Delivery) -> Vec<Event> {
 }
 
 /// Formats an event: `a=1@2 (0)` for a put with its previous value, `-a@3` for a delete.
-pub(crate) fn show(event: &Event) -> String {
+pub fn show(event: &Event) -> String {
     let kv = event.kv.as_ref().unwrap();
     let text = |bytes: &Bytes| String::from_utf8(bytes.to_vec()).unwrap();
     let previous = event

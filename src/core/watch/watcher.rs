@@ -8,7 +8,7 @@ use quorate_state::mvcc::ChangeKind;
 use super::{Delivery, Events, Full, Notice, Outlet, Reservation, group::GroupId};
 
 /// Identifies a stream. Ids are not reused.
-pub(crate) type StreamId = u64;
+pub type StreamId = u64;
 
 /// A client's request for a watch, with the values of the wire format.
 #[derive(Clone, Debug, Default)]

@@ -15,7 +15,7 @@ use crate::common::{
 
 #[tokio::test]
 #[ignore = "a long search, which `.ci/run` runs"]
-async fn damage_is_named_with_the_nearest_moment() {
+async fn damage_is_named_with_the_nearest_point() {
     for backup in [Backup::local(), Backup::local().encrypted()] {
         let cluster = Cluster::single().await;
         let mut clients = cluster.clients().await;
@@ -38,7 +38,7 @@ async fn damage_is_named_with_the_nearest_moment() {
             .map(|part| objects(&backup.url, part).remove(0));
         for (file, nearest) in [
             (&segment, "is revision 2 "),
-            (&snapshot, "no moment can be restored"),
+            (&snapshot, "no restore point can be restored"),
         ] {
             let good = fs::read(file).unwrap();
             let flipped = |at: usize| {
@@ -81,7 +81,7 @@ async fn damage_is_named_with_the_nearest_moment() {
             let error = backup.encrypted().hash(&[]).await.unwrap_err();
             assert!(
                 error.contains(".db.age is encrypted to another key")
-                    && error.contains("no moment"),
+                    && error.contains("no restore point"),
                 "{error}"
             );
         }
@@ -89,7 +89,7 @@ async fn damage_is_named_with_the_nearest_moment() {
 }
 
 #[tokio::test]
-async fn two_processes_that_prune_and_are_killed_keep_the_newest_moments() {
+async fn two_processes_that_prune_and_are_killed_keep_the_newest_points() {
     let cluster = Cluster::single().await;
     let backup = Backup::local();
     let mut clients = cluster.clients().await;
@@ -130,7 +130,7 @@ async fn deleted_snapshot_is_noticed_and_replaced() {
     assert_eq!(snapshot.metadata().unwrap().mode() & 0o777, 0o600);
     fs::remove_file(snapshot).unwrap();
     process.logs("objects of the backup are missing").await;
-    wait_until("a moment can be restored again", async || {
+    wait_until("a restore point can be restored again", async || {
         backup.hash(&[]).await.is_ok()
     })
     .await;

@@ -128,7 +128,11 @@ async fn deleted_namespace_comes_back_alone_and_owners_first() {
     )
     .await;
     process.stop(&backup).await;
-    refused(&[&format!("--rev={began}")], "had begun before that moment").await;
+    refused(
+        &[&format!("--rev={began}")],
+        "had begun before that restore point",
+    )
+    .await;
     refused(
         &["--kubernetes-prefix=other"],
         "has no key \"/other/namespaces/shop\"",
@@ -326,7 +330,7 @@ async fn object_with_another_uid_is_deleted_before_the_old_one_returns() {
     )
     .await;
     assert!(
-        code == 7 && printed.contains("no key of that moment"),
+        code == 7 && printed.contains("no key of that restore point"),
         "{printed}"
     );
 }
@@ -356,7 +360,7 @@ async fn volume_and_address_of_newer_objects_are_spared() {
             service("c", "None", 0),
         ),
     ];
-    let moment = put_all(
+    let point = put_all(
         &clients,
         saved.clone().map(|(key, value)| (key.to_owned(), value)),
     )
@@ -389,7 +393,7 @@ async fn volume_and_address_of_newer_objects_are_spared() {
     put_all(&clients, newer.map(|(key, value)| (key.to_owned(), value))).await;
 
     let before = all_keys(&mut clients).await;
-    let rev = format!("--rev={moment}");
+    let rev = format!("--rev={point}");
     for selection in [
         "--kubernetes-namespace=shop",
         "--prefix=/registry/shops.example/",
@@ -497,8 +501,8 @@ async fn each_format_is_understood_or_left_as_it_is() {
     for (key, value) in added.clone() {
         put(&mut clients, key, value).await;
     }
-    let moment = format!("--rev={revision}");
-    let args = ["--kubernetes-namespace=shop", "--delete-added", &moment];
+    let point = format!("--rev={revision}");
+    let args = ["--kubernetes-namespace=shop", "--delete-added", &point];
     let (code, printed) = undo(&backup, &cluster, &args).await;
     assert!(
         code == 7 && printed.contains("objects that are left out: 2"),
@@ -531,12 +535,12 @@ async fn owner_of_a_claim_is_not_deleted_behind_an_unreadable_object() {
     put(&mut clients, claim, object("claim", Some("set"))).await;
     let set = "/registry/statefulsets/shop/main";
     put(&mut clients, set, b"\x1f\x8b any future format".to_vec()).await;
-    let moment = format!("--rev={revision}");
+    let point = format!("--rev={revision}");
     for selection in [
         &["--kubernetes-namespace=shop"][..],
         &["--prefix=/registry/", "--into-cluster"],
     ] {
-        let args = [selection, &["--delete-added", &moment]].concat();
+        let args = [selection, &["--delete-added", &point]].concat();
         let (code, printed) = undo(&backup, &cluster, &args).await;
         let keys = all_keys(&mut clients).await;
         assert!(code == 7 && keys.len() == 4, "{printed}");
@@ -551,7 +555,7 @@ async fn owner_of_a_claim_is_not_deleted_behind_an_unreadable_object() {
         "--prefix=/registry/",
         "--into-cluster",
         "--delete-added",
-        &moment,
+        &point,
     ];
     let (code, printed) = undo(&backup, &cluster, &args).await;
     assert!(
@@ -576,8 +580,8 @@ async fn encrypted_secret_is_deleted_beside_a_claim_whose_owners_are_known() {
 
     let secret = "/registry/secrets/shop/added";
     put(&mut clients, secret, "k8s:enc:aescbc:v1:key:any").await;
-    let moment = format!("--rev={revision}");
-    let args = ["--kubernetes-namespace=shop", "--delete-added", &moment];
+    let point = format!("--rev={revision}");
+    let args = ["--kubernetes-namespace=shop", "--delete-added", &point];
     let (code, printed) = undo(&backup, &cluster, &args).await;
     assert_eq!(code, 0, "{printed}");
     assert!(!all_keys(&mut clients).await.contains_key(secret));

@@ -35,7 +35,7 @@ async fn revision(cluster: &Cluster) -> i64 {
 }
 
 #[tokio::test]
-async fn moment_lacks_the_history_that_the_cluster_had_compacted() {
+async fn point_lacks_the_history_that_the_cluster_had_compacted() {
     const VALUE_BYTES: usize = 100_000;
     let cluster = Cluster::single().await;
     let backup = Backup::local();
@@ -83,7 +83,7 @@ async fn compaction_that_no_process_has_followed_is_applied() {
     let compacted = put(&mut clients, "k", "new").await;
     process.stop(&backup).await;
     compact_all(&mut clients).await;
-    let moment = put(&mut clients, "other", "1").await;
+    let point = put(&mut clients, "other", "1").await;
     put(&mut clients, "other", "2").await;
     backup
         .follow(&cluster.endpoints(), &[])
@@ -92,7 +92,7 @@ async fn compaction_that_no_process_has_followed_is_applied() {
         .await;
     assert_eq!(
         backup
-            .hash(&[&format!("--rev={moment}")])
+            .hash(&[&format!("--rev={point}")])
             .await
             .unwrap()
             .compact_revision,
@@ -124,9 +124,9 @@ async fn alarms_of_the_old_members_are_removed() {
     ))
     .await;
 
-    let moment = backup.snapshot(&[]).await.unwrap();
-    // The moment lacks the alarm itself, because etcd's tools would keep it.
-    for (file, has_alarm) in [(saved, true), (moment, false)] {
+    let point = backup.snapshot(&[]).await.unwrap();
+    // The restore point lacks the alarm itself, because etcd's tools would keep it.
+    for (file, has_alarm) in [(saved, true), (point, false)] {
         let printed = restore_file(&mut cluster.members[0], &[text(&file)]).await;
         assert_eq!(
             printed.contains("member 7 of the old cluster had the alarm CORRUPT"),
@@ -140,7 +140,7 @@ async fn alarms_of_the_old_members_are_removed() {
 }
 
 #[tokio::test]
-async fn prefix_quotas_are_those_of_the_moment() {
+async fn prefix_quotas_are_those_of_the_point() {
     let mut cluster = Cluster::single().await;
     let backup = Backup::local();
     let mut clients = cluster.clients().await;
@@ -172,12 +172,12 @@ async fn revision_is_raised_above_all_that_clients_have_seen() {
     let mut cluster = Cluster::single().await;
     let backup = Backup::local();
     let mut clients = cluster.clients().await;
-    let moment = put(&mut clients, "k", "restored").await;
+    let point = put(&mut clients, "k", "restored").await;
     let process = backup.follow(&cluster.endpoints(), &[]).await;
     put(&mut clients, "k", "later").await;
     let seen = put(&mut clients, "k", "latest").await;
     process.stop(&backup).await;
-    let rev = format!("--rev={moment}");
+    let rev = format!("--rev={point}");
 
     restore_member(&backup, &mut cluster.members[0], &[&rev]).await;
     assert!(revision(&cluster).await > seen);
@@ -221,18 +221,18 @@ async fn revision_is_raised_above_all_that_clients_have_seen() {
         .parse()
         .unwrap();
     assert!(
-        moment + bump > unsaved && (moment + bump).to_string().len() <= 14,
+        point + bump > unsaved && (point + bump).to_string().len() <= 14,
         "{printed}"
     );
     let file = backup.path("first.db");
     for (flags, expected, message) in [
-        (&["--keep-revision"][..], moment, "wrote revision"),
+        (&["--keep-revision"][..], point, "wrote revision"),
         (
             &["--bump-revision=1", "--mark-compacted"],
-            moment + 1,
+            point + 1,
             "which --bump-revision does not pass",
         ),
-        (&[], moment + bump, "raised revision"),
+        (&[], point + bump, "raised revision"),
     ] {
         let printed =
             restore_file(&mut cluster.members[0], &[&[text(&file)], flags].concat()).await;
@@ -241,7 +241,7 @@ async fn revision_is_raised_above_all_that_clients_have_seen() {
     }
 
     // The backup of the restored cluster works too.
-    let first = backup.histories().await.remove(0);
+    let first = backup.timelines().await.remove(0);
     let seen = put(&mut cluster.clients().await, "k", "second").await;
     backup
         .follow(&cluster.endpoints(), &[])
@@ -255,10 +255,10 @@ async fn revision_is_raised_above_all_that_clients_have_seen() {
     ))
     .await;
     assert_eq!(
-        restored(&backup, &["--history=newest"]).await,
+        restored(&backup, &["--timeline=newest"]).await,
         hash(&mut cluster.clients().await, 0).await
     );
-    restore_member(&backup, &mut cluster.members[0], &["--history", &first]).await;
+    restore_member(&backup, &mut cluster.members[0], &["--timeline", &first]).await;
     assert!(revision(&cluster).await > seen);
 
     // A single snapshot does not know what clients have seen.

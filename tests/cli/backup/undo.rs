@@ -35,7 +35,7 @@ async fn undo_writes_a_prefix_back_and_spares_keys_that_change_meanwhile() {
         })
         .await
         .unwrap();
-    let moment = format!("--rev={}", put(&mut clients, "other", "old").await);
+    let point = format!("--rev={}", put(&mut clients, "other", "old").await);
     backup
         .follow(&cluster.endpoints(), &[])
         .await
@@ -66,7 +66,7 @@ async fn undo_writes_a_prefix_back_and_spares_keys_that_change_meanwhile() {
             &cluster.endpoints(),
             "restore",
             &[
-                &[&moment, "--prefix=app/", "--into-cluster", "--show-values"],
+                &[&point, "--prefix=app/", "--into-cluster", "--show-values"],
                 more,
             ]
             .concat(),

@@ -131,13 +131,13 @@ impl Backup {
             .collect()
     }
 
-    /// The ids of the histories that can be restored, oldest first.
-    pub async fn histories(&self) -> Vec<String> {
+    /// The ids of the timelines that can be restored, oldest first.
+    pub async fn timelines(&self) -> Vec<String> {
         let mut ids: Vec<_> = self
             .list()
             .await
             .iter()
-            .filter_map(|row| Some(row["history"].as_str()?.to_owned()))
+            .filter_map(|row| Some(row["timeline"].as_str()?.to_owned()))
             .collect();
         ids.dedup();
         ids
@@ -213,7 +213,7 @@ impl Process {
         .unwrap();
     }
 
-    /// Stops it with SIGTERM, after it has saved a moment from now on.
+    /// Stops it with SIGTERM, after it has saved a restore point from now on.
     pub async fn stop(mut self, backup: &Backup) -> String {
         // After the signal it has only some seconds, which a busy machine may need for other work.
         let now = format!("{:.3}", jiff::Timestamp::now());

@@ -410,7 +410,8 @@ async fn websocket_answers_pings_and_counts_malformed_frames() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn unfinished_messages_use_bounded_memory() {
     const BYTES: u32 = 1_000_000;
-    let cluster = Cluster::start(1, &["--max-unread-bytes=33554432"]).await;
+    // The share of arriving messages is 30 MiB then.
+    let cluster = Cluster::start(1, &["--memory-bytes=335544320"]).await;
     let member = &cluster.members[0];
     let before = member.anonymous_bytes();
     let mut unfinished = Vec::new();

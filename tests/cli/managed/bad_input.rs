@@ -130,7 +130,7 @@ async fn unsafe_and_contradictory_flags_are_refused() {
         ("--join=http://127.0.0.1:1", "--join-file lists the members"),
         ("--force-new-cluster", "form their cluster themselves"),
         (
-            "--initial-restore-history=newest",
+            "--initial-restore-timeline=newest",
             "it needs --initial-restore",
         ),
         (

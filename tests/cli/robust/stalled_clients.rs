@@ -278,8 +278,9 @@ async fn unfinished_requests_use_bounded_memory() {
     /// Number of requests that fit into the capacity.
     const FIT: usize = (CAPACITY_BYTES as usize) / (PART_BYTES + 8 * 1024);
     /// Limit for all unfinished requests together.
-    const CAPACITY_BYTES: u64 = 64 * MIB;
-    let cluster = Cluster::start(1, &[&format!("--max-unread-bytes={CAPACITY_BYTES}")]).await;
+    const CAPACITY_BYTES: u64 = 63 * MIB;
+    let memory = format!("--memory-bytes={}", CAPACITY_BYTES / 3 * 32);
+    let cluster = Cluster::start(1, &[&memory]).await;
     let member = &cluster.members[0];
     let mut c = cluster.clients().await;
     put(&mut c, "before", "v").await;

@@ -76,7 +76,7 @@ async fn each_moment_has_its_directories_and_ttls() {
     let last = client.put("/last", "dir=true&prevExist=true").await;
     process.stop(&backup).await;
 
-    assert_eq!(backup.histories().await.len(), 1);
+    assert_eq!(backup.timelines().await.len(), 1);
     backup.run("verify", &[]).await.unwrap();
     for (revision, nodes) in &moments {
         assert_eq!(
@@ -122,7 +122,7 @@ async fn first_use_after_the_snapshot_is_restored_and_expired_nodes_do_not_stay(
         assert!(
             undo(&backup, &cluster, &[&moment, prefix])
                 .await
-                .contains("the TTL of that moment has ended")
+                .contains("the TTL of that restore point has ended")
         );
         assert_eq!(client.nodes("").await, expected);
     }

@@ -29,7 +29,7 @@ async fn revision(cluster: &Cluster) -> i64 {
     txn(&mut cluster.clients().await, []).await.unwrap()
 }
 
-/// Replaces the data of all members by a moment, as the guide says: with one file, and the flags
+/// Replaces the data of all members by a restore point, as the guide says: with one file, and the flags
 /// that the command prints.
 async fn restore(cluster: &mut Cluster, backup: &Backup, args: &[&str]) {
     cluster.lose_all_disks();
@@ -71,7 +71,7 @@ async fn all_disks_are_lost_and_an_empty_cluster_starts_with_its_backup() {
         let seen = revision(&cluster).await;
         backup.reaches(seen).await;
         process.kill().await;
-        let lost = backup.histories().await.pop().unwrap();
+        let lost = backup.timelines().await.pop().unwrap();
 
         cluster.lose_all_disks();
         cluster.members.iter_mut().for_each(|member| member.start());
@@ -82,7 +82,7 @@ async fn all_disks_are_lost_and_an_empty_cluster_starts_with_its_backup() {
         let error = backup.hash(&[]).await.unwrap_err();
         assert!(error.contains(&format!("{lost}: cluster")), "{error}");
 
-        restore(&mut cluster, &backup, &["--history", &lost]).await;
+        restore(&mut cluster, &backup, &["--timeline", &lost]).await;
         assert_eq!(data(&cluster).await, expected);
         assert!(put(&mut cluster.clients().await, "after", "1").await > seen + 1);
     }
@@ -108,7 +108,7 @@ async fn running_backup_continues_after_restores_with_and_without_a_new_token() 
         for member in &mut cluster.members {
             member.add_flags(&[&format!("--initial-cluster-token={token}")]);
         }
-        restore(&mut cluster, &backup, &["--history=newest"]).await;
+        restore(&mut cluster, &backup, &["--timeline=newest"]).await;
         assert_eq!(data(&cluster).await, expected);
     }
     let last = put(&mut cluster.clients().await, "last", "1").await;
@@ -116,17 +116,17 @@ async fn running_backup_continues_after_restores_with_and_without_a_new_token() 
     process.stop(&backup).await;
     backup.run("verify", &["--max-age=5m"]).await.unwrap();
 
-    // The operator is content, and removes the old histories.
-    let mut histories = backup.histories().await;
-    histories.pop();
-    for history in histories {
+    // The operator is content, and removes the old timelines.
+    let mut timelines = backup.timelines().await;
+    timelines.pop();
+    for timeline in timelines {
         backup
-            .run("remove", &["--history", &history, "--yes"])
+            .run("remove", &["--timeline", &timeline, "--yes"])
             .await
             .unwrap();
     }
     let expected = data(&cluster).await;
-    restore(&mut cluster, &backup, &["--history=newest"]).await;
+    restore(&mut cluster, &backup, &["--timeline=newest"]).await;
     assert_eq!(data(&cluster).await, expected);
 }
 
@@ -146,13 +146,13 @@ async fn store_is_away_while_the_cluster_writes_and_compacts() {
     store.restart().await;
     process.stop(&backup).await;
 
-    assert_eq!(backup.histories().await.len(), 1);
+    assert_eq!(backup.timelines().await.len(), 1);
     let expected = data(&cluster).await;
     restore(&mut cluster, &backup, &[]).await;
     assert_eq!(data(&cluster).await, expected);
 }
 
-/// The new key may be one whose secret is lost. So the last moment with the old key stays.
+/// The new key may be one whose secret is lost. So the last restore point with the old key stays.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn key_is_changed() {
     let store = ObjectServer::rclone().await;
@@ -162,7 +162,7 @@ async fn key_is_changed() {
     write_randomly(&mut cluster.clients().await, 1, 300).await;
     process.stop(&backup).await;
     let old_data = data(&cluster).await;
-    let old_history = backup.histories().await.pop().unwrap();
+    let old_timeline = backup.timelines().await.pop().unwrap();
     fs::rename(backup.path("key.txt"), backup.path("old-key.txt")).unwrap();
 
     let backup = backup.encrypted();
@@ -183,16 +183,16 @@ async fn key_is_changed() {
         .run("verify", &["--identity=old-key.txt"])
         .await
         .unwrap();
-    backup.run("verify", &["--history=newest"]).await.unwrap();
+    backup.run("verify", &["--timeline=newest"]).await.unwrap();
     restore(
         &mut cluster,
         &backup,
-        &["--history", &old_history, "--identity=old-key.txt"],
+        &["--timeline", &old_timeline, "--identity=old-key.txt"],
     )
     .await;
     assert_eq!(data(&cluster).await, old_data);
     backup
-        .run("remove", &["--history", &old_history, "--yes"])
+        .run("remove", &["--timeline", &old_timeline, "--yes"])
         .await
         .unwrap();
     restore(&mut cluster, &backup, &[]).await;

@@ -164,7 +164,7 @@ impl<'a> Release<'a> {
         assert_size_is_refused(node, "install");
         node.run("kubectl delete pvc,secret --all");
         node.run(&format!(
-            "helm install db {CHART} --set restore.url=/backup/db,restore.history=newest"
+            "helm install db {CHART} --set restore.url=/backup/db,restore.timeline=newest"
         ));
         wait_for_voters(node, 3);
         (0..3).for_each(|pod| assert_has_keys(node, pod, written));

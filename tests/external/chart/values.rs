@@ -41,7 +41,7 @@ const IGNORED: &[(&str, &str)] = &[
         "backup.extraArgs={--keep=7d}",
         "backup.extraArgs has no effect",
     ),
-    ("restore.history=newest", "restore.history has no effect"),
+    ("restore.timeline=newest", "restore.timeline has no effect"),
     (
         "restore.identitySecret=a",
         "restore.identitySecret has no effect",

@@ -2,7 +2,7 @@
 //!
 //! Pings take no time here, and members are named by their positions.
 
-use quorate_core::parts::Routes;
+use quorate_core::internals::Routes;
 
 use super::{Cluster, Event, links::LinkEvent};
 use crate::{member::TICK, network::Nanos};

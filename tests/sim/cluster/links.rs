@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, rc::Rc, sync::Arc};
 
-use quorate_core::parts::{
+use quorate_core::internals::{
     BackendSnapshotSource, Inbound, Routes, SnapshotReceiver, SnapshotSender, message_type,
 };
 use quorate_proto::peer::{self as wire, snapshot_chunk::Part};

@@ -11,7 +11,7 @@ use futures_util::{
     FutureExt,
     future::{AbortHandle, LocalBoxFuture, abortable},
 };
-use quorate_core::parts::{Claim, RequestCredentials, local_txn};
+use quorate_core::internals::{Claim, RequestCredentials, local_txn};
 use quorate_proto::etcdserverpb::{
     Compare, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, RequestOp, TxnRequest,
     compare::{CompareTarget, TargetUnion},

@@ -14,7 +14,7 @@
 
 use std::sync::Arc;
 
-use quorate_core::parts::force_new_cluster;
+use quorate_core::internals::force_new_cluster;
 use quorate_raft::{LogPoint, LogStore};
 use quorate_state::membership::quorum;
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use quorate_core::parts::Inbound;
+use quorate_core::internals::Inbound;
 
 use super::{Cluster, Event, links::LinkEvent};
 use crate::{

@@ -39,7 +39,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_core::{parts::Metrics, runtime::clock};
+use quorate_core::{internals::Metrics, runtime::clock};
 use quorate_verify::{history::History, users::UsersHistory};
 
 use self::{

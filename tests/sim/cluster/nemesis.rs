@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_core::parts::{NodeStatus, Wake};
+use quorate_core::internals::{NodeStatus, Wake};
 use tokio::sync::oneshot;
 
 use super::{Cluster, Event, Phase, repairs::PendingRepair};

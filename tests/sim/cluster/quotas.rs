@@ -1,7 +1,7 @@
 //! Prefix quotas: an operator limits the clients' prefix. In the end all members must know its
 //! exact usage.
 
-use quorate_core::parts::{PREFIX_QUOTA_EXCEEDED, ServerHandle};
+use quorate_core::internals::{PREFIX_QUOTA_EXCEEDED, ServerHandle};
 use quorate_proto::storage::Quota;
 use quorate_state::{apply::Command, mvcc::View, prefix_quota::PrefixQuotaChange};
 use quorate_verify::history::Outcome;

@@ -8,7 +8,7 @@ use std::{
 
 use bytes::Bytes;
 use prost::Message;
-use quorate_core::parts::{WatchMessage, WatchRequests, WatchResponses, spec};
+use quorate_core::internals::{WatchMessage, WatchRequests, WatchResponses, spec};
 use quorate_proto::{
     etcdserverpb::{WatchCreateRequest, WatchResponse, watch_create_request::FilterType},
     mvccpb,

@@ -4,7 +4,7 @@ use std::{cell::Cell, rc::Rc, sync::Arc};
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_core::parts::{
+use quorate_core::internals::{
     Diagnosis, Entry, JoinLink, Manager, Metrics, Newcomer, Participant, Query, Report, publish,
 };
 use quorate_raft::bootstrap;

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use bytes::Bytes;
 use quorate_core::{
-    parts::{Inbound, Metrics, Report},
+    internals::{Inbound, Metrics, Report},
     runtime::clock,
 };
 use quorate_proto::etcdserverpb::{PutRequest, RangeRequest};

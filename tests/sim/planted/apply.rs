@@ -2,7 +2,7 @@
 
 use std::{mem, sync::Arc, time::Instant};
 
-use quorate_core::parts::{ApplyTask, Assembly, Progress, StoreHistory, WatchHandle};
+use quorate_core::internals::{ApplyTask, Assembly, Progress, StoreHistory, WatchHandle};
 use quorate_proto::etcdserverpb::request_op::Request;
 use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
@@ -158,7 +158,7 @@ fn install_without_watchers(assembly: &mut Assembly) -> Result<bool, Fault> {
     if matches!(task.1, ApplyTask::InstallSnapshot { .. }) {
         assembly.apply.watch = WatchHandle::new(
             Arc::new(StoreHistory(Arc::clone(&assembly.server.state.store))),
-            usize::MAX,
+            quorate_core::config::MemoryShares::of(usize::MAX),
         )
         .0;
     }

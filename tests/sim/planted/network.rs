@@ -1,6 +1,6 @@
 //! Bugs that change, repeat or add messages between members.
 
-use quorate_core::parts::message_type;
+use quorate_core::internals::message_type;
 use quorate_proto::peer as wire;
 use quorate_raft::{LogStore, Role};
 

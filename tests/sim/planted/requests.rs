@@ -6,7 +6,7 @@ use std::{
     time::Instant,
 };
 
-use quorate_core::parts::{RequestCredentials, ServerHandle};
+use quorate_core::internals::{RequestCredentials, ServerHandle};
 use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, LeaseKeepAliveResponse, RequestOp, TxnRequest, request_op::Request,
 };
@@ -72,8 +72,12 @@ impl RequestBugs {
                         key: first.clone(),
                         ..DeleteRangeRequest::default()
                     };
-                    quorate_core::parts::delete_range(server.clone(), root_credentials(), delete)
-                        .await?;
+                    quorate_core::internals::delete_range(
+                        server.clone(),
+                        root_credentials(),
+                        delete,
+                    )
+                    .await?;
                 }
             }
             (Some(Bug::RenewedWithoutLeader), Call::LeaseKeepAlive(request)) => {
@@ -133,7 +137,8 @@ async fn txn_keeping_first_put(
     request: &TxnRequest,
 ) -> Result<Answer, Status> {
     let result =
-        quorate_core::parts::local_txn(server.clone(), root_credentials(), request.clone()).await;
+        quorate_core::internals::local_txn(server.clone(), root_credentials(), request.clone())
+            .await;
     if let Err(status) = &result
         && matches!(outcome(status), Outcome::Refused(_))
         && let Some(RequestOp {
@@ -141,7 +146,7 @@ async fn txn_keeping_first_put(
         }) = request.success.first()
     {
         // The client gets the refusal of the transaction in any case.
-        let _ = quorate_core::parts::put(server.clone(), root_credentials(), put.clone()).await;
+        let _ = quorate_core::internals::put(server.clone(), root_credentials(), put.clone()).await;
     }
     result.map(|reply| Answer::Txn(reencode(&reply)))
 }

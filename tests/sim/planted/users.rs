@@ -5,7 +5,7 @@ use std::{cell::RefCell, collections::BTreeMap, time::Duration};
 use bytes::Bytes;
 use http::{Extensions, HeaderMap};
 use quorate_core::{
-    parts::{Authenticator, RandomNumbers, RequestCredentials, ServerHandle},
+    internals::{Authenticator, RandomNumbers, RequestCredentials, ServerHandle},
     runtime::clock::Clock,
     security::users::AuthConfig,
 };

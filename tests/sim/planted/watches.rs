@@ -1,6 +1,6 @@
 //! Bugs in the requests and responses of watches.
 
-use quorate_core::parts::ServerHandle;
+use quorate_core::internals::ServerHandle;
 use quorate_proto::{
     etcdserverpb::{WatchCreateRequest, WatchResponse},
     mvccpb::Event,

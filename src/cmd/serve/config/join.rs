@@ -21,7 +21,7 @@ pub(super) fn add_join(settings: &Settings, server: &mut ServerConfig) -> Result
     if settings.get(flags::INITIAL_RESTORE).is_empty() {
         let details: [&Flag; 2] = [
             flags::INITIAL_RESTORE_IDENTITY,
-            flags::INITIAL_RESTORE_HISTORY,
+            flags::INITIAL_RESTORE_TIMELINE,
         ];
         refuse_any(settings, &details, "it needs --initial-restore")?;
     }

@@ -1,12 +1,10 @@
 //! The flags of the log: its level, format, outputs and rotation.
 
 use quorate_core::config::LogLevel;
+use quorate_logging::{LogConfig, LogFormat, LogOutput, Rotation};
 use serde::Deserialize;
 
-use crate::cmd::{
-    serve::{error::ConfigError, flags, settings::Settings},
-    support::logging::{LogConfig, LogFormat, LogOutput, Rotation},
-};
+use crate::cmd::serve::{error::ConfigError, flags, settings::Settings};
 
 /// etcd's name for the journal of systemd.
 const JOURNAL: &str = "systemd/journal";

@@ -176,7 +176,12 @@ fn config_without_tls(
         initial_election_tick_advance: settings.get(flags::INITIAL_ELECTION_TICK_ADVANCE),
         max_request_bytes: max_request_bytes(settings, warnings),
         max_txn_ops: settings.get(flags::MAX_TXN_OPS),
+        memory_bytes: match settings.get(flags::MEMORY_BYTES) {
+            0 => quorate_core::config::machine_memory_bytes(),
+            bytes => bytes,
+        },
         max_unread_bytes: settings.get(flags::MAX_UNREAD_BYTES),
+        fixed_request_timeout: None,
         max_concurrent_streams: settings.get(flags::MAX_CONCURRENT_STREAMS),
         quota_backend_bytes: space_quota(settings, warnings),
         snapshot_catchup_entries: settings.get(flags::SNAPSHOT_CATCHUP_ENTRIES),

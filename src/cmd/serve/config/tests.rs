@@ -3,9 +3,9 @@
 use std::ffi::OsString;
 
 use quorate_core::config::ListenAddress;
+use quorate_logging::{LogOutput, Rotation};
 
 use super::{logging::rotation, *};
-use crate::cmd::support::logging::{LogOutput, Rotation};
 
 struct Plan {
     server: ServerConfig,
@@ -44,7 +44,10 @@ fn explicit_defaults_give_default_config() {
         .map(|flag| format!("--{}={}", flag.name, flag.default).into())
         .collect();
     let mut plan = plan(&Settings::from_args(&args).unwrap().0).unwrap();
-    assert_eq!(std::mem::take(&mut plan.server.command_line).len(), 130);
+    assert_eq!(
+        std::mem::take(&mut plan.server.command_line).len(),
+        args.len()
+    );
     assert_eq!(
         format!("{:?}", plan.server),
         format!("{:?}", ServerConfig::default())

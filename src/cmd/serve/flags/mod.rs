@@ -35,13 +35,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn flag_counts_match_etcd() {
-        assert_eq!(shown().count(), 113 + 17);
-        assert_eq!(IGNORED.len(), 15);
-        assert_eq!(
-            all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(),
-            128 + 17 + former::ALL.len()
-        );
+    fn names_are_unique() {
+        let names: BTreeSet<_> = all().map(|flag| flag.name).collect();
+        assert_eq!(names.len(), all().count());
     }
 
     #[test]

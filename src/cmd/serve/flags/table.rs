@@ -74,8 +74,11 @@ flags! {
         MAX_REQUEST_BYTES: u64 = "1572864", "Limit the bytes of a request";
         MAX_CONCURRENT_STREAMS: u32 = "4294967295",
             "Limit the concurrent streams of a client's connection";
+        MEMORY_BYTES: usize = "0",
+            "Derive the limits for clients and buffers from this much memory; 0 means that of the \
+             machine or container";
         MAX_UNREAD_BYTES: usize = "0",
-            "Limit the bytes of responses that clients have not read; 0 means a quarter of the \
+            "Limit the bytes of responses that clients have not read; 0 means an eighth of the \
              memory, at most 512 MiB";
         GRPC_KEEPALIVE_MIN_TIME: Duration = "5s",
             "Set the shortest time that a client should leave between pings",
@@ -209,8 +212,8 @@ flags! {
             "Found a cluster with the newest data of the continuous backup at this URL";
         INITIAL_RESTORE_IDENTITY: OptionalPath = "",
             "Decrypt that backup with the secret keys in this file";
-        INITIAL_RESTORE_HISTORY: String = "",
-            "Restore this history of `backup list`, or \"newest\", if the backup has several";
+        INITIAL_RESTORE_TIMELINE: String = "",
+            "Restore this timeline of `backup list`, or \"newest\", if the backup has several";
         INITIAL_USERS_FILE: OptionalPath = "",
             "Create the users in this YAML file and enable authentication, unless it is enabled";
     }

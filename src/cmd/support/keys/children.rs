@@ -1,6 +1,6 @@
 //! The row that `ls` and `tree` print for a key or a directory.
 
-use quorate_client::keys::children::Child;
+use quorate_tools::keys::children::Child;
 
 use crate::cmd::support::output::{Cell, Row, row};
 

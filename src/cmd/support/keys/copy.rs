@@ -3,13 +3,10 @@
 use std::ffi::OsString;
 
 use bytes::Bytes;
-use quorate_client::{
-    Client,
-    gotext::quote,
-    keys::{
-        children::directory,
-        copy::{Check, CopyJob, Mode},
-    },
+use quorate_client::{Client, gotext::quote};
+use quorate_tools::keys::{
+    children::directory,
+    copy::{Check, CopyJob, Mode},
 };
 
 use super::progress;

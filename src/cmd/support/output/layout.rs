@@ -50,7 +50,7 @@ impl RowWriter {
         if layout == Layout::Table {
             let width = console::Term::stdout()
                 .size_checked()
-                .map_or(usize::MAX, |(_, columns)| columns.into());
+                .map(|(_, columns)| columns.into());
             return self.table.write(out, rows, decode, width);
         }
         for row in rows {

@@ -19,7 +19,6 @@
 mod cell;
 mod decode;
 mod etcdctl;
-mod grid;
 mod layout;
 mod reply_rows;
 mod stdout;
@@ -30,7 +29,7 @@ pub(crate) use cell::{Cell, Row, row};
 pub(crate) use decode::{Decode, printable};
 pub(crate) use etcdctl::{AuthReply, Format, Health, Reply, unsupported, write_range};
 pub(crate) use layout::Layout;
-pub(crate) use quorate_client::values::lossless::{from_lossless, lossless};
-use quorate_client::values::{kubernetes, lossless};
+pub(crate) use quorate_tools::values::lossless::{from_lossless, lossless};
+use quorate_tools::values::{kubernetes, lossless};
 pub(crate) use reply_rows::{event_cell, health_cell, key_row};
 pub(crate) use stdout::{FirstRow, List, Mode, Output, OutputOptions, clear_screen, line};

@@ -4,10 +4,10 @@ use std::process::ExitCode;
 
 use futures_util::future::LocalBoxFuture;
 use quorate_core::config::LogLevel;
+use quorate_logging::LogConfig;
 
 use crate::cmd::support::{
     error::{CliError, Kind},
-    logging::{self, LogConfig},
     open_files,
     signals::Signals,
 };
@@ -18,7 +18,7 @@ pub(crate) fn run(
     proxy: LocalBoxFuture<'_, anyhow::Result<()>>,
 ) -> Result<ExitCode, CliError> {
     let failed = |error| CliError::caused(Kind::General, error);
-    let _set_level = logging::install(&LogConfig {
+    let _set_level = quorate_logging::install(&LogConfig {
         level,
         ..LogConfig::default()
     })

@@ -12,11 +12,12 @@
 //! A call that loses its key while it waits fails, as in etcd. It must not join again, because its
 //! client may have released the key on purpose.
 
-use std::{collections::VecDeque, time::Duration};
+use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
 use quorate_proto::etcdserverpb::ResponseHeader;
+use quorate_runtime::background::spawn_task;
+use quorate_server::api_error::ApiError;
 use tonic::{Code, Status};
 
 use super::{
@@ -26,17 +27,12 @@ use super::{
     queue_entry::{QueueEntry, proclaim, rewrite},
     waiting_call::Responder,
 };
-use crate::{
-    api::grpc::{credentials::RequestCredentials, error::ApiError},
-    runtime::background::spawn_task,
-};
+use crate::grpc::credentials::RequestCredentials;
 
 /// Attempts of a clean-up. Each may wait for the request timeout, so they outlast some minutes
 /// without a quorum. Afterwards the key stays until its lease ends.
 const CLEAN_UPS_MAX: usize = 30;
 const CLEAN_UP_PAUSE: Duration = Duration::from_secs(1);
-/// The number of [`SettledKeys`]. Beyond it, the oldest is forgotten.
-const SETTLED_MAX: usize = 1024;
 
 /// A request for a lock, or for the leadership of an election.
 pub struct Claim {
@@ -57,22 +53,6 @@ pub struct Won {
     pub joined: ResponseHeader,
     /// The header of the request that showed the key to be the first.
     pub header: ResponseHeader,
-}
-
-/// The create revisions of keys with which a call has won at this member. No clean-up deletes them.
-///
-/// A holder that calls again need not write such a key. So it causes no revision, as in etcd.
-#[derive(Default)]
-pub(super) struct SettledKeys(Mutex<VecDeque<i64>>);
-
-impl SettledKeys {
-    fn add(&self, created: i64) {
-        let mut settled = self.0.lock();
-        if settled.len() == SETTLED_MAX {
-            settled.pop_front();
-        }
-        settled.push_back(created);
-    }
 }
 
 impl LocalClient {
@@ -268,7 +248,7 @@ impl Call {
     }
 
     fn is_settled(&self, created: i64) -> bool {
-        self.client.local.settled().0.lock().contains(&created)
+        self.client.local.settled().contains(created)
     }
 
     /// Makes one attempt to withdraw the key. Returns whether nothing is left to do.

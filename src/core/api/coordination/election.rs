@@ -19,12 +19,12 @@ use super::{
 
 /// Serves `v3electionpb.Election`.
 #[derive(Clone)]
-pub(crate) struct ElectionService {
+pub struct ElectionService {
     local: LocalClient,
 }
 
 impl ElectionService {
-    pub(crate) fn new(local: LocalClient) -> Self {
+    pub fn new(local: LocalClient) -> Self {
         Self { local }
     }
 }

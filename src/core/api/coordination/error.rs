@@ -58,8 +58,9 @@ pub(crate) fn relayed(status: &Status) -> Status {
 
 #[cfg(test)]
 mod tests {
+    use quorate_server::api_error::ApiError;
+
     use super::*;
-    use crate::api::grpc::error::ApiError;
 
     #[test]
     fn refusals_of_the_store_lose_their_code_and_faults_keep_it() {

@@ -11,29 +11,27 @@ use quorate_proto::{
     },
     mvccpb::{Event, KeyValue},
 };
+use quorate_security::audit::Change;
+use quorate_server::{
+    ServerHandle,
+    watch::{
+        handle::WatchHandle,
+        stream::{WatchRequests, WatchResponses},
+    },
+};
 use quorate_state::auth::{Author, ROOT};
+use quorate_watch::{Filters, Notice, WatchSpec};
 use tonic::{Request, Status};
 
-use super::{claim::SettledKeys, error::relayed, queue_entry::Queue};
+use super::{error::relayed, queue_entry::Queue, settled_keys::SettledKeys};
 use crate::{
-    api::{
-        grpc::{
-            audited::audited,
-            credentials::{RequestCredentials, check_metadata},
-            watch_permission::WatchPermission,
-        },
-        kv::local::{delete_range, local_range, local_txn},
-        lease::LeaseService,
+    grpc::{
+        audited::audited,
+        credentials::{RequestCredentials, check_metadata},
+        watch_permission::WatchPermission,
     },
-    security::audit::Change,
-    server::{
-        ServerHandle,
-        watch::{
-            handle::WatchHandle,
-            stream::{WatchRequests, WatchResponses},
-        },
-    },
-    watch::{Filters, Notice, WatchSpec},
+    kv::local::{delete_range, local_range, local_txn},
+    lease::LeaseService,
 };
 
 /// TTL in seconds of the lease for a caller without one. Clients do not renew it. Source: etcd 3.7,

@@ -9,12 +9,12 @@ use super::{claim::Claim, local_client::LocalClient};
 
 /// Serves `v3lockpb.Lock`.
 #[derive(Clone)]
-pub(crate) struct LockService {
+pub struct LockService {
     local: LocalClient,
 }
 
 impl LockService {
-    pub(crate) fn new(local: LocalClient) -> Self {
+    pub fn new(local: LocalClient) -> Self {
         Self { local }
     }
 }

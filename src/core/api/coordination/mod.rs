@@ -31,10 +31,11 @@ pub(crate) mod lock;
 mod observe;
 mod queue;
 mod queue_entry;
+mod settled_keys;
 mod waiting_call;
 
-pub(crate) use election::ElectionService;
-pub(crate) use lock::LockService;
+pub use election::ElectionService;
+pub use lock::LockService;
 
 pub use self::{
     claim::{Claim, Won},

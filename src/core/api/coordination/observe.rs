@@ -6,6 +6,9 @@ use quorate_proto::{
     mvccpb::{KeyValue, event::EventType},
     v3electionpb::LeaderResponse,
 };
+use quorate_runtime::background::spawn_task;
+use quorate_server::api_error::ApiError;
+use quorate_watch::Filters;
 use tokio::sync::mpsc;
 use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tonic::{Code, Status};
@@ -15,7 +18,6 @@ use super::{
     local_client::{CallerClient, WatchEnd},
     queue_entry::Queue,
 };
-use crate::{api::grpc::error::ApiError, runtime::background::spawn_task, watch::Filters};
 
 /// Responses that are queued for a slow client. Such a client delays only its own stream.
 const LEADERS_AHEAD: usize = 1;

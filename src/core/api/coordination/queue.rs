@@ -5,6 +5,8 @@ use quorate_proto::{
     etcdserverpb::{RangeRequest, ResponseHeader},
     mvccpb::{KeyValue, event::EventType},
 };
+use quorate_server::api_error::ApiError;
+use quorate_watch::Filters;
 use tonic::Status;
 
 use super::{
@@ -12,7 +14,6 @@ use super::{
     local_client::{CallerClient, TxnResult, WatchEnd},
     queue_entry::{Queue, QueueEntry, get},
 };
-use crate::{api::grpc::error::ApiError, watch::Filters};
 
 /// The position of a call's key in its queue.
 pub(crate) struct Place {

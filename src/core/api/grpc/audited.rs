@@ -17,17 +17,15 @@ use futures_util::{
     FutureExt,
     future::{BoxFuture, Either},
 };
+use quorate_security::{audit::Change, users::Caller};
+use quorate_server::{ServerHandle, Stages, Unavailable, api_error::ApiError};
 use quorate_state::{
     apply::{Command, Reply},
     refusal::Refusal,
 };
 use tonic::Status;
 
-use super::{credentials::RequestCredentials, error::ApiError};
-use crate::{
-    security::{audit::Change, users::Caller},
-    server::{ServerHandle, Stages, Unavailable},
-};
+use super::credentials::RequestCredentials;
 
 tokio::task_local! {
     /// Whether the handler inside [`audited`] has proposed its command, whose outcome is logged.

@@ -10,27 +10,24 @@
 use std::{sync::Arc, time::Duration};
 
 use http::{Extensions, HeaderMap, HeaderValue};
+use quorate_listener::{
+    body::header, connection::info::ConnectionInfo, grpc::request_body::RequestBody,
+    limits::connections::ConnectionUsage,
+};
 use quorate_net::tls::PeerCertificate;
+use quorate_runtime::background::spawn_task;
+use quorate_security::users::{Caller, Source};
+use quorate_server::{
+    Account, Charge, ServerHandle, Stage, Unavailable, Writer,
+    api_error::ApiError,
+    login::{Credentials, identify},
+};
 use quorate_state::{
     auth::{AuthStore, Author},
     refusal::AuthRefusal,
 };
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Status};
-
-use super::error::ApiError;
-use crate::{
-    listener::{
-        body::header, connection::info::ConnectionInfo, grpc::request_body::RequestBody,
-        limits::connections::ConnectionUsage,
-    },
-    runtime::background::spawn_task,
-    security::users::{Caller, Source},
-    server::{
-        Account, Charge, ServerHandle, Stage, Unavailable, Writer,
-        login::{Credentials, identify},
-    },
-};
 
 /// Metadata that marks calls of the JSON gateway. Their certificate is the JSON gateway's, not the
 /// user's. Source: etcd 3.7, `server/auth/store.go`.
@@ -161,7 +158,7 @@ impl RequestCredentials {
     ///
     /// # Errors
     /// `Cancelled` if the work still waits when the client has gone.
-    pub(crate) async fn unless_gone<T>(&self, work: impl Future<Output = T>) -> Result<T, Status> {
+    pub async fn unless_gone<T>(&self, work: impl Future<Output = T>) -> Result<T, Status> {
         let done = self.writer().unless_gone(work).await;
         done.ok_or_else(|| ApiError::ClientGone.into())
     }
@@ -175,7 +172,7 @@ impl RequestCredentials {
     }
 
     /// Returns the time after which a member that is cut off refuses a `Range` or a write, if it does.
-    pub(crate) fn refuse_after(&self) -> Option<Duration> {
+    pub fn refuse_after(&self) -> Option<Duration> {
         let timeout = self.timeout.filter(|_| self.moves_on)?;
         Some(timeout / REFUSAL_DIVISOR)
     }
@@ -225,7 +222,7 @@ impl RequestCredentials {
 
     /// Runs work for a stream of this client. In HTTP/2 it runs in the task of the connection, and
     /// ends with it.
-    pub(crate) fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+    pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
         match self
             .connection
             .as_ref()
@@ -236,7 +233,7 @@ impl RequestCredentials {
         }
     }
 
-    pub(crate) fn token(&self) -> Option<&str> {
+    pub fn token(&self) -> Option<&str> {
         self.token.as_deref()
     }
 
@@ -248,7 +245,7 @@ impl RequestCredentials {
     }
 
     /// Returns the account to which the memory of this call is charged.
-    pub(crate) fn memory<'a>(&'a self, server: &'a ServerHandle) -> &'a Arc<Account> {
+    pub fn memory<'a>(&'a self, server: &'a ServerHandle) -> &'a Arc<Account> {
         self.usage().map_or(&server.memory, |usage| &usage.memory)
     }
 
@@ -276,7 +273,7 @@ impl RequestCredentials {
     }
 
     /// Returns the client as the queue of writes sees it.
-    pub(crate) fn writer(&self) -> Writer<'_> {
+    pub fn writer(&self) -> Writer<'_> {
         Writer {
             account: self.usage().map(|usage| usage.writes()),
             memory: self.usage().map(|usage| &usage.memory),

@@ -6,10 +6,9 @@ use http::{HeaderMap, HeaderName, HeaderValue, Response, header::CONTENT_TYPE};
 use http_body::Body;
 use http_body_util::BodyExt;
 use prost::{DecodeError, Message};
+pub(crate) use quorate_listener::body::PREFIX_BYTES;
+use quorate_listener::body::header;
 use tonic::{Status, codegen::StdError};
-
-pub(crate) use crate::listener::body::PREFIX_BYTES;
-use crate::listener::body::header;
 
 /// Refuses an unknown compression with `Unimplemented`. The router has already taken care of gzip.
 pub(super) fn check_encoding(headers: &HeaderMap) -> Result<(), Status> {

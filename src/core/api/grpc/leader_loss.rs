@@ -14,10 +14,11 @@ use std::{
 use bytes::Bytes;
 use http::Response;
 use http_body::{Body as HttpBody, Frame};
+use quorate_server::api_error::ApiError;
 use tokio::{sync::watch, time::timeout};
 use tonic::{Status, body::Body};
 
-use super::{error::ApiError, framing::trailers, response_body::GrpcBody};
+use super::{framing::trailers, response_body::GrpcBody};
 
 /// A member has lost its leader when it has been cut off for this many election timeouts. That is
 /// five after the fault. etcd 3.7 needs three to five (`server/etcdserver/api/v3rpc/interceptor.go`).
@@ -25,11 +26,11 @@ const LOST_AFTER_ELECTIONS: u32 = 3;
 
 /// Notifies streams of the loss of the leader. The value is whether it is lost.
 #[derive(Clone)]
-pub(crate) struct LeaderLoss(watch::Receiver<bool>);
+pub struct LeaderLoss(watch::Receiver<bool>);
 
 impl LeaderLoss {
     /// Returns the notifier, and the job that follows `cut_off` for it until the member has stopped.
-    pub(crate) fn new(
+    pub fn new(
         mut cut_off: watch::Receiver<bool>,
         election_timeout: Duration,
     ) -> (Self, impl Future<Output = ()>) {

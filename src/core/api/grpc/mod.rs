@@ -7,19 +7,18 @@
 //! - Around the work, [`audited`] writes the audit log, [`reads`] waits for memory and turns,
 //!   [`blocking`] moves long work to another thread, and [`leader_loss`] ends streams when there is
 //!   no leader.
-//! - For the response, [`error`] maps errors to etcd's codes and texts, and [`older_versions`] has
+//! - For the response, [`quorate_server::api_error`] maps errors to etcd's codes and texts, and [`older_versions`] has
 //!   those of etcd 3.5.
 
 pub(crate) mod audited;
 pub(crate) mod blocking;
-pub(crate) mod credentials;
-pub(crate) mod error;
+pub mod credentials;
 pub(crate) mod framing;
-pub(crate) mod leader_loss;
+pub mod leader_loss;
 pub(crate) mod older_versions;
 pub(crate) mod reads;
 pub(crate) mod response_body;
-pub(crate) mod router;
+pub mod router;
 pub(crate) mod space_quota;
 pub(crate) mod streaming;
 pub(crate) mod unary;

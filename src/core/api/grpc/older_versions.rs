@@ -6,10 +6,8 @@
 //! Source: etcd 3.5, `api/v3rpc/rpctypes/error.go` and
 //! `server/etcdserver/api/v3rpc/maintenance.go`.
 
+use quorate_server::{ServerHandle, api_error::ApiError};
 use tonic::Status;
-
-use super::error::ApiError;
-use crate::server::ServerHandle;
 
 /// Returns a learner's refusal of a request that only voters serve.
 pub(crate) fn not_for_learner(server: &ServerHandle) -> Status {

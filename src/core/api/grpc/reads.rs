@@ -1,17 +1,19 @@
 //! Reads of the store, and the limits around them.
 //!
-//! A read waits here for [memory](crate::server::admission::memory) and for its
-//! [turn](crate::server::admission::turns). It waits until its client cancels the call, or fails
+//! A read waits here for [memory](quorate_server::admission::memory) and for its
+//! [turn](quorate_server::admission::turns). It waits until its client cancels the call, or fails
 //! with [`Unavailable::Timeout`] after [`WAIT_MAX`].
 
 use std::time::Duration;
 
+use quorate_server::{
+    Account, ServerHandle, Stage, Turn, Unavailable, Work, api_error::read_result,
+};
 use quorate_state::mvcc::{RangeBudget, View};
 use quorate_storage::backend::BackendError;
 use tonic::Status;
 
-use super::{blocking::run_blocking, credentials::RequestCredentials, error::read_result};
-use crate::server::{Account, ServerHandle, Stage, Turn, Unavailable, Work};
+use super::{blocking::run_blocking, credentials::RequestCredentials};
 
 /// Steps of a read on a thread that serves clients. Longer reads run on a blocking thread. A page
 /// of 500 keys fits together with its count, which also steps over the changes that are not flushed

@@ -53,7 +53,7 @@ pub(crate) type Parts = BoxStream<'static, Result<Bytes, Status>>;
 
 /// One message, and the trailers of success. Empty if the call failed.
 #[derive(Default)]
-pub(crate) struct UnaryBody {
+pub struct UnaryBody {
     first: Bytes,
     rest: Option<Parts>,
     with_trailers: bool,
@@ -61,7 +61,7 @@ pub(crate) struct UnaryBody {
 
 impl UnaryBody {
     /// Creates the body of a message. `first` begins with its prefix.
-    pub(crate) fn new(first: Bytes, rest: Option<Parts>) -> Self {
+    pub fn new(first: Bytes, rest: Option<Parts>) -> Self {
         Self {
             first,
             rest,
@@ -118,7 +118,7 @@ impl Body for UnaryBody {
 }
 
 /// The body of a response, from the fast path or from tonic.
-pub(crate) enum GrpcBody {
+pub enum GrpcBody {
     Unary(UnaryBody),
     Tonic(tonic::body::Body),
 }

@@ -9,6 +9,10 @@ use std::{
 
 use futures_util::TryFutureExt;
 use http::{Request, Response};
+use quorate_listener::{
+    connection::info::add_connection,
+    grpc::{gzip::take_gzip_header, request_body::RequestBody},
+};
 use quorate_proto::{
     etcdserverpb::{
         RangeRequest, auth_server::AuthServer, cluster_server::ClusterServer,
@@ -19,6 +23,8 @@ use quorate_proto::{
     v3electionpb::election_server::ElectionServer,
     v3lockpb::lock_server::LockServer,
 };
+use quorate_security::audit::Change;
+use quorate_server::ServerHandle;
 use tonic::{Status, body::Body, codegen::Service, server::Grpc};
 use tonic_health::pb::health_server::HealthServer;
 use tonic_prost::ProstCodec;
@@ -33,29 +39,21 @@ use super::{
     unary::{Decode, HttpFuture, serve_unary},
 };
 use crate::{
-    api::{
-        auth::AuthService,
-        cluster::ClusterService,
-        coordination::{ElectionService, LockService},
-        extensions::ExtensionsService,
-        health::grpc::HealthCheck,
-        kv::{
-            range::range,
-            range_stream::{self, RangeStreamResponse},
-            txn::txn,
-            writes::{compact, delete_range, put},
-        },
-        lease::LeaseService,
-        maintenance::MaintenanceService,
-        reflection::REFLECTION,
-        watch::WatchService,
+    auth::AuthService,
+    cluster::ClusterService,
+    coordination::{ElectionService, LockService},
+    extensions::ExtensionsService,
+    health::grpc::HealthCheck,
+    kv::{
+        range::range,
+        range_stream::{self, RangeStreamResponse},
+        txn::txn,
+        writes::{compact, delete_range, put},
     },
-    listener::{
-        connection::info::add_connection,
-        grpc::{gzip::take_gzip_header, request_body::RequestBody},
-    },
-    security::audit::Change,
-    server::ServerHandle,
+    lease::LeaseService,
+    maintenance::MaintenanceService,
+    reflection::REFLECTION,
+    watch::WatchService,
 };
 
 /// A call outlives its deadline by this time, in which its client normally cancels it. Go's client
@@ -64,7 +62,7 @@ const CANCEL_TIME: Duration = Duration::from_millis(50);
 
 /// All services of the client port.
 #[derive(Clone)]
-pub(crate) struct GrpcRouter {
+pub struct GrpcRouter {
     pub server: ServerHandle,
     pub watch: WatchService,
     pub lease: LeaseService,
@@ -90,7 +88,7 @@ impl Service<Request<RequestBody>> for GrpcRouter {
 
     fn call(&mut self, mut request: Request<RequestBody>) -> HttpFuture {
         if take_gzip_header(request.headers_mut()) {
-            request = request.map(|body| body.decompressed(self.server.limits.message_bytes_max()));
+            request = request.map(|body| body.decompressed(self.server.config.message_bytes_max()));
         }
         // A read does no harm after its deadline, and saves the timer.
         let is_range = request.uri().path() == "/etcdserverpb.KV/Range";
@@ -187,7 +185,7 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
         "/etcdserverpb.KV/RangeStream" => {
             let mut grpc = Grpc::new(ProstCodec::<RangeStreamResponse, RangeRequest>::default())
                 .apply_max_message_size_config(
-                    Some(server.limits.message_bytes_max()),
+                    Some(server.config.message_bytes_max()),
                     Some(usize::MAX),
                 );
             by_tonic(async move {

@@ -9,11 +9,13 @@ use quorate_proto::etcdserverpb::{
     AlarmRequest, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction,
     request_op::Request,
 };
+use quorate_server::{
+    ServerHandle, Unavailable,
+    api_error::{ApiError, read_fault},
+    disk::space::uncounted_bytes,
+};
 use quorate_state::{alarm::AlarmKind, apply::Command};
 use tonic::Status;
-
-use super::error::{ApiError, read_fault};
-use crate::server::{ServerHandle, Unavailable, disk::space::uncounted_bytes};
 
 /// Pause before a flush that a write waits for.
 const FLUSH_PAUSE: Duration = Duration::from_millis(2);
@@ -83,7 +85,7 @@ fn reserve(
     let in_memory = server.state.store.backend().unflushed_bytes() as u64;
     let charged = server.flush.disk_sizes().charged;
     let quota_used = charged.saturating_sub(uncounted as u64);
-    let quota_left = server.limits.space_quota().saturating_sub(quota_used);
+    let quota_left = server.config.space_quota().saturating_sub(quota_used);
     let usable = server
         .quorum_space
         .load()
@@ -112,7 +114,7 @@ async fn check_short_space(
         .await
         .map_err(|error| read_fault(server, error))?;
     let own = server.identity.member_id;
-    let deadline = server.clock.now() + server.limits.request_timeout;
+    let deadline = server.clock.now() + server.config.request_timeout();
     let mut has_swept = false;
     while server.clock.now() < deadline {
         match reserve(server, cost, uncounted) {
@@ -136,7 +138,7 @@ async fn check_short_space(
                 // too long, the next check decides with what it has freed.
                 let compacted = server.state.store.compact_revision();
                 server.sweep.end_pins_below(compacted);
-                let limit = server.limits.request_timeout / 2;
+                let limit = server.config.request_timeout() / 2;
                 let _ = server
                     .clock
                     .timeout(limit, server.sweep.completed(compacted))
@@ -178,13 +180,15 @@ pub(crate) fn txn_cost(request: &TxnRequest) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use quorate_runtime::clock::Clock;
+    use quorate_server::testing::isolated_parts;
+
     use super::*;
-    use crate::{runtime::clock::Clock, server::testing::isolated_parts};
 
     #[test]
     fn reserved_space_delays_other_writes_without_an_alarm() {
         let mut parts = isolated_parts(Duration::from_secs(1), Clock::System);
-        parts.limits.quota_bytes = 1_000_000;
+        parts.config.quota_backend_bytes = 1_000_000;
         let server = ServerHandle::new(parts);
         let first = reserve(&server, 600_000, 0).unwrap();
         assert_eq!(

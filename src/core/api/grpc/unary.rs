@@ -10,21 +10,18 @@ use bytes::{BufMut, Bytes, BytesMut};
 use http::{HeaderMap, Request, Response};
 use http_body::Body;
 use prost::{DecodeError, Message};
+use quorate_listener::grpc::request_body::RequestBody;
 use quorate_proto::{etcdserverpb::RequestOp, nested_txn::count_elements};
+use quorate_server::{Account, Phase, ServerHandle, Stage, Work, api_error::ApiError};
 use tonic::{Status, codegen::StdError};
 
 use super::{
     credentials::{RequestCredentials, check_metadata},
-    error::ApiError,
     framing::{
         PREFIX_BYTES, announced_length, check_encoding, decode_message, decode_with, next_data,
     },
     reads::run_in_turn,
     response_body::{GrpcBody, UnaryResponse, respond},
-};
-use crate::{
-    listener::grpc::request_body::RequestBody,
-    server::{Account, Phase, ServerHandle, Stage, Work},
 };
 
 /// A larger message that may contain any number of others, such as a transaction, is decoded on a
@@ -61,7 +58,7 @@ where
     Box::pin(async move {
         let answer = async {
             check_metadata(&server, &headers)?;
-            let bytes = read_bytes(&headers, &mut body, server.limits.message_bytes_max()).await?;
+            let bytes = read_bytes(&headers, &mut body, server.config.message_bytes_max()).await?;
             let memory = &body.connection.usage.memory;
             let is_charged = bytes.len() > UNCHARGED_BYTES_MAX;
             let charge = is_charged
@@ -162,7 +159,7 @@ mod tests {
     use tonic::Code;
 
     use super::*;
-    use crate::api::grpc::response_body::PlainResponse;
+    use crate::grpc::response_body::PlainResponse;
 
     impl PlainResponse for PutRequest {}
 
@@ -186,7 +183,7 @@ mod tests {
     /// Regression: a transaction of 1.5 MB took 200 MB before its operations were counted.
     #[test]
     fn transaction_must_fit_the_memory_once_it_is_decoded() {
-        let memory = crate::server::MemoryBudget::new(32 << 20, 0).account();
+        let memory = quorate_server::MemoryBudget::with_limits(32 << 20, 0).account();
         let with = |count, request: Option<_>| {
             let success = vec![RequestOp { request }; count];
             TxnRequest {
@@ -237,7 +234,7 @@ mod tests {
             value: vec![7; NESTED_BYTES_MAX].into(),
             ..PutRequest::default()
         };
-        let server = crate::server::testing::isolated_server();
+        let server = quorate_server::testing::isolated_server();
         for kind in [Decode::Flat, Decode::Nested(Message::decode)] {
             assert_eq!(
                 decode::<PutRequest>(&server, &server.memory, framed(&request).into(), kind)

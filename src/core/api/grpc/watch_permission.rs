@@ -5,14 +5,12 @@
 use bytes::Bytes;
 use parking_lot::Mutex;
 use quorate_proto::etcdserverpb::WatchCreateRequest;
+use quorate_server::ServerHandle;
 use quorate_state::auth::Author;
+use quorate_watch::{Delivery, Events, Notice};
 use tonic::Status;
 
 use super::credentials::RequestCredentials;
-use crate::{
-    server::ServerHandle,
-    watch::{Delivery, Events, Notice},
-};
 
 /// What the checks of the watchers of a stream have found.
 #[derive(Default)]

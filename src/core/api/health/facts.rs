@@ -1,11 +1,10 @@
 //! What the health probes and the other pages ask a member. Tests make up the answers.
 
 use futures_util::future::BoxFuture;
-
-use crate::server::metrics::Metrics;
+use quorate_server::metrics::Metrics;
 
 /// What the HTTP endpoints need to know about the member. Implemented by the server.
-pub(crate) trait HealthFacts: Send + Sync + 'static {
+pub trait HealthFacts: Send + Sync + 'static {
     /// Reads one key from this member's own data. The response contains the error's text.
     fn serializable_read(&self) -> FactFuture<'_>;
     /// Reads one key with confirmation by the quorum, within the request timeout. The response
@@ -28,7 +27,7 @@ pub(crate) type FactFuture<'a> = BoxFuture<'a, Result<(), String>>;
 
 /// Kind of an alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AlarmKind {
+pub enum AlarmKind {
     NoSpace,
     Corrupt,
 }

@@ -9,7 +9,7 @@ use tonic_health::{
 };
 
 /// Reports the member as not serving while it is cut off. Returns when the member has stopped.
-pub(crate) async fn report_health(reporter: HealthReporter, mut cut_off: watch::Receiver<bool>) {
+pub async fn report_health(reporter: HealthReporter, mut cut_off: watch::Receiver<bool>) {
     while cut_off.wait_for(|is_cut_off| *is_cut_off).await.is_ok() {
         reporter
             .set_service_status("", ServingStatus::NotServing)
@@ -24,10 +24,10 @@ pub(crate) async fn report_health(reporter: HealthReporter, mut cut_off: watch::
 }
 
 /// Serves `grpc.health.v1.Health`.
-pub(crate) struct HealthCheck(HealthService);
+pub struct HealthCheck(HealthService);
 
 impl HealthCheck {
-    pub(crate) fn new(reporter: HealthReporter) -> Self {
+    pub fn new(reporter: HealthReporter) -> Self {
         Self(HealthService::from_health_reporter(reporter))
     }
 }

@@ -8,9 +8,9 @@
 //! | `grpc.health.v1.Health` | the member serves gRPC | [`grpc`] |
 //!
 //! The probes ask through the trait in [`facts`]. [`server_facts`] answers for a running member.
-//! While a member converts its directory at a start, [`early`](crate::listener::early) answers.
+//! While a member converts its directory at a start, [`early`](quorate_listener::early) answers.
 
 pub(crate) mod facts;
-pub(crate) mod grpc;
+pub mod grpc;
 pub(crate) mod probes;
-pub(crate) mod server_facts;
+pub mod server_facts;

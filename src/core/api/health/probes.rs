@@ -6,12 +6,10 @@
 use std::borrow::Cow;
 
 use http::{HeaderValue, Response, StatusCode, header::X_CONTENT_TYPE_OPTIONS};
+use quorate_listener::http::handler::{Body, TEXT, complete, failure, quote};
+use quorate_server::metrics::Metrics;
 
 use super::facts::{AlarmKind, HealthFacts};
-use crate::{
-    listener::http::handler::{Body, TEXT, complete, failure, quote},
-    server::metrics::Metrics,
-};
 
 /// What a path asks for.
 pub(crate) enum Probe {

@@ -4,6 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use quorate_server::{
+    ServerHandle, api_error::read_fault, commit_check::cannot_commit, disk::space::quota_used,
+    metrics::Metrics, watch::handle::WatchHandle,
+};
 use quorate_state::{
     alarm,
     key_range::KeyRange,
@@ -12,19 +16,12 @@ use quorate_state::{
 };
 
 use super::facts::{AlarmKind, FactFuture, HealthFacts};
-use crate::{
-    api::grpc::error::read_fault,
-    server::{
-        ServerHandle, commit_check::cannot_commit, disk::space::quota_used, metrics::Metrics,
-        watch::handle::WatchHandle,
-    },
-};
 
 /// How long a scrape waits for the keys to be counted. A later scrape has the result otherwise.
 const COUNT_KEYS_WITHIN: Duration = Duration::from_millis(500);
 
 /// Health and metrics of the running server.
-pub(crate) struct ServerHealth {
+pub struct ServerHealth {
     server: ServerHandle,
     watch: WatchHandle,
     /// Whether the client port is open.
@@ -34,7 +31,7 @@ pub(crate) struct ServerHealth {
 }
 
 impl ServerHealth {
-    pub(crate) fn new(
+    pub fn new(
         server: ServerHandle,
         watch: WatchHandle,
         serves_clients: tokio::sync::watch::Receiver<bool>,
@@ -234,7 +231,7 @@ impl ServerHealth {
         metrics
             .disk_usable
             .set(server.flush.usable_bytes().try_into().unwrap_or(i64::MAX));
-        metrics.quota_backend_bytes.set(server.limits.quota_bytes);
+        metrics.quota_backend_bytes.set(server.config.quota_bytes());
         if let Some((major, minor)) = self.cluster_version().as_deref().and_then(major_and_minor) {
             metrics.set_cluster_version(&format!("{major}.{minor}"));
         }

@@ -8,30 +8,28 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use http::{Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Limited};
+use quorate_config::LogLevel;
+use quorate_listener::{
+    body::ByteBody,
+    http::handler::{Body, JSON, complete, method_not_allowed},
+};
+use quorate_server::ServerHandle;
 use serde::Deserialize;
 use tokio::time::timeout;
 use tonic::Code;
 
-use crate::{
-    api::grpc::credentials::RequestCredentials,
-    config::LogLevel,
-    listener::{
-        body::ByteBody,
-        http::handler::{Body, JSON, complete, method_not_allowed},
-    },
-    server::ServerHandle,
-};
+use crate::grpc::credentials::RequestCredentials;
 
 /// Limits for the body. Larger and slower ones are refused.
 const BODY_BYTES_MAX: usize = 1024;
 const BODY_WITHIN: Duration = Duration::from_secs(10);
 
 /// Changes the level of the process's log.
-pub(crate) type SetLogLevel = Arc<dyn Fn(LogLevel) + Send + Sync>;
+pub type SetLogLevel = Arc<dyn Fn(LogLevel) + Send + Sync>;
 
 /// Serves [`Self::PATH`].
 #[derive(Clone)]
-pub(crate) struct LogLevelService {
+pub struct LogLevelService {
     pub server: ServerHandle,
     pub set_level: SetLogLevel,
 }
@@ -45,7 +43,7 @@ struct LevelChange {
 impl LogLevelService {
     pub(crate) const PATH: &str = "/config/local/log";
 
-    pub(crate) async fn answer(self, request: Request<impl ByteBody>) -> Response<Body> {
+    pub async fn answer(self, request: Request<impl ByteBody>) -> Response<Body> {
         let (head, body) = request.into_parts();
         if head.method != Method::PUT {
             return method_not_allowed("PUT");

@@ -4,6 +4,6 @@
 //! - [`pages`] serves versions and metrics, and passes on the health probes.
 //! - [`log_level`] changes the log level of a running member.
 
-pub(crate) mod log_level;
-pub(crate) mod pages;
-pub(crate) mod router;
+pub mod log_level;
+pub mod pages;
+pub mod router;

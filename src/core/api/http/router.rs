@@ -2,8 +2,8 @@
 //!
 //! | path | service |
 //! |---|---|
-//! | `/v3/`, `/v3beta/`, `/openapi.json` | the [JSON gateway](crate::api::json_gateway) |
-//! | `/v2/` | [`v2`](crate::api::v2): the HTTP keys API |
+//! | `/v3/`, `/v3beta/`, `/openapi.json` | the [JSON gateway](crate::json_gateway) |
+//! | `/v2/` | [`v2`](crate::v2): the HTTP keys API |
 //! | `/config/local/log` | [`LogLevelService`] |
 //! | other | [`HttpService`]: health, metrics and versions |
 
@@ -13,23 +13,21 @@ use http::{
     Method, Request, Response, StatusCode, Uri,
     header::{ORIGIN, UPGRADE},
 };
-
-use super::{log_level::LogLevelService, pages::HttpService};
-use crate::{
-    api::{json_gateway::JsonGateway, v2::KeysApi},
-    listener::{
-        body::Incoming,
-        http::{
-            handler::{Body, HttpHandler, failure},
-            origins::AllowedOrigins,
-            paths::{redirect_to_clean, unescaped_path},
-        },
+use quorate_listener::{
+    body::Incoming,
+    http::{
+        handler::{Body, HttpHandler, failure},
+        origins::AllowedOrigins,
+        paths::{redirect_to_clean, unescaped_path},
     },
 };
 
+use super::{log_level::LogLevelService, pages::HttpService};
+use crate::{json_gateway::JsonGateway, v2::KeysApi};
+
 /// All HTTP services of a port.
 #[derive(Clone)]
-pub(crate) struct HttpRouter {
+pub struct HttpRouter {
     pub endpoints: HttpService,
     /// `None` if it is turned off, and on the port for metrics.
     pub gateway: Option<JsonGateway>,

@@ -11,8 +11,20 @@ use http::{
 use http_body::Body as HttpBody;
 use http_body_util::{BodyExt, Empty};
 use parking_lot::Mutex;
+use quorate_listener::{
+    body::{BoxError, ByteBody, CallBody, message_stream, one_message},
+    connection::info::ConnectionInfo,
+    grpc::call_metrics::ResponseBody,
+    http::{
+        handler::{Body, JSON, complete, failure},
+        paths::unescaped_path,
+    },
+    limits::connection_limits::ConnectionLimits,
+    requests::call_grpc,
+};
 use quorate_net::tls::PeerCertificate;
 use quorate_proto::json::Style;
+use quorate_server::{Account, Phase, ServerHandle, Unavailable, Work, metrics::Metrics};
 use tokio::{
     sync::oneshot,
     time::{sleep, timeout},
@@ -22,28 +34,14 @@ use tonic::Status;
 use super::{
     errors::{ErrorFormat, undecodable},
     large_responses::{LargeResponse, PIECE_BYTES},
-    metadata, requests,
-    requests::{JsonMessages, Objects},
+    metadata,
+    requests::{self, JsonMessages, Objects},
     responses::{GrpcMessages, UnaryResponse},
     routes::Route,
     streams::{LineBody, Lines, RequestStream},
 };
-use crate::{
-    api::grpc::{
-        reads::run_in_turn, response_body::GrpcBody, router::GrpcRouter, unary::NESTED_BYTES_MAX,
-    },
-    listener::{
-        body::{BoxError, ByteBody, CallBody, message_stream, one_message},
-        connection::info::ConnectionInfo,
-        grpc::call_metrics::ResponseBody,
-        http::{
-            handler::{Body, JSON, complete, failure},
-            paths::unescaped_path,
-        },
-        limits::connection_limits::ConnectionLimits,
-        requests::call_grpc,
-    },
-    server::{Account, Phase, ServerHandle, Unavailable, Work, metrics::Metrics},
+use crate::grpc::{
+    reads::run_in_turn, response_body::GrpcBody, router::GrpcRouter, unary::NESTED_BYTES_MAX,
 };
 
 /// JSON may take this many times the bytes of the request that it describes. Base64 takes 4/3.
@@ -57,7 +55,7 @@ const GRPC_CONTENT_TYPE: HeaderName = HeaderName::from_static("grpc-metadata-con
 
 /// Serves the client API as JSON.
 #[derive(Clone)]
-pub(crate) struct JsonGateway {
+pub struct JsonGateway {
     pub(super) inner: Arc<Inner>,
 }
 
@@ -71,8 +69,8 @@ pub(super) struct Inner {
 }
 
 impl JsonGateway {
-    pub(crate) fn new(grpc: GrpcRouter, metrics: Arc<Metrics>, limits: ConnectionLimits) -> Self {
-        let json_bytes_max = JSON_EXPANSION_MAX * grpc.server.limits.message_bytes_max();
+    pub fn new(grpc: GrpcRouter, metrics: Arc<Metrics>, limits: ConnectionLimits) -> Self {
+        let json_bytes_max = JSON_EXPANSION_MAX * grpc.server.config.message_bytes_max();
         Self {
             inner: Arc::new(Inner {
                 server: grpc.server.clone(),

@@ -1,9 +1,7 @@
 //! Decides whether a request asks for the OpenAPI document, a WebSocket or a plain call.
 
 use http::{Request, Response, StatusCode};
-
-use super::{calls::JsonGateway, openapi, routes, websocket};
-use crate::listener::{
+use quorate_listener::{
     body::Incoming,
     http::{
         handler::{Body, JSON, complete},
@@ -11,9 +9,11 @@ use crate::listener::{
     },
 };
 
+use super::{calls::JsonGateway, openapi, routes, websocket};
+
 impl JsonGateway {
     /// Whether the JSON gateway answers requests for this path, at least with an error.
-    pub(crate) fn serves(path: &str) -> bool {
+    pub fn serves(path: &str) -> bool {
         path == openapi::PATH || routes::strip_version(path).is_some()
     }
 
@@ -25,7 +25,7 @@ impl JsonGateway {
         routes::Route::find(path).is_some_and(waits)
     }
 
-    pub(crate) async fn answer(self, request: Request<Incoming>) -> Response<Body> {
+    pub async fn answer(self, request: Request<Incoming>) -> Response<Body> {
         let (head, body) = request.into_parts();
         if unescaped_path(&head.uri) == openapi::PATH {
             return complete(StatusCode::OK, JSON, openapi::document());

@@ -2,10 +2,9 @@
 //! the library grpc-gateway, which etcd uses.
 
 use http::{HeaderValue, Response, StatusCode, header::WWW_AUTHENTICATE};
+use quorate_listener::http::handler::{Body, JSON, complete};
 use serde::Serialize;
 use tonic::{Code, Status};
-
-use crate::listener::http::handler::{Body, JSON, complete};
 
 /// The version of grpc-gateway whose errors a client gets.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -23,16 +23,14 @@ use std::{
 use bytes::{Buf, Bytes};
 use http_body::{Body, Frame};
 use prost::encoding::{WireType, decode_key, decode_varint};
+use quorate_listener::body::BoxError;
 use quorate_proto::json::{MessageType, Style};
+use quorate_server::{Account, Charge, Phase};
 use tonic::Status;
 
 use super::{
     errors::undecodable,
     responses::{join, poll_data},
-};
-use crate::{
-    listener::body::BoxError,
-    server::{Account, Charge, Phase},
 };
 
 /// Larger responses are converted in pieces of about this size.
@@ -330,7 +328,7 @@ mod tests {
             .map(|part| Ok(Frame::data(Bytes::copy_from_slice(part))))
             .collect();
         let body = StreamBody::new(tokio_stream::iter(parts));
-        let memory = crate::server::MemoryBudget::new(1, 1).account();
+        let memory = quorate_server::MemoryBudget::with_limits(1, 1).account();
         let mut response = LargeResponse::new(MessageType::named(name), Bytes::new(), body, memory);
         let mut count = 0;
         let mut json = Vec::new();

@@ -11,9 +11,8 @@
 use std::time::Duration;
 
 use http::{HeaderMap, HeaderName, header::AUTHORIZATION};
+use quorate_listener::grpc::timeout::parse_timeout;
 use tonic::Status;
-
-use crate::listener::grpc::timeout::parse_timeout;
 
 /// The metadata for a call.
 pub(crate) fn of(headers: &HeaderMap) -> HeaderMap {

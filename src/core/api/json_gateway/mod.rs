@@ -23,12 +23,12 @@ mod dispatch;
 mod errors;
 mod large_responses;
 mod metadata;
-pub(crate) mod object_scanner;
-pub(crate) mod openapi;
+pub mod object_scanner;
+pub mod openapi;
 mod requests;
 mod responses;
 mod routes;
 mod streams;
 mod websocket;
 
-pub(crate) use calls::JsonGateway;
+pub use calls::JsonGateway;

@@ -5,11 +5,11 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
+use quorate_config::limits;
 use quorate_proto::json::{Method, schema_reference};
 use serde_json::{Value, json};
 
 use super::routes;
-use crate::config::limits;
 
 pub(crate) const PATH: &str = "/openapi.json";
 

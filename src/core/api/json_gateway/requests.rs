@@ -10,15 +10,15 @@ use std::{
 
 use bytes::{Buf, Bytes, BytesMut};
 use http_body::Body;
+pub(crate) use quorate_listener::body::PREFIX_BYTES;
+use quorate_listener::{
+    body::BoxError,
+    limits::unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+};
 use quorate_proto::json::MessageType;
 use tonic::Status;
 
 use super::object_scanner::ObjectScanner;
-pub(crate) use crate::listener::body::PREFIX_BYTES;
-use crate::listener::{
-    body::BoxError,
-    limits::unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
-};
 
 /// A request may have one value for this many bytes of its limit: 524,288 by default. Decoded, a
 /// small value takes up to 90 times the memory of its JSON. A transaction needs more for each.

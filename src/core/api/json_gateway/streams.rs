@@ -12,22 +12,20 @@ use std::{
 use bytes::Bytes;
 use futures_util::{FutureExt, future::BoxFuture};
 use http_body::{Body as HttpBody, Frame};
+use quorate_listener::{body::BoxError, grpc::call_metrics::ResponseBody};
 use quorate_proto::json::{MessageType, Style};
+use quorate_server::{Account, Phase, ServerHandle, Work};
 use tokio::{sync::oneshot, task::JoinSet, time::Sleep};
 use tonic::Status;
 
 use super::{
     errors::{ErrorFormat, undecodable},
     large_responses::PIECE_BYTES,
-    metadata, requests,
-    requests::JsonMessages,
+    metadata,
+    requests::{self, JsonMessages},
     responses::GrpcMessages,
 };
-use crate::{
-    api::grpc::{reads::run_in_turn, response_body::GrpcBody},
-    listener::{body::BoxError, grpc::call_metrics::ResponseBody},
-    server::{Account, Phase, ServerHandle, Work},
-};
+use crate::grpc::{reads::run_in_turn, response_body::GrpcBody};
 
 /// Why the requests of a stream ended.
 pub(super) enum RequestError {

@@ -34,7 +34,17 @@ use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
+use quorate_listener::{
+    body::BoxError,
+    connection::info::ConnectionInfo,
+    http::handler::{Body, failure},
+    limits::{
+        connections::{ConnectionUsage, UnreadData},
+        unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+    },
+};
 use quorate_net::http_limits;
+use quorate_server::{Charge, Phase};
 use tokio::{
     io::{AsyncWriteExt, Join, ReadHalf, Sink, WriteHalf},
     sync::{Mutex, mpsc},
@@ -59,18 +69,6 @@ use tokio_tungstenite::{
 use tokio_util::io::InspectReader;
 
 use super::calls::JsonGateway;
-use crate::{
-    listener::{
-        body::BoxError,
-        connection::info::ConnectionInfo,
-        http::handler::{Body, failure},
-        limits::{
-            connections::{ConnectionUsage, UnreadData},
-            unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
-        },
-    },
-    server::{Charge, Phase},
-};
 
 type Reader = WebSocketStream<Join<InspectReader<ReadHalf<TokioIo<Upgraded>>, CountBytes>, Sink>>;
 type CountBytes = Box<dyn FnMut(&[u8]) + Send>;

@@ -12,20 +12,19 @@ use futures_util::{
     future::{Either, select},
     stream,
 };
+use quorate_server::{
+    Account, Charge, Phase, PinnedRecords, ServerHandle, Turn, Work, api_error::read_fault,
+};
 use quorate_state::apply::OpReply;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
 use super::encoding::{Encoder, Piece, SEPARATE_BYTES, response_len};
-use crate::{
-    api::grpc::{
-        credentials::RequestCredentials,
-        error::read_fault,
-        framing::{PREFIX_BYTES, prefix},
-        reads::{admit, run_with_turn},
-        response_body::UnaryBody,
-    },
-    server::{Account, Charge, Phase, PinnedRecords, ServerHandle, Turn, Work},
+use crate::grpc::{
+    credentials::RequestCredentials,
+    framing::{PREFIX_BYTES, prefix},
+    reads::{admit, run_with_turn},
+    response_body::UnaryBody,
 };
 
 /// Parts of one response in memory: one is sent while the next is read.

@@ -21,7 +21,7 @@
 use quorate_proto::etcdserverpb::{DeleteRangeRequest, RequestOp, TxnRequest, request_op::Request};
 
 /// Whether any path through the transaction may write a key twice, by etcd's rules.
-pub(crate) fn has_duplicate_key(request: &TxnRequest) -> bool {
+pub fn has_duplicate_key(request: &TxnRequest) -> bool {
     let mut writes = Writes::default();
     writes.add_branches(request);
     writes.have_conflict()

@@ -67,7 +67,7 @@ pub(super) fn response_len(header: Option<&ResponseHeader>, reply: &OpReply) -> 
 }
 
 /// Encodes a response into one buffer. All of its records must have been copied.
-pub(crate) fn encode_copied(header: Option<&ResponseHeader>, reply: OpReply) -> Vec<u8> {
+pub fn encode_copied(header: Option<&ResponseHeader>, reply: OpReply) -> Vec<u8> {
     let mut encoded = Vec::with_capacity(response_len(header, &reply));
     let mut encoder = Encoder::default();
     encoder.response(header, reply);

@@ -8,12 +8,12 @@ use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
     TxnRequest, TxnResponse,
 };
+use quorate_server::ServerHandle;
 use tonic::Status;
 
 use super::{range::range, txn::txn, writes};
-use crate::{
-    api::grpc::{credentials::RequestCredentials, framing::PREFIX_BYTES, response_body::UnaryBody},
-    server::ServerHandle,
+use crate::grpc::{
+    credentials::RequestCredentials, framing::PREFIX_BYTES, response_body::UnaryBody,
 };
 
 /// Serves `Range`.

@@ -26,13 +26,13 @@
 //! - `Unavailable` if the member stops or the request times out. The write may still be applied.
 
 mod answer;
-pub(crate) mod duplicate_keys;
-pub(crate) mod encoding;
-pub(crate) mod local;
+pub mod duplicate_keys;
+pub mod encoding;
+pub mod local;
 pub(crate) mod range;
 pub(crate) mod range_stream;
 pub(crate) mod tree;
 mod trial;
 pub(crate) mod txn;
 mod validate;
-pub(crate) mod writes;
+pub mod writes;

@@ -5,6 +5,8 @@
 //! others follow [in parts](super::answer).
 
 use quorate_proto::etcdserverpb::{RangeRequest, range_request::SortTarget};
+use quorate_runtime::clock;
+use quorate_server::{Account, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Work};
 use quorate_state::{
     apply::{OpReply, RangeReply, range_options},
     mvcc::{RangeBudget, run_range_within},
@@ -12,15 +14,11 @@ use quorate_state::{
 use tonic::Status;
 
 use super::{answer::answer, validate};
-use crate::{
-    api::grpc::{
-        credentials::{RequestCredentials, check_auth_unchanged},
-        older_versions,
-        reads::{admit_short_read, read_at, run_in_turn, short_read_budget},
-        response_body::UnaryBody,
-    },
-    runtime::clock,
-    server::{Account, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Work},
+use crate::grpc::{
+    credentials::{RequestCredentials, check_auth_unchanged},
+    older_versions,
+    reads::{admit_short_read, read_at, run_in_turn, short_read_budget},
+    response_body::UnaryBody,
 };
 
 /// A request with more ranges of several keys is a [`Work::LongScan`].

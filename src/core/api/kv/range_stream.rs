@@ -13,6 +13,8 @@ use std::pin::Pin;
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::RangeRequest;
+use quorate_runtime::background::spawn_task;
+use quorate_server::{Charge, Phase, ServerHandle, Work, api_error::ApiError};
 use quorate_state::{
     apply::{OpReply, RangeReply, range_options},
     auth::{AuthStore, Author},
@@ -24,14 +26,9 @@ use tokio_stream::{Stream, StreamExt, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, server::ServerStreamingService};
 
 use super::{encoding::encode_copied, validate};
-use crate::{
-    api::grpc::{
-        credentials::{RequestCredentials, check_auth_unchanged, check_metadata},
-        error::ApiError,
-        reads::{read_at, run_in_turn},
-    },
-    runtime::background::spawn_task,
-    server::{Charge, Phase, ServerHandle, Work},
+use crate::grpc::{
+    credentials::{RequestCredentials, check_auth_unchanged, check_metadata},
+    reads::{read_at, run_in_turn},
 };
 
 /// Maximum number of keys in the first chunk.
@@ -149,7 +146,7 @@ impl Progress {
             chunk_keys: FIRST_CHUNK_KEYS,
             sent: 0,
             is_done: false,
-            small_bytes: server.limits.request_bytes_max / 2,
+            small_bytes: server.config.max_request_bytes / 2,
             options,
         })
     }
@@ -304,6 +301,7 @@ fn read_chunk(
 mod tests {
     use prost::Message;
     use quorate_proto::etcdserverpb::{AuthRoleAddRequest, RangeResponse};
+    use quorate_server::testing::isolated_server;
     use quorate_state::{
         auth::AuthCommand,
         mvcc::{WriteTxn, WriterDisk},
@@ -311,7 +309,6 @@ mod tests {
     use quorate_storage::backend::Generation;
 
     use super::*;
-    use crate::server::testing::isolated_server;
 
     /// The client's permission may be revoked while it reads.
     #[tokio::test]

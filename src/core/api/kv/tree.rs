@@ -14,6 +14,11 @@ use quorate_proto::{
         WriteTreeRequest, tree_entry::Action,
     },
 };
+use quorate_security::audit::Change;
+use quorate_server::{
+    ServerHandle,
+    api_error::{ApiError, unexpected_reply},
+};
 use quorate_state::{
     apply::{Command, OpReply, Reply, TxnReply},
     auth::{AuthStore, Author},
@@ -25,17 +30,12 @@ use quorate_state::{
 use tonic::Status;
 
 use super::validate;
-use crate::{
-    api::grpc::{
-        audited::{audited, propose},
-        blocking::run_blocking,
-        credentials::RequestCredentials,
-        error::{ApiError, unexpected_reply},
-        reads::admit_short_read,
-        space_quota::{PUT_COST_BYTES, check_space, txn_cost},
-    },
-    security::audit::Change,
-    server::ServerHandle,
+use crate::grpc::{
+    audited::{audited, propose},
+    blocking::run_blocking,
+    credentials::RequestCredentials,
+    reads::admit_short_read,
+    space_quota::{PUT_COST_BYTES, check_space, txn_cost},
 };
 
 /// A read with more keys is refused.
@@ -166,7 +166,7 @@ async fn propose_write(
     });
     let txn = request.txn.get_or_insert_default();
     server.metrics.activity.txn(credentials.address(), txn);
-    validate::txn(txn, server.limits.txn_ops_max)?;
+    validate::txn(txn, server.config.max_txn_ops)?;
     if !writes_single_keys(txn) {
         return Err(Status::invalid_argument(
             "quorate: this transaction may only put and delete single keys",

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
     RangeRequest, RequestOp, TxnRequest, request_op::Request as OpRequest,
 };
+use quorate_server::{Charge, Phase, ServerHandle, api_error::read_fault};
 use quorate_state::{
     apply::range_options,
     key_range::KeyRange,
@@ -19,13 +20,9 @@ use quorate_state::{
 use tonic::Status;
 
 use super::range::scan_work;
-use crate::{
-    api::grpc::{
-        credentials::RequestCredentials,
-        error::read_fault,
-        reads::{run_in_turn, short_read_budget},
-    },
-    server::{Charge, Phase, ServerHandle},
+use crate::grpc::{
+    credentials::RequestCredentials,
+    reads::{run_in_turn, short_read_budget},
 };
 
 /// This many ranges of single keys need no trial.

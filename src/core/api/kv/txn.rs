@@ -8,6 +8,12 @@ use std::sync::{
 use bytes::Bytes;
 use futures_util::future::Either;
 use quorate_proto::etcdserverpb::{RequestOp, TxnRequest, request_op::Request as OpRequest};
+use quorate_runtime::clock;
+use quorate_security::audit::Change;
+use quorate_server::{
+    Charge, Phase, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Unavailable,
+    api_error::{ApiError, read_result},
+};
 use quorate_state::{
     apply::{Command, OpReply, Reads, TxnReply, run_read_txn},
     key_range::KeyRange,
@@ -17,20 +23,14 @@ use quorate_state::{
 use tonic::Status;
 
 use super::{answer::answer, range::scan_work, trial, validate, writes::answer_write};
-use crate::{
-    api::grpc::{
-        audited::{audited, propose},
-        blocking::run_blocking,
-        credentials::{RequestCredentials, check_auth_unchanged},
-        error::{ApiError, read_result},
-        reads::{admit_short_read, read_at, run_in_turn, short_read_budget},
-        response_body::UnaryBody,
-        space_quota::{check_space, txn_cost},
-        unary::UNCHARGED_BYTES_MAX,
-    },
-    runtime::clock,
-    security::audit::Change,
-    server::{Charge, Phase, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Unavailable},
+use crate::grpc::{
+    audited::{audited, propose},
+    blocking::run_blocking,
+    credentials::{RequestCredentials, check_auth_unchanged},
+    reads::{admit_short_read, read_at, run_in_turn, short_read_budget},
+    response_body::UnaryBody,
+    space_quota::{check_space, txn_cost},
+    unary::UNCHARGED_BYTES_MAX,
 };
 
 /// Limit for the operations of a read-only transaction on a thread that serves clients.
@@ -64,7 +64,7 @@ async fn write_txn(
     request: TxnRequest,
 ) -> Result<UnaryBody, Status> {
     server.metrics.activity.txn(credentials.address(), &request);
-    validate::txn(&request, server.limits.txn_ops_max)?;
+    validate::txn(&request, server.config.max_txn_ops)?;
     let _charge = charge_decoded(&server, &credentials, &request)?;
     let _space = check_space(&server, txn_cost(&request)).await?;
     check_kept_values(&server, &request).await?;
@@ -91,7 +91,7 @@ async fn read_txn(
     request: TxnRequest,
 ) -> Result<UnaryBody, Status> {
     let timer = server.metrics.time_request("ReadonlyTxn", clock::now());
-    validate::txn(&request, server.limits.txn_ops_max)?;
+    validate::txn(&request, server.config.max_txn_ops)?;
     let _charge = charge_decoded(&server, &credentials, &request)?;
     server.metrics.activity.txn(credentials.address(), &request);
     if !is_serializable(&request) {
@@ -209,9 +209,9 @@ fn oldest_read(request: &TxnRequest) -> Option<i64> {
 async fn check_kept_values(server: &ServerHandle, request: &TxnRequest) -> Result<(), Status> {
     let mut keys = Vec::new();
     collect_kept_keys(request, &mut keys);
-    let value_bytes_max = server.limits.request_bytes_max;
-    let allowed_by_flags = value_bytes_max.saturating_mul(server.limits.txn_ops_max);
-    let bytes_max = allowed_by_flags.min(server.limits.calls_bytes_max);
+    let value_bytes_max = server.config.max_request_bytes;
+    let allowed_by_flags = value_bytes_max.saturating_mul(server.config.max_txn_ops);
+    let bytes_max = allowed_by_flags.min(server.config.memory_shares().requests);
     if keys.len() <= 1 || keys.len().saturating_mul(value_bytes_max) <= bytes_max {
         return Ok(());
     }
@@ -274,13 +274,13 @@ mod tests {
 
     use futures_util::FutureExt;
     use quorate_proto::etcdserverpb::{PutRequest, RangeRequest};
+    use quorate_server::testing::{isolated_parts, isolated_server_with_users};
     use quorate_state::{
         auth::Author,
         mvcc::{WriteTxn, WriterDisk},
     };
 
     use super::*;
-    use crate::server::testing::{isolated_parts, isolated_server_with_users};
 
     /// Regression: with users, it blocked all connections of its thread until the write had ended.
     #[tokio::test]
@@ -302,8 +302,9 @@ mod tests {
     #[tokio::test]
     async fn kept_values_must_fit_the_memory() {
         let mut parts = isolated_parts(Duration::from_secs(1), clock::Clock::System);
-        parts.limits.txn_ops_max = 128;
-        parts.limits.calls_bytes_max = 2500;
+        parts.config.max_txn_ops = 128;
+        // The share of requests is then 2,496 bytes.
+        parts.config.memory_bytes = 13_312;
         let server = ServerHandle::new(parts);
         let mut disk = WriterDisk::default();
         let mut write = WriteTxn::begin(&server.state.store, &mut disk);

@@ -11,9 +11,9 @@ use quorate_proto::{
     },
     nested_txn::TXN_LEVELS_MAX,
 };
+use quorate_server::api_error::ApiError;
 
 use super::duplicate_keys::has_duplicate_key;
-use crate::api::grpc::error::ApiError;
 
 type Verdict = Result<(), ApiError>;
 

@@ -1,10 +1,14 @@
 //! `Put`, `DeleteRange` and `Compact`.
 //!
 //! Each handler validates its request, checks the limits, identifies the caller, proposes a command
-//! and responds. Its callers wrap it in [`audited`](crate::api::grpc::audited::audited).
+//! and responds. Its callers wrap it in [`audited`](crate::grpc::audited::audited).
 
 use quorate_proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest,
+};
+use quorate_server::{
+    PinnedRecords, ServerHandle,
+    api_error::{ApiError, unexpected_reply},
 };
 use quorate_state::{
     apply::{Command, Reply},
@@ -13,16 +17,12 @@ use quorate_state::{
 use tonic::Status;
 
 use super::{answer::answer, validate};
-use crate::{
-    api::grpc::{
-        audited::{propose, propose_for_verdict},
-        credentials::RequestCredentials,
-        error::{ApiError, unexpected_reply},
-        reads::admit_short_read,
-        response_body::{PlainResponse, UnaryBody},
-        space_quota::{check_space, put_cost},
-    },
-    server::{PinnedRecords, ServerHandle},
+use crate::grpc::{
+    audited::{propose, propose_for_verdict},
+    credentials::RequestCredentials,
+    reads::admit_short_read,
+    response_body::{PlainResponse, UnaryBody},
+    space_quota::{check_space, put_cost},
 };
 
 impl PlainResponse for CompactionResponse {}
@@ -32,7 +32,7 @@ impl PlainResponse for CompactionResponse {}
 /// # Errors
 /// Those of [`validate::put`], "no space", and [those of all writes](super#errors). When it is
 /// applied: "lease not found", and "key not found" with `ignore_value` or `ignore_lease`.
-pub(crate) async fn put(
+pub async fn put(
     server: ServerHandle,
     credentials: RequestCredentials,
     request: PutRequest,
@@ -60,7 +60,7 @@ pub(crate) async fn put(
 ///
 /// # Errors
 /// "Key is not provided", and [those of all writes](super#errors).
-pub(crate) async fn delete_range(
+pub async fn delete_range(
     server: ServerHandle,
     credentials: RequestCredentials,
     request: DeleteRangeRequest,

@@ -7,21 +7,23 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{FutureExt, Stream, StreamExt, future::join_all, stream, stream::BoxStream};
+use futures_util::{
+    FutureExt, Stream, StreamExt,
+    future::join_all,
+    stream::{self, BoxStream},
+};
 use http::Request;
 use prost::Message;
+use quorate_listener::grpc::request_body::RequestBody;
 use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use super::service::LeaseService;
-use crate::{
-    api::grpc::{
-        credentials::{RequestCredentials, check_version},
-        streaming::{Requests, StreamMessage},
-    },
-    listener::grpc::request_body::RequestBody,
+use crate::grpc::{
+    credentials::{RequestCredentials, check_version},
+    streaming::{Requests, StreamMessage},
 };
 
 /// Responses to renewals that are queued for a slow client.
@@ -35,13 +37,13 @@ const OVERTAKE_AFTER: Duration = Duration::from_millis(250);
 
 impl LeaseService {
     /// Serves `LeaseKeepAlive`, and returns its responses.
-    pub(crate) fn open_stream(
+    pub fn open_stream(
         self,
         request: Request<RequestBody>,
     ) -> Result<impl Stream<Item = Renewed>, Status> {
         let (head, body) = request.into_parts();
         let credentials = RequestCredentials::of_stream_body(&head.headers, &body);
-        let requests = Requests::new(&head.headers, body, self.server.limits.message_bytes_max())?;
+        let requests = Requests::new(&head.headers, body, self.server.config.message_bytes_max())?;
         // "No leader" ends the renewals of some programs for good, so a new stream gets it no
         // earlier than an old one (`leader_loss`).
         check_version(&head.headers)?;

@@ -7,14 +7,12 @@ use quorate_proto::{
     etcdserverpb::{DowngradeRequest, DowngradeResponse, downgrade_request::DowngradeAction},
     membershippb::DowngradeInfoSetRequest,
 };
+use quorate_security::audit::Change;
+use quorate_server::{ServerHandle, api_error::ApiError};
 use quorate_state::apply::Command;
 use tonic::Status;
 
-use crate::{
-    api::grpc::{audited, credentials::RequestCredentials, error::ApiError},
-    security::audit::Change,
-    server::ServerHandle,
-};
+use crate::grpc::{audited, credentials::RequestCredentials};
 
 /// Serves `Downgrade`.
 pub(crate) async fn downgrade(

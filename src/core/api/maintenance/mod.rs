@@ -7,4 +7,4 @@ pub(crate) mod downgrade;
 mod service;
 pub(crate) mod snapshot;
 
-pub(crate) use service::MaintenanceService;
+pub use service::MaintenanceService;

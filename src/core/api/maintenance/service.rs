@@ -2,11 +2,19 @@
 
 use std::time::Duration;
 
+use quorate_config::limits;
 use quorate_proto::etcdserverpb::{
     AlarmMember, AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse, DowngradeInfo,
     DowngradeRequest, DowngradeResponse, HashKvRequest, HashKvResponse, HashRequest, HashResponse,
     MoveLeaderRequest, MoveLeaderResponse, SnapshotRequest, StatusRequest, StatusResponse,
     alarm_request::AlarmAction, maintenance_server,
+};
+use quorate_runtime::{background::spawn_task, clock::now};
+use quorate_security::audit::{Caller, Change};
+use quorate_server::{
+    ServerHandle,
+    api_error::{ApiError, read_result, unexpected_reply},
+    commit_check::cannot_commit,
 };
 use quorate_state::{
     apply::{Command, Reply},
@@ -17,18 +25,11 @@ use quorate_state::{
 use tonic::{Request, Response, Status, metadata::MetadataValue};
 
 use super::{downgrade::downgrade, snapshot};
-use crate::{
-    api::grpc::{
-        audited,
-        blocking::run_blocking,
-        credentials::{RequestCredentials, accept_request},
-        error::{ApiError, read_result, unexpected_reply},
-        older_versions::maintenance_refusal,
-    },
-    config::limits,
-    runtime::{background::spawn_task, clock::now},
-    security::audit::{Caller, Change},
-    server::{ServerHandle, commit_check::cannot_commit},
+use crate::grpc::{
+    audited,
+    blocking::run_blocking,
+    credentials::{RequestCredentials, accept_request},
+    older_versions::maintenance_refusal,
 };
 
 /// Interval of the checks whether a transfer of leadership is complete.
@@ -36,13 +37,13 @@ const TRANSFER_POLL: Duration = Duration::from_millis(10);
 
 /// Serves `etcdserverpb.Maintenance`.
 #[derive(Clone)]
-pub(crate) struct MaintenanceService {
+pub struct MaintenanceService {
     server: ServerHandle,
     snapshots: snapshot::SnapshotSlots,
 }
 
 impl MaintenanceService {
-    pub(crate) fn new(server: ServerHandle) -> Self {
+    pub fn new(server: ServerHandle) -> Self {
         Self {
             server,
             snapshots: snapshot::SnapshotSlots::default(),
@@ -72,7 +73,7 @@ async fn transfer_leadership(server: ServerHandle, target: u64) -> Result<(), St
     if !is_voter {
         return Err(ApiError::BadLeaderTransferee.into());
     }
-    let deadline = now() + server.limits.request_timeout;
+    let deadline = now() + server.config.request_timeout();
     server.node.transfer_leader(target);
     while server.node.status().leader != target {
         if now() >= deadline {
@@ -162,7 +163,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
             db_size_in_use: sizes.in_use.cast_signed(),
             is_learner,
             storage_version: limits::CLUSTER_VERSION.into(),
-            db_size_quota: self.server.limits.quota_bytes,
+            db_size_quota: self.server.config.quota_bytes(),
             downgrade_info: Some(DowngradeInfo {
                 enabled: target.is_some(),
                 target_version: target.unwrap_or_default(),
@@ -350,10 +351,10 @@ async fn defragment(server: ServerHandle) -> Result<(), Status> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_server::testing::isolated_server;
     use quorate_state::mvcc::{WriteTxn, WriterDisk};
 
     use super::*;
-    use crate::server::testing::isolated_server;
 
     #[tokio::test]
     async fn defragmentation_fails_while_compacted_history_is_on_the_disk() {

@@ -10,8 +10,7 @@
 //! space quota.
 
 use std::{
-    io,
-    io::Write,
+    io::{self, Write},
     pin::Pin,
     sync::Arc,
     time::{Duration, Instant},
@@ -19,7 +18,12 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::stream;
+use quorate_config::limits;
+use quorate_listener::counter::Counter;
+use quorate_peer::SnapshotSource;
 use quorate_proto::etcdserverpb::SnapshotResponse;
+use quorate_runtime::{background, clock::now};
+use quorate_server::{BackendSnapshotSource, ServerHandle, api_error::read_fault};
 use quorate_state::{
     apply::read_applied,
     etcd::{EtcdFileError, export},
@@ -34,15 +38,6 @@ use tokio::{
 };
 use tokio_stream::{Stream, StreamExt, wrappers::ReceiverStream};
 use tonic::Status;
-
-use crate::{
-    api::grpc::error::read_fault,
-    config::limits,
-    listener::counter::Counter,
-    peer::SnapshotSource,
-    runtime::{background, clock::now},
-    server::{BackendSnapshotSource, ServerHandle},
-};
 
 /// Backups that are sent at a time. Further requests wait, for at most [`QUEUE_TIMEOUT`].
 const SNAPSHOTS_MAX: usize = 4;
@@ -132,8 +127,8 @@ pub(crate) async fn send_snapshot(
 /// Flushes what is applied now, and opens the state on disk.
 async fn flushed_state(server: &ServerHandle) -> Result<Box<dyn DurableRead>, Status> {
     let applied = server.progress.index();
-    let deadline = now() + server.limits.request_timeout;
-    server.flush.now();
+    let deadline = now() + server.config.request_timeout();
+    server.flush.request_flush();
     loop {
         let opened = server.state.store.backend().state().durable.read();
         let disk = opened.map_err(|error| read_fault(server, error))?;
@@ -197,7 +192,7 @@ impl Blobs {
         let backend = Arc::clone(server.state.store.backend());
         let source = Arc::new(BackendSnapshotSource {
             backend,
-            quota_bytes: server.limits.quota_bytes,
+            quota_bytes: server.config.quota_bytes(),
         });
         Ok(Self {
             messages,

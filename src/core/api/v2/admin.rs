@@ -3,6 +3,8 @@
 //! A request may need several commands. If one is refused, those before it remain in effect.
 
 use http::StatusCode;
+use quorate_security::audit::Change;
+use quorate_server::ServerHandle;
 use quorate_state::{
     apply::Command,
     auth::{AuthCommand, AuthStore},
@@ -11,11 +13,7 @@ use quorate_state::{
 };
 
 use super::error::Error;
-use crate::{
-    api::grpc::{audited, credentials::RequestCredentials},
-    security::audit::Change,
-    server::ServerHandle,
-};
+use crate::grpc::{audited, credentials::RequestCredentials};
 
 /// The number of indexes that etcd uses up for its own directories before the first user or role.
 const SETUP_INDEXES: usize = 4;

@@ -1,10 +1,13 @@
 //! Serves `/v2/auth`. It manages the users and roles of the v3 API, with the same commands.
 
 use http::{Method, StatusCode};
+use quorate_listener::http::handler::{JSON, complete};
 use quorate_proto::{
     authpb::UserAddOptions,
     etcdserverpb::{AuthDisableRequest, AuthEnableRequest, AuthUserAddRequest},
 };
+use quorate_security::audit::Change;
+use quorate_server::api_error::ApiError;
 use quorate_state::auth::{AuthCommand, AuthStore, GUEST, ROOT};
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -15,11 +18,7 @@ use super::{
     request::Call,
     response, roles, users,
 };
-use crate::{
-    api::grpc::{audited, error::ApiError},
-    listener::http::handler::{JSON, complete},
-    security::audit::Change,
-};
+use crate::grpc::audited;
 
 /// Bytes of a body. This also limits the commands of a request. A larger body is refused.
 const BODY_BYTES_MAX: usize = 16 * 1024;

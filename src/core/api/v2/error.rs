@@ -2,16 +2,16 @@
 
 use bytes::Bytes;
 use http::{Response, StatusCode};
+use quorate_listener::http::handler::Body;
+use quorate_server::Unavailable;
+use quorate_server::api_error::{ApiError, PREFIX_QUOTA_EXCEEDED};
+use quorate_state::refusal::{AuthRefusal, Refusal};
 use quorate_state::tree::{Problem, TreeRefusal};
 use serde::Serialize;
 use serde_json::json;
 use tonic::Status;
 
-use super::{response, response::INDEX};
-use crate::{
-    api::grpc::error::{ApiError, PREFIX_QUOTA_EXCEEDED},
-    listener::http::handler::Body,
-};
+use super::response::{self, INDEX};
 
 /// The errors of the v3 API that mean wrong or missing credentials.
 const DENIALS: [ApiError; 7] = [
@@ -170,9 +170,27 @@ impl From<Status> for Error {
     }
 }
 
-impl<E: Into<ApiError>> From<E> for Error {
-    fn from(error: E) -> Self {
-        Status::from(error.into()).into()
+impl From<ApiError> for Error {
+    fn from(error: ApiError) -> Self {
+        Status::from(error).into()
+    }
+}
+
+impl From<Unavailable> for Error {
+    fn from(error: Unavailable) -> Self {
+        Status::from(error).into()
+    }
+}
+
+impl From<Refusal> for Error {
+    fn from(error: Refusal) -> Self {
+        Status::from(ApiError::from(error)).into()
+    }
+}
+
+impl From<AuthRefusal> for Error {
+    fn from(error: AuthRefusal) -> Self {
+        Status::from(ApiError::from(error)).into()
     }
 }
 

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_server::ServerHandle;
 use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, Reply},
@@ -14,7 +15,6 @@ use quorate_state::{
 };
 
 use super::stats::Stats;
-use crate::server::ServerHandle;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Nodes are kept this much longer, for refreshes in progress and clocks that differ. Together with

@@ -10,6 +10,8 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use quorate_runtime::background::spawn_task;
+use quorate_server::{ServerHandle, api_error::read_result};
 use quorate_state::{
     mvcc::key_in,
     tree::{Reader, Scope, path, records::LastWrite},
@@ -17,11 +19,7 @@ use quorate_state::{
 use quorate_storage::{backend::BackendError, revision::Revision};
 use tokio::sync::mpsc;
 
-use crate::{
-    api::grpc::{blocking::run_blocking, error::read_result},
-    runtime::background::spawn_task,
-    server::ServerHandle,
-};
+use crate::grpc::blocking::run_blocking;
 
 /// Revisions that may be queued for one wait.
 const QUEUED_MAX: usize = 1000;

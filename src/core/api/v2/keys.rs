@@ -3,6 +3,11 @@
 use bytes::Bytes;
 use http::StatusCode;
 use prost::Message;
+use quorate_security::{audit::Change, users::Caller};
+use quorate_server::{
+    Account, ServerHandle, Work,
+    api_error::{ApiError, read_result, unexpected_reply},
+};
 use quorate_state::{
     apply::{Command, Reply},
     tree::{Action, Event, Node, Reader, Scope, TreeRefusal, TreeReply, TreeWrite, path},
@@ -19,16 +24,11 @@ use super::{
     request::Call,
     response, wait,
 };
-use crate::{
-    api::grpc::{
-        audited,
-        credentials::RequestCredentials,
-        error::{ApiError, read_result, unexpected_reply},
-        reads::{admit_short_read, run_in_turn},
-        space_quota::{PUT_COST_BYTES, ReservedSpace, check_space},
-    },
-    security::{audit::Change, users::Caller},
-    server::{Account, ServerHandle, Work},
+use crate::grpc::{
+    audited,
+    credentials::RequestCredentials,
+    reads::{admit_short_read, run_in_turn},
+    space_quota::{PUT_COST_BYTES, ReservedSpace, check_space},
 };
 
 /// Bytes of a listing. A larger one is refused.

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use quorate_listener::limits::unfinished_requests::UnfinishedRequests;
+use quorate_server::ServerHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::{expiry, feed::Feed, stats::Stats};
-use crate::{listener::limits::unfinished_requests::UnfinishedRequests, server::ServerHandle};
 
 /// Serves the paths below `/v2/`.
-pub(crate) struct KeysApi {
+pub struct KeysApi {
     pub(super) server: ServerHandle,
     pub(super) unfinished: Arc<UnfinishedRequests>,
     pub(super) stop: CancellationToken,
@@ -17,7 +18,7 @@ pub(crate) struct KeysApi {
 }
 
 impl KeysApi {
-    pub(crate) fn new(
+    pub fn new(
         server: ServerHandle,
         unfinished: Arc<UnfinishedRequests>,
         stop: CancellationToken,
@@ -36,7 +37,7 @@ impl KeysApi {
     /// Runs the background jobs until the member stops. They are needed even if this member does
     /// not serve the API: as the leader it expires the nodes that were written through other
     /// members.
-    pub(crate) async fn run(self: Arc<Self>) {
+    pub async fn run(self: Arc<Self>) {
         tokio::select! {
             () = self.stop.cancelled() => {}
             never = expiry::run(&self.server, &self.stats) => match never {},

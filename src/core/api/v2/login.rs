@@ -6,17 +6,15 @@
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use http::{header::AUTHORIZATION, request::Parts};
+use quorate_security::audit::Change;
+use quorate_server::{
+    ServerHandle,
+    login::{Login, verify_password},
+};
 use quorate_state::auth::{Author, GUEST};
 
 use super::error::{Error, Invalid};
-use crate::{
-    api::grpc::{audited, credentials::RequestCredentials},
-    security::audit::Change,
-    server::{
-        ServerHandle,
-        login::{Login, verify_password},
-    },
-};
+use crate::grpc::{audited, credentials::RequestCredentials};
 
 /// Returns credentials that name the verified user. A wrong password is written to the audit log.
 pub(crate) async fn log_in(

@@ -1,6 +1,8 @@
 //! Serves `/v2/machines` and `/v2/members`. Members can be changed only through the v3 API.
 
 use http::{Method, Response, StatusCode};
+use quorate_listener::http::handler::{Body, JSON, complete};
+use quorate_server::ServerHandle;
 use quorate_state::membership::Member;
 use serde_json::{Value, json};
 
@@ -8,10 +10,6 @@ use super::{
     error::{Answer, Error},
     request::{Call, content_type},
     response,
-};
-use crate::{
-    listener::http::handler::{Body, JSON, complete},
-    server::ServerHandle,
 };
 
 /// Lists the URLs that clients should use. Learners are left out, because they refuse writes.

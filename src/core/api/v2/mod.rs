@@ -36,4 +36,4 @@ mod stats;
 mod users;
 mod wait;
 
-pub(crate) use keys_api::KeysApi;
+pub use keys_api::KeysApi;

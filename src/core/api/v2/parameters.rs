@@ -4,13 +4,13 @@
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use percent_encoding::percent_decode;
+use quorate_config::limits::LEASE_TTL_SECS_MAX;
 use quorate_state::tree::{Action, TreeWrite, path};
 
 use super::{
     error::{Error, Invalid},
     request::{Call, content_type, malformed_escape},
 };
-use crate::config::limits::LEASE_TTL_SECS_MAX;
 
 /// Fields in a query or a form. A request with more is refused.
 const FIELDS_MAX: usize = 1000;

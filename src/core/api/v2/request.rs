@@ -11,9 +11,9 @@ use bytes::Bytes;
 use http::{StatusCode, header::CONTENT_TYPE, request::Parts};
 use http_body::Body;
 use percent_encoding::percent_decode;
+use quorate_listener::{body::Incoming, limits::unfinished_requests::UnfinishedRequests};
 
 use super::error::{Error, Invalid};
-use crate::listener::{body::Incoming, limits::unfinished_requests::UnfinishedRequests};
 
 /// A form takes up to 3 bytes for each byte of a value.
 const FORM_EXPANSION_MAX: usize = 3;

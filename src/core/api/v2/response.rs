@@ -8,13 +8,10 @@ use http::{
 };
 use jiff::Timestamp;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
+use quorate_listener::http::handler::{Body, JSON, complete, failure};
+use quorate_server::ServerHandle;
 use quorate_state::tree::{Event, Node, path};
 use serde::{Serialize, Serializer, ser::SerializeMap};
-
-use crate::{
-    listener::http::handler::{Body, JSON, complete, failure},
-    server::ServerHandle,
-};
 
 /// The header with the index of the store.
 pub(crate) const INDEX: &str = "x-etcd-index";

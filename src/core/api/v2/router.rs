@@ -2,6 +2,10 @@
 
 use bytes::Bytes;
 use http::{HeaderValue, Request, Response, request::Parts};
+use quorate_listener::{
+    body::Incoming,
+    http::handler::{Body, method_not_allowed},
+};
 
 use super::{
     admin::Admin,
@@ -9,17 +13,11 @@ use super::{
     error::{Answer, Error},
     keys,
     keys_api::KeysApi,
-    login, members, request,
-    request::Call,
+    login, members,
+    request::{self, Call},
     response,
 };
-use crate::{
-    api::grpc::credentials::RequestCredentials,
-    listener::{
-        body::Incoming,
-        http::handler::{Body, method_not_allowed},
-    },
-};
+use crate::grpc::credentials::RequestCredentials;
 
 /// Attempts of a request while users or roles change. After the last one it is refused.
 const ATTEMPTS_MAX: usize = 4;
@@ -45,11 +43,11 @@ const SERVICES: [(Service, &str, &str); 5] = [
 
 impl KeysApi {
     /// Whether this API answers requests for the path, at least with an error.
-    pub(crate) fn serves(path: &str) -> bool {
+    pub fn serves(path: &str) -> bool {
         path.starts_with("/v2/")
     }
 
-    pub(crate) async fn answer(&self, request: Request<Incoming>) -> Response<Body> {
+    pub async fn answer(&self, request: Request<Incoming>) -> Response<Body> {
         let (head, body) = request.into_parts();
         let Some(path) = request::unescape(head.uri.path().as_bytes()) else {
             return response::malformed_path();
@@ -100,7 +98,7 @@ impl KeysApi {
         // The login may wait long, so the body is read afterwards.
         let mut login = login::log_in(server, &head).await;
         let body =
-            request::read_body(body, server.limits.request_bytes_max, &self.unfinished).await?;
+            request::read_body(body, server.config.max_request_bytes, &self.unfinished).await?;
         let call = Call { head, path, body };
         for _ in 0..ATTEMPTS_MAX {
             let answer = match login {

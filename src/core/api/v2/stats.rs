@@ -4,6 +4,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use http::StatusCode;
+use quorate_server::{ServerHandle, metrics::Metrics};
 use quorate_state::tree::Action;
 use serde_json::{Map, Value, json};
 
@@ -11,7 +12,6 @@ use super::{
     error::{Answer, Error},
     response,
 };
-use crate::server::{ServerHandle, metrics::Metrics};
 
 /// The actions of requests, and the names of their counters.
 const COUNTERS: [(Action, &str); 7] = [

@@ -6,6 +6,7 @@ use quorate_proto::etcdserverpb::{
     AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest,
     AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
 };
+use quorate_server::login::hash_password;
 use quorate_state::auth::{AuthCommand, AuthStore, GUEST, ROOT};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -16,7 +17,6 @@ use super::{
     error::{Answer, Error, Invalid},
     response, roles,
 };
-use crate::server::login::hash_password;
 
 /// The body of a PUT. `roles` is for a new user; `grant` and `revoke` are for an existing one.
 #[derive(Deserialize)]

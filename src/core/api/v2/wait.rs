@@ -11,6 +11,8 @@ use futures_util::stream::unfold;
 use http::StatusCode;
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
+use quorate_listener::http::handler::Body;
+use quorate_server::{ServerHandle, api_error::read_fault};
 use quorate_state::{
     auth::Author,
     tree::{EventFilter, HISTORY_REVISIONS, Scope},
@@ -25,13 +27,8 @@ use super::{
     request::Call,
     response,
 };
-use crate::{
-    api::grpc::{
-        blocking::run_blocking, credentials::RequestCredentials, error::read_fault,
-        reads::admit_long_read,
-    },
-    listener::http::handler::Body,
-    server::ServerHandle,
+use crate::grpc::{
+    blocking::run_blocking, credentials::RequestCredentials, reads::admit_long_read,
 };
 
 /// How long a stream stays open after a past event. etcd sends nothing more and never closes it, so

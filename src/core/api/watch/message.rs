@@ -4,11 +4,9 @@
 use bytes::BufMut;
 use prost::encoding::{encode_varint, encoded_len_varint};
 use quorate_proto::etcdserverpb::ResponseHeader;
+use quorate_watch::{Delivery, Notice, fragments};
 
-use crate::{
-    api::grpc::streaming::StreamMessage,
-    watch::{Delivery, Notice, fragments},
-};
+use crate::grpc::streaming::StreamMessage;
 
 // Tags of `etcdserverpb.WatchResponse` and of its header. A tag has the number of its field above
 // three bits for the type: 0 for a number, and 2 for bytes with a length.
@@ -184,9 +182,9 @@ mod tests {
         etcdserverpb::WatchResponse,
         mvccpb::{Event, KeyValue},
     };
+    use quorate_watch::{Events, Rejection};
 
     use super::*;
-    use crate::watch::{Events, Rejection};
 
     const MEMBER: ResponseHeader = ResponseHeader {
         cluster_id: u64::MAX,

@@ -11,11 +11,11 @@
 //!
 //! The service is written by hand, not generated, because its responses are already encoded.
 
-pub(crate) mod message;
+pub mod message;
 mod responses;
 mod service;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use service::WatchService;
+pub use service::WatchService;
 pub use service::spec;

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use quorate_server::{Account, Phase, ServerHandle, watch::stream::WatchResponses};
 use tokio::{
     task::AbortHandle,
     time::{Sleep, sleep},
@@ -16,10 +17,7 @@ use tokio_stream::Stream;
 use tonic::Status;
 
 use super::message::WatchMessage;
-use crate::{
-    api::grpc::{streaming::StreamMessage, watch_permission::WatchPermission},
-    server::{Account, Phase, ServerHandle, watch::stream::WatchResponses},
-};
+use crate::grpc::{streaming::StreamMessage, watch_permission::WatchPermission};
 
 /// How often a stream checks whether its connection is still congested.
 const CONGESTION_PAUSE: Duration = Duration::from_millis(100);
@@ -99,7 +97,7 @@ impl Stream for ResponseStream {
             let message = WatchMessage::new(self.server.header(), delivery);
             if may_fragment {
                 self.pieces = message
-                    .pieces(self.server.limits.message_bytes_max())
+                    .pieces(self.server.config.message_bytes_max())
                     .into();
             } else if self.memory.may_take(Phase::Unread, usize::MAX) {
                 return Poll::Ready(Some(Ok(message)));

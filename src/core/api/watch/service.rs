@@ -4,32 +4,30 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Request, Response};
+use quorate_listener::body::ByteBody;
 use quorate_proto::etcdserverpb::{
     WatchCreateRequest, WatchRequest, watch_create_request::FilterType, watch_request::RequestUnion,
 };
+use quorate_runtime::{background::spawn_task, clock};
+use quorate_server::{
+    ServerHandle,
+    api_error::ApiError,
+    watch::{handle::WatchHandle, stream::WatchRequests},
+};
+use quorate_watch::{Filters, Rejection, WatchSpec};
 use tokio::time::{Interval, MissedTickBehavior, interval_at};
 use tonic::{Code, Status, body::Body};
 
 use super::responses::ResponseStream;
-use crate::{
-    api::grpc::{
-        credentials::{RequestCredentials, requires_leader},
-        error::ApiError,
-        streaming::{Requests, respond_with_stream},
-        watch_permission::WatchPermission,
-    },
-    listener::body::ByteBody,
-    runtime::{background::spawn_task, clock},
-    server::{
-        ServerHandle,
-        watch::{handle::WatchHandle, stream::WatchRequests},
-    },
-    watch::{Filters, Rejection, WatchSpec},
+use crate::grpc::{
+    credentials::{RequestCredentials, requires_leader},
+    streaming::{Requests, respond_with_stream},
+    watch_permission::WatchPermission,
 };
 
 /// Serves `etcdserverpb.Watch`.
 #[derive(Clone)]
-pub(crate) struct WatchService {
+pub struct WatchService {
     pub server: ServerHandle,
     pub hub: WatchHandle,
     /// Interval between progress notifications, for watchers that requested them. Each stream adds
@@ -39,7 +37,7 @@ pub(crate) struct WatchService {
 
 impl WatchService {
     /// Serves one call.
-    pub(crate) fn serve(&self, request: Request<impl ByteBody>) -> Response<Body> {
+    pub fn serve(&self, request: Request<impl ByteBody>) -> Response<Body> {
         respond_with_stream(self.open(request))
     }
 
@@ -49,7 +47,7 @@ impl WatchService {
         if head.uri.path() != "/etcdserverpb.Watch/Watch" {
             return Err(Status::unimplemented(""));
         }
-        let incoming = Requests::new(&head.headers, body, self.server.limits.message_bytes_max())?;
+        let incoming = Requests::new(&head.headers, body, self.server.config.message_bytes_max())?;
         if requires_leader(&head.headers) && self.server.node.status().is_cut_off {
             return Err(ApiError::NoLeader.into());
         }

@@ -8,10 +8,14 @@ use std::{
 use bytes::Bytes;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use quorate_config::limits;
 use quorate_proto::etcdserverpb::{
     WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
     watch_client::WatchClient, watch_request::RequestUnion,
 };
+use quorate_runtime::clock::Clock;
+use quorate_server::{Identity, ServerHandle, testing::isolated_parts, watch::handle::WatchHandle};
+use quorate_watch::testing::{MemoryHistory, Op, delete, put};
 use tokio::{net::TcpListener, sync::mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{
@@ -20,12 +24,6 @@ use tonic::{
 };
 
 use super::WatchService;
-use crate::{
-    config::limits,
-    runtime::clock::Clock,
-    server::{Identity, ServerHandle, testing::isolated_parts, watch::handle::WatchHandle},
-    watch::testing::{MemoryHistory, Op, delete, put},
-};
 
 const DEADLINE: Duration = Duration::from_secs(120);
 
@@ -43,14 +41,17 @@ impl Rig {
 
     async fn with_progress_every(progress_interval: Duration) -> Self {
         let history = Arc::new(MemoryHistory::default());
-        let (handle, hub) = WatchHandle::new(history.clone(), usize::MAX);
+        let (handle, hub) = WatchHandle::new(
+            history.clone(),
+            quorate_config::MemoryShares::of(usize::MAX),
+        );
         hub.spawn(|fault| panic!("{fault}")).unwrap();
         let mut parts = isolated_parts(DEADLINE, Clock::System);
         parts.identity = Identity {
             cluster_id: 11,
             member_id: 22,
         };
-        parts.limits.request_bytes_max = limits::REQUEST_BYTES_MAX;
+        parts.config.max_request_bytes = limits::REQUEST_BYTES_MAX;
         parts.progress.advance(1, 33);
         let server = ServerHandle::new(parts);
         set_leader(&server, 22);

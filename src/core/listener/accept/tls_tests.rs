@@ -4,22 +4,20 @@ use std::future::poll_fn;
 
 use http::{Request, Response, StatusCode};
 use http_body_util::BodyExt;
+use quorate_config::{ListenAddress, ListenUrl, ServerConfig};
 use quorate_net::tls::{
     ClientTls, ClientTlsSettings, IdentityFiles, PeerCertificate, ServerTls, TlsSettings,
     connect::Connector,
 };
+use quorate_server::MemoryBudget;
 use quorate_testing::certificates::{Authority, Files, Leaf};
 use tonic::transport::{Channel, Endpoint};
 use tower_service::Service;
 
 use super::*;
 use crate::{
-    config::{ListenAddress, ListenUrl, ServerConfig},
-    listener::{
-        body::Incoming,
-        http::handler::{Body, complete},
-    },
-    server::MemoryBudget,
+    body::Incoming,
+    http::handler::{Body, complete},
 };
 
 /// Responds with the common name in the client's certificate.
@@ -84,7 +82,7 @@ async fn who_am_i(client_cert_auth: bool) -> String {
     let listener = bound.remove(0);
     let url = listener.url().to_owned();
     let metrics = Arc::new(Metrics::new(&[], false));
-    let limits = ConnectionLimits::new(&config, MemoryBudget::new(1 << 30, 1 << 20));
+    let limits = ConnectionLimits::new(&config, MemoryBudget::with_limits(1 << 30, 1 << 20));
     let stop = CancellationToken::new();
     let grpc = tonic_health::server::health_reporter().1;
     tokio::spawn(serve(

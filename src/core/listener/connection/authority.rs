@@ -25,7 +25,7 @@ use quorate_net::http_limits::HEADER_BYTES_MAX;
 use tokio::io::{AsyncRead, AsyncReadExt, Join, ReadBuf, join};
 
 /// The first bytes of an HTTP/2 connection.
-pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+pub const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// Bytes that are read at a time while frames are examined.
 const READ_BYTES: usize = 8 * 1024;
 
@@ -214,7 +214,7 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::listener::connection::socket::ClientStream;
+    use crate::connection::socket::ClientStream;
 
     const END_STREAM: u8 = 1;
     const END_HEADERS: u8 = 4;

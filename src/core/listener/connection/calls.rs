@@ -19,9 +19,10 @@ use std::{
 
 use futures_util::future::{BoxFuture, poll_fn};
 use parking_lot::Mutex;
+use quorate_runtime::clock;
 use tokio::task::coop::unconstrained;
 
-use crate::{listener::yielding::Yield, runtime::clock};
+use crate::yielding::Yield;
 
 /// After this time, a busy connection lets the other tasks of its thread run.
 const TURN: Duration = Duration::from_micros(500);
@@ -32,7 +33,7 @@ const CONNECTION: usize = 0;
 
 /// The queue of a connection's work.
 #[derive(Clone, Default)]
-pub(crate) struct CallQueue(Arc<Mutex<Queue>>);
+pub struct CallQueue(Arc<Mutex<Queue>>);
 
 #[derive(Default)]
 struct Queue {
@@ -50,7 +51,7 @@ enum Work {
 
 impl CallQueue {
     /// Adds a call, or other work that ends with the connection.
-    pub(crate) fn add(&self, call: impl Future<Output = ()> + Send + 'static) {
+    pub fn add(&self, call: impl Future<Output = ()> + Send + 'static) {
         self.push(Work::Begin(Box::pin(call)));
     }
 

@@ -21,7 +21,7 @@ use quorate_net::tls::Stream;
 use tokio::time::{sleep, sleep_until};
 
 use super::{calls::CallQueue, socket::ClientStream};
-use crate::listener::{body::Incoming, limits::connections::UnreadData};
+use crate::{body::Incoming, limits::connections::UnreadData};
 
 /// A connection as a future. It passes each request to `handle`, and adds the call to `calls`.
 pub(super) struct Http2Connection<H> {

@@ -5,20 +5,18 @@ use std::{fmt, future::Future, pin::Pin, sync::Arc};
 use http::Extensions;
 use parking_lot::Mutex;
 use quorate_net::tls::PeerCertificate;
+use quorate_security::users::Source;
+use quorate_server::metrics::Metrics;
 use tokio_util::sync::CancellationToken;
 
 use super::calls::CallQueue;
-use crate::{
-    listener::limits::{connection_limits::ConnectionLimits, connections::ConnectionUsage},
-    security::users::Source,
-    server::metrics::Metrics,
-};
+use crate::limits::{connection_limits::ConnectionLimits, connections::ConnectionUsage};
 
 /// Information about a connection that does not depend on its requests.
 ///
 /// Calls reach what all connections share through it. So they change only its reference count,
 /// which stays in the cache of one core.
-pub(crate) struct ConnectionInfo {
+pub struct ConnectionInfo {
     /// The client's address, for logs.
     pub address: Arc<str>,
     /// The client's address in the form under which failed logins are counted.
@@ -47,7 +45,7 @@ impl fmt::Debug for ConnectionInfo {
 
 /// Adds the client's connection and certificate to a request, for handlers that look for them
 /// there.
-pub(crate) fn add_connection(
+pub fn add_connection(
     extensions: &mut Extensions,
     connection: &Arc<ConnectionInfo>,
     certificate: Option<&PeerCertificate>,
@@ -61,16 +59,16 @@ pub(crate) fn add_connection(
 /// Work that continues on a connection after its last HTTP request has changed the protocol. The
 /// connection keeps its slot meanwhile.
 #[derive(Default)]
-pub(crate) struct AfterUpgrade(Mutex<Option<UpgradedWork>>);
+pub struct AfterUpgrade(Mutex<Option<UpgradedWork>>);
 
 type UpgradedWork = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 impl AfterUpgrade {
-    pub(crate) fn set(&self, work: impl Future<Output = ()> + Send + 'static) {
+    pub fn set(&self, work: impl Future<Output = ()> + Send + 'static) {
         *self.0.lock() = Some(Box::pin(work));
     }
 
-    pub(crate) fn take(&self) -> Option<UpgradedWork> {
+    pub fn take(&self) -> Option<UpgradedWork> {
         self.0.lock().take()
     }
 }

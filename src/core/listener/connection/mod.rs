@@ -10,9 +10,9 @@
 //!
 //! [`info`] is what a request knows about its connection.
 
-pub(crate) mod authority;
+pub mod authority;
 pub(crate) mod calls;
 mod http2;
-pub(crate) mod info;
-pub(crate) mod serve;
+pub mod info;
+pub mod serve;
 pub(crate) mod socket;

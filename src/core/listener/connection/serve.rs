@@ -27,7 +27,7 @@ use super::{
     info::ConnectionInfo,
     socket::ClientStream,
 };
-use crate::listener::{
+use crate::{
     body::{BoxError, ByteBody, Incoming},
     grpc::request_body::RequestBody,
     http::handler::HttpHandler,
@@ -40,7 +40,7 @@ pub(crate) const STOP_GRACE: Duration = Duration::from_millis(500);
 
 /// A service for requests with bodies `Q` and responses with bodies `A`. It is cloned for each
 /// connection.
-pub(crate) trait ConnectionService<Q, A>:
+pub trait ConnectionService<Q, A>:
     Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin>
     + Clone
     + Send

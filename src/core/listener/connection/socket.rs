@@ -5,8 +5,7 @@
 //! receive its response.
 
 use std::{
-    io,
-    io::IoSlice,
+    io::{self, IoSlice},
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
@@ -15,6 +14,7 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_net::joined_writes::JoinedWrites;
+use quorate_runtime::clock;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf},
     time::{Sleep, sleep},
@@ -22,7 +22,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::authority::{AnyAuthority, PREFACE};
-use crate::{listener::counter::Counter, runtime::clock};
+use crate::counter::Counter;
 
 /// Reads in a row before the calls have their turn. One read may contain more than 100 calls, and
 /// the HTTP/2 library reads all available data before it hands out the first call.
@@ -129,7 +129,7 @@ impl<IO> ClientStream<IO> {
         }
     }
 
-    pub(crate) fn get_ref(&self) -> &IO {
+    pub fn get_ref(&self) -> &IO {
         &self.io
     }
 

@@ -13,24 +13,22 @@ use bytes::Bytes;
 use http::{HeaderMap, Request};
 use http_body::{Body, Frame, SizeHint};
 use prost::Message as _;
+use quorate_runtime::clock;
+use quorate_server::{
+    Stages,
+    metrics::{CallKind, GrpcMethod},
+};
 use tonic::Code;
 
 use super::{call_reports::CallReport, message_scanner::MessageScanner, timeout::parse_timeout};
-use crate::{
-    listener::{body::header, connection::info::ConnectionInfo},
-    runtime::clock,
-    server::{
-        Stages,
-        metrics::{CallKind, GrpcMethod},
-    },
-};
+use crate::{body::header, connection::info::ConnectionInfo};
 
 /// The gRPC status code of a call that its client cancelled.
 const CANCELLED: usize = 1;
 
 /// All methods of the public services, read from their descriptors, and those of the health
 /// service.
-pub(crate) fn methods() -> Vec<GrpcMethod> {
+pub fn methods() -> Vec<GrpcMethod> {
     let set = prost_types::FileDescriptorSet::decode(quorate_proto::PUBLIC_DESCRIPTORS)
         .expect("the build script encoded these descriptors");
     let mut methods = vec![
@@ -67,7 +65,7 @@ pub(crate) fn methods() -> Vec<GrpcMethod> {
 const HEALTH: &str = "grpc.health.v1.Health";
 
 /// A call in progress. If it is dropped before it has ended, it counts as cancelled or timed out.
-pub(crate) struct Call {
+pub struct Call {
     connection: Arc<ConnectionInfo>,
     /// The number of its method in the metrics.
     pub(super) method: usize,
@@ -81,10 +79,7 @@ pub(crate) struct Call {
 impl Call {
     /// Counts the start of a call. Returns `None` if no method has its path. The result is in a
     /// box, because a response is moved many times.
-    pub(crate) fn begin<B>(
-        connection: &Arc<ConnectionInfo>,
-        request: &Request<B>,
-    ) -> Option<Box<Self>> {
+    pub fn begin<B>(connection: &Arc<ConnectionInfo>, request: &Request<B>) -> Option<Box<Self>> {
         let metrics = &connection.metrics;
         let number = metrics.grpc.find(request.uri().path())?;
         let method = &metrics.grpc.methods[number];
@@ -187,7 +182,7 @@ impl Drop for Call {
 }
 
 /// The body of a response. Counts messages while they are sent.
-pub(crate) struct ResponseBody<B> {
+pub struct ResponseBody<B> {
     inner: B,
     call: Option<Box<Call>>,
 }
@@ -195,7 +190,7 @@ pub(crate) struct ResponseBody<B> {
 impl<B> ResponseBody<B> {
     /// Wraps the body of a response. `headers` contain the status code if the call failed at once
     /// and has no body.
-    pub(crate) fn new(inner: B, headers: &HeaderMap, mut call: Option<Box<Call>>) -> Self {
+    pub fn new(inner: B, headers: &HeaderMap, mut call: Option<Box<Call>>) -> Self {
         if let Some(call) = &mut call
             && let Some(code) = code_in(headers)
         {
@@ -244,16 +239,14 @@ fn code_in(headers: &HeaderMap) -> Option<usize> {
 mod tests {
     use std::task::Waker;
 
+    use quorate_config::ServerConfig;
+    use quorate_server::{MemoryBudget, metrics::Metrics};
     use tonic::Status;
 
     use super::*;
     use crate::{
-        config::ServerConfig,
-        listener::{
-            body::message_stream, grpc::request_body::RequestBody,
-            limits::connection_limits::ConnectionLimits,
-        },
-        server::{MemoryBudget, metrics::Metrics},
+        body::message_stream, grpc::request_body::RequestBody,
+        limits::connection_limits::ConnectionLimits,
     };
 
     /// Returns a connection on which calls are slow after this time.
@@ -262,7 +255,7 @@ mod tests {
             warning_unary_request_duration: slow_after,
             ..ServerConfig::default()
         };
-        let limits = ConnectionLimits::new(&config, MemoryBudget::new(1 << 30, 1 << 20));
+        let limits = ConnectionLimits::new(&config, MemoryBudget::with_limits(1 << 30, 1 << 20));
         Arc::new(ConnectionInfo {
             address: "client".into(),
             source: Default::default(),

@@ -1,26 +1,24 @@
 //! Reports calls when they end: slow ones to the log, and sampled ones as
-//! [`traces`](crate::listener::traces).
+//! [`traces`](crate::traces).
 
 use std::{sync::Arc, time::Duration};
 
 use http::HeaderMap;
 use quorate_net::log_limiter::LogLimiter;
+use quorate_runtime::clock;
+use quorate_server::{
+    Stage, Stages,
+    metrics::{CallKind, MethodMetrics},
+};
 use tonic::Code;
 
-use crate::{
-    listener::traces::{CallSpan, Traces},
-    runtime::clock,
-    server::{
-        Stage, Stages,
-        metrics::{CallKind, MethodMetrics},
-    },
-};
+use crate::traces::{CallSpan, Traces};
 
 /// Methods that wait for other clients. They are never slow.
 const WAITING_METHODS: [&str; 2] = ["v3lockpb.Lock/Lock", "v3electionpb.Election/Campaign"];
 
 /// Where calls are reported.
-pub(crate) struct CallReports {
+pub struct CallReports {
     /// A unary call that takes longer is logged (`--warning-unary-request-duration`).
     slow_after: Duration,
     lines: LogLimiter,
@@ -31,13 +29,13 @@ pub(crate) struct CallReports {
 }
 
 /// The report of a call in progress.
-pub(crate) struct CallReport {
+pub struct CallReport {
     pub stages: Stages,
     span: Option<Box<CallSpan>>,
 }
 
 impl CallReports {
-    pub(crate) fn new(
+    pub fn new(
         slow_after: Duration,
         slow_read_after: Duration,
         traces: Option<Arc<Traces>>,
@@ -52,12 +50,7 @@ impl CallReports {
     }
 
     /// Begins the report of a call from the address `client`.
-    pub(crate) fn begin(
-        &self,
-        method: &MethodMetrics,
-        headers: &HeaderMap,
-        client: &str,
-    ) -> CallReport {
+    pub fn begin(&self, method: &MethodMetrics, headers: &HeaderMap, client: &str) -> CallReport {
         let span = self
             .traces
             .as_ref()
@@ -78,7 +71,7 @@ impl CallReports {
     }
 
     /// Reports the end of a call, and returns how long it took.
-    pub(crate) fn end(
+    pub fn end(
         &self,
         CallReport { stages, span }: &mut CallReport,
         method: &MethodMetrics,

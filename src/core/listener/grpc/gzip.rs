@@ -15,7 +15,7 @@ use http::HeaderMap;
 use http_body::{Body, Frame};
 use tonic::Status;
 
-use crate::listener::{
+use crate::{
     body::{BoxError, PREFIX_BYTES, header},
     limits::unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
     yielding::Yield,

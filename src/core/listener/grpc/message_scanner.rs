@@ -1,6 +1,6 @@
 //! Counts the gRPC messages in a body, without decoding or copying them.
 
-use crate::listener::body::PREFIX_BYTES;
+use crate::body::PREFIX_BYTES;
 
 /// Finds message boundaries in a stream of bytes.
 #[derive(Default)]

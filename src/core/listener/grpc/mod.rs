@@ -5,9 +5,9 @@
 //! - [`call_reports`] logs slow calls, and traces sampled ones.
 //! - [`timeout`] reads how long the client waits.
 
-pub(crate) mod call_metrics;
+pub mod call_metrics;
 pub(crate) mod call_reports;
-pub(crate) mod gzip;
+pub mod gzip;
 mod message_scanner;
-pub(crate) mod request_body;
-pub(crate) mod timeout;
+pub mod request_body;
+pub mod timeout;

@@ -12,24 +12,22 @@ use http::HeaderMap;
 use http_body::{Body, Frame};
 use http_body_util::Either;
 use quorate_net::tls::PeerCertificate;
+use quorate_server::metrics::CallKind;
 use tonic::{Status, codegen::StdError};
 
 use super::{call_metrics::Call, gzip::Decompressed, message_scanner::MessageScanner};
 use crate::{
-    listener::{
-        body::{CallBody, message_stream},
-        connection::info::ConnectionInfo,
-        limits::unfinished_requests::UnfinishedRequest,
-    },
-    server::metrics::CallKind,
+    body::{CallBody, message_stream},
+    connection::info::ConnectionInfo,
+    limits::unfinished_requests::UnfinishedRequest,
 };
 
 /// The body of a request. Counts messages while they are read, and cancels requests that do not
-/// arrive completely (see [`unfinished_requests`](crate::listener::limits::unfinished_requests)).
+/// arrive completely (see [`unfinished_requests`](crate::limits::unfinished_requests)).
 ///
 /// If the method takes a single message, the body must end with it. Any further byte ends the call
 /// with an error.
-pub(crate) struct RequestBody {
+pub struct RequestBody {
     inner: CallBody,
     pub connection: Arc<ConnectionInfo>,
     /// How long the client waits for the response, if it has announced that.
@@ -56,7 +54,7 @@ struct Tally {
 
 impl RequestBody {
     /// Wraps the body of a request. Without a `call`, nothing is counted.
-    pub(crate) fn new(
+    pub fn new(
         inner: CallBody,
         headers: &HeaderMap,
         call: Option<&Call>,
@@ -84,7 +82,7 @@ impl RequestBody {
     }
 
     /// Returns the certificate that may identify the user. Through the JSON gateway, none does.
-    pub(crate) fn certificate(&self) -> Option<&PeerCertificate> {
+    pub fn certificate(&self) -> Option<&PeerCertificate> {
         if self.is_direct {
             self.connection.certificate.as_ref()
         } else {
@@ -93,7 +91,7 @@ impl RequestBody {
     }
 
     /// Decompresses the messages, each to at most `bytes_max`. They are counted as they arrive.
-    pub(crate) fn decompressed(self, bytes_max: usize) -> Self {
+    pub fn decompressed(self, bytes_max: usize) -> Self {
         let connection = Arc::clone(&self.connection);
         let is_direct = self.is_direct;
         let timeout = self.timeout;

@@ -5,7 +5,7 @@ use std::time::Duration;
 const DIGITS_MAX: usize = 8;
 
 /// Parses up to [`DIGITS_MAX`] digits and a unit.
-pub(crate) fn parse_timeout(text: &str) -> Option<Duration> {
+pub fn parse_timeout(text: &str) -> Option<Duration> {
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     if digits.len() > DIGITS_MAX {
         return None;

@@ -9,16 +9,16 @@ use http::{
 };
 use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
 
-use crate::listener::body::{BoxError, Incoming};
+use crate::body::{BoxError, Incoming};
 
-pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
-pub(crate) const JSON: &str = "application/json";
+pub const TEXT: &str = "text/plain; charset=utf-8";
+pub const JSON: &str = "application/json";
 
 /// Body of an HTTP response: in one piece, or a stream.
-pub(crate) type Body = Either<Full<Bytes>, UnsyncBoxBody<Bytes, BoxError>>;
+pub type Body = Either<Full<Bytes>, UnsyncBoxBody<Bytes, BoxError>>;
 
 /// Answers the HTTP requests of a listener that are not gRPC. It is cloned for each request.
-pub(crate) trait HttpHandler: Clone + Send + 'static {
+pub trait HttpHandler: Clone + Send + 'static {
     fn handle(self, request: Request<Incoming>) -> impl Future<Output = Response<Body>> + Send;
 
     /// Whether a request may wait without a limit. It then ends as soon as its client stops
@@ -29,7 +29,7 @@ pub(crate) trait HttpHandler: Clone + Send + 'static {
 }
 
 /// A response in one piece.
-pub(crate) fn complete(
+pub fn complete(
     status: StatusCode,
     content_type: &'static str,
     body: impl Into<Bytes>,
@@ -43,7 +43,7 @@ pub(crate) fn complete(
 }
 
 /// An error in the format of Go's HTTP server: text, newline, and `nosniff`.
-pub(crate) fn failure(status: StatusCode, text: &str) -> Response<Body> {
+pub fn failure(status: StatusCode, text: &str) -> Response<Body> {
     let mut response = complete(status, TEXT, format!("{text}\n"));
     response
         .headers_mut()
@@ -52,7 +52,7 @@ pub(crate) fn failure(status: StatusCode, text: &str) -> Response<Body> {
 }
 
 /// The response to a method that the path does not take. `allowed` lists those that it takes.
-pub(crate) fn method_not_allowed(allowed: &'static str) -> Response<Body> {
+pub fn method_not_allowed(allowed: &'static str) -> Response<Body> {
     let mut response = failure(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
     response
         .headers_mut()
@@ -61,7 +61,7 @@ pub(crate) fn method_not_allowed(allowed: &'static str) -> Response<Body> {
 }
 
 /// Formats a JSON string.
-pub(crate) fn quote(text: &str) -> String {
+pub fn quote(text: &str) -> String {
     let mut quoted = String::from("\"");
     for c in text.chars() {
         match c {

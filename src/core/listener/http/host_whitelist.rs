@@ -10,10 +10,10 @@ use http::{Request, Response, StatusCode, header::HOST};
 use super::handler::{Body, failure};
 
 /// The allowed names. If empty, all are allowed.
-pub(crate) struct HostWhitelist(Vec<String>);
+pub struct HostWhitelist(Vec<String>);
 
 impl HostWhitelist {
-    pub(crate) fn new(allowed: &[String]) -> Self {
+    pub fn new(allowed: &[String]) -> Self {
         Self(allowed.to_vec())
     }
 

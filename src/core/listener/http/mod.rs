@@ -4,8 +4,8 @@
 //! - [`host_whitelist`] and [`origins`] keep foreign web pages out.
 //! - [`paths`] cleans and decodes paths, and [`compression`] compresses pages.
 
-pub(crate) mod compression;
-pub(crate) mod handler;
+pub mod compression;
+pub mod handler;
 pub(crate) mod host_whitelist;
-pub(crate) mod origins;
-pub(crate) mod paths;
+pub mod origins;
+pub mod paths;

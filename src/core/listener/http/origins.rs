@@ -13,22 +13,22 @@ use http::{
 
 /// The allowed origins, such as `https://admin.example`. If empty, all are allowed.
 #[derive(Debug, Default)]
-pub(crate) struct AllowedOrigins(Vec<String>);
+pub struct AllowedOrigins(Vec<String>);
 
 impl AllowedOrigins {
-    pub(crate) fn new(allowed: &[String]) -> Self {
+    pub fn new(allowed: &[String]) -> Self {
         Self(allowed.to_vec())
     }
 
     /// Whether a request comes from an allowed origin, or from no web page.
-    pub(crate) fn allow(&self, request: &HeaderMap) -> bool {
+    pub fn allow(&self, request: &HeaderMap) -> bool {
         request
             .get(ORIGIN)
             .is_none_or(|origin| self.0.is_empty() || self.contains(origin))
     }
 
     /// Whether a request comes from an origin that is listed by its name, or from no web page.
-    pub(crate) fn allow_by_name(&self, request: &HeaderMap) -> bool {
+    pub fn allow_by_name(&self, request: &HeaderMap) -> bool {
         request
             .get(ORIGIN)
             .is_none_or(|origin| self.contains(origin))
@@ -42,7 +42,7 @@ impl AllowedOrigins {
 
     /// Adds the headers that allow a browser to show the response to the script. `origin` is that
     /// of the request.
-    pub(crate) fn add_headers(&self, origin: Option<HeaderValue>, response: &mut HeaderMap) {
+    pub fn add_headers(&self, origin: Option<HeaderValue>, response: &mut HeaderMap) {
         let allowed = if self.0.is_empty() {
             HeaderValue::from_static("*")
         } else {

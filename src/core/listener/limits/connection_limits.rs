@@ -3,27 +3,25 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
+use quorate_config::ServerConfig;
 use quorate_net::{
     accept::{ConnectionTask, RejectionLog, Slots},
     tls::accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
+};
+use quorate_peer::AcceptLimits;
+use quorate_server::{
+    MemoryBudget,
+    metrics::{Metrics, fd_limit},
 };
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use super::{connections::Connections, unfinished_requests::UnfinishedRequests};
 use crate::{
-    config::ServerConfig,
-    listener::{
-        counter::Counter,
-        grpc::{call_reports::CallReports, gzip::DecompressionBudget},
-        http::host_whitelist::HostWhitelist,
-        traces::Traces,
-    },
-    peer::AcceptLimits,
-    server::{
-        MemoryBudget, Phase,
-        metrics::{Metrics, fd_limit},
-    },
+    counter::Counter,
+    grpc::{call_reports::CallReports, gzip::DecompressionBudget},
+    http::host_whitelist::HostWhitelist,
+    traces::Traces,
 };
 
 /// Minimum of file descriptors reserved for files and peer connections. Source: etcd 3.7,
@@ -50,7 +48,7 @@ const SLOT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Limits for client connections, and the state needed to enforce them.
 #[derive(Clone)]
-pub(crate) struct ConnectionLimits {
+pub struct ConnectionLimits {
     pub slots: Arc<Slots>,
     threads: Arc<[ClientThread]>,
     pub streams_max: u32,
@@ -78,22 +76,14 @@ struct ClientThread {
 impl ConnectionLimits {
     /// Takes the limits from the configuration and the number of file descriptors. Those for
     /// memory follow from `budget`.
-    pub(crate) fn new(config: &ServerConfig, budget: Arc<MemoryBudget>) -> Self {
+    pub fn new(config: &ServerConfig, budget: Arc<MemoryBudget>) -> Self {
         let connections = usize::try_from(connections_max(fd_limit())).unwrap_or(usize::MAX);
         Self::with_slots(config, budget, connections)
     }
 
-    pub(crate) fn with_slots(
-        config: &ServerConfig,
-        budget: Arc<MemoryBudget>,
-        slots: usize,
-    ) -> Self {
-        let arriving_bytes = match config.max_unread_bytes {
-            0 => budget.bytes_max(Phase::Request),
-            configured => configured,
-        };
-        let unfinished = Arc::new(UnfinishedRequests::new(arriving_bytes));
-        let decompression = DecompressionBudget::new(budget.bytes_max(Phase::Request));
+    pub fn with_slots(config: &ServerConfig, budget: Arc<MemoryBudget>, slots: usize) -> Self {
+        let unfinished = Arc::new(UnfinishedRequests::new(budget.shares.arriving_messages));
+        let decompression = DecompressionBudget::new(budget.shares.gzip_growth);
         let connections = Arc::new(Connections::new(budget));
         let close_idlest = {
             let connections = Arc::clone(&connections);
@@ -125,7 +115,7 @@ impl ConnectionLimits {
     }
 
     /// Sends sampled calls to `traces`.
-    pub(crate) fn with_traces(self, config: &ServerConfig, traces: Option<Arc<Traces>>) -> Self {
+    pub fn with_traces(self, config: &ServerConfig, traces: Option<Arc<Traces>>) -> Self {
         Self {
             reports: Arc::new(CallReports::new(
                 config.warning_unary_request_duration,
@@ -137,7 +127,7 @@ impl ConnectionLimits {
     }
 
     /// Spreads the connections over these runtimes. Otherwise they run on that of their listener.
-    pub(crate) fn with_threads(self, threads: &[Handle]) -> Self {
+    pub fn with_threads(self, threads: &[Handle]) -> Self {
         self.slots
             .shrink(FDS_PER_THREAD * threads.len(), CONNECTIONS_MIN as usize);
         let threads = threads.iter().map(|runtime| ClientThread {
@@ -171,13 +161,13 @@ impl ConnectionLimits {
 
     /// Closes connections that do not read while memory is short. Must run once, beside the
     /// listeners.
-    pub(crate) fn enforce_limits(&self) -> impl Future<Output = ()> + use<> {
+    pub fn enforce_limits(&self) -> impl Future<Output = ()> + use<> {
         let connections = Arc::clone(&self.connections);
         async move { connections.check_periodically().await }
     }
 
     /// Counts and logs a connection that is closed because its client violated the protocol.
-    pub(crate) fn report_violation(&self, metrics: &Metrics, remote: &str, error: &str) {
+    pub fn report_violation(&self, metrics: &Metrics, remote: &str, error: &str) {
         metrics
             .connections_closed
             .with_label_values(&["protocol"])

@@ -18,9 +18,8 @@ use std::{
 use bytes::{Buf, Bytes};
 use http::{HeaderMap, HeaderValue};
 use parking_lot::Mutex;
+use quorate_server::{Account, Charge, MemoryBudget, Phase, Unavailable, WriteAccount};
 use tokio::{sync::oneshot, time::sleep};
-
-use crate::server::{Account, Charge, MemoryBudget, Phase, Unavailable, WriteAccount};
 
 /// Period of the checks.
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
@@ -41,7 +40,7 @@ const RESPONSE_BYTES: usize = 2 * 1024;
 
 /// Why the server closes a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum CloseReason {
+pub enum CloseReason {
     #[error("it was idle for longest, and there are no more free connections")]
     Idle,
     #[error("it did not read its responses, and memory for responses was short")]
@@ -59,7 +58,7 @@ impl CloseReason {
 }
 
 /// All open client connections.
-pub(crate) struct Connections {
+pub struct Connections {
     open: Mutex<Vec<OpenConnection>>,
     budget: Arc<MemoryBudget>,
 }
@@ -95,7 +94,7 @@ impl OpenConnection {
 
 impl Connections {
     /// Creates an empty list. The connections share `budget`.
-    pub(crate) fn new(budget: Arc<MemoryBudget>) -> Self {
+    pub fn new(budget: Arc<MemoryBudget>) -> Self {
         Self {
             open: Mutex::default(),
             budget,
@@ -104,7 +103,7 @@ impl Connections {
 
     /// Adds a connection. It has ended when the receiver is dropped, and must be closed when the
     /// receiver gets a reason.
-    pub(crate) fn add(&self) -> (Arc<ConnectionUsage>, oneshot::Receiver<CloseReason>) {
+    pub fn add(&self) -> (Arc<ConnectionUsage>, oneshot::Receiver<CloseReason>) {
         let usage = Arc::new(ConnectionUsage {
             memory: self.budget.account(),
             writes: WriteAccount::default(),
@@ -173,7 +172,7 @@ impl Connections {
 
 /// What a client uses over one connection.
 pub struct ConnectionUsage {
-    pub(crate) memory: Arc<Account>,
+    pub memory: Arc<Account>,
     writes: WriteAccount,
 }
 
@@ -197,7 +196,7 @@ impl ConnectionUsage {
 
     /// Counts a call, which may keep its headers, until the result is dropped. Fails like
     /// [`Account::charge_request`].
-    pub(crate) fn begin_call(&self, headers: &HeaderMap) -> Result<Charge, Unavailable> {
+    pub fn begin_call(&self, headers: &HeaderMap) -> Result<Charge, Unavailable> {
         let header_bytes: usize = headers.values().map(HeaderValue::len).sum();
         self.memory.charge_request(CALL_BYTES + header_bytes)
     }
@@ -208,7 +207,7 @@ impl ConnectionUsage {
     }
 
     /// Counts a part of a response until the client has read it.
-    pub(crate) fn count_unread(&self, data: Bytes) -> UnreadData {
+    pub fn count_unread(&self, data: Bytes) -> UnreadData {
         UnreadData {
             charge: Some(
                 self.memory
@@ -221,7 +220,7 @@ impl ConnectionUsage {
 
 /// A part of a response. The HTTP library drops it when the client has read it.
 #[derive(Default)]
-pub(crate) struct UnreadData {
+pub struct UnreadData {
     data: Bytes,
     charge: Option<Charge>,
 }
@@ -264,7 +263,7 @@ mod tests {
 
     #[test]
     fn longest_idle_connection_is_closed() {
-        let connections = Connections::new(MemoryBudget::new(1 << 30, 1 << 20));
+        let connections = Connections::new(MemoryBudget::with_limits(1 << 30, 1 << 20));
         let mut added = [connections.add(), connections.add(), connections.add()];
         let _call = added[2].0.begin_call(&HeaderMap::new());
         check(&connections, 1);
@@ -298,7 +297,7 @@ mod tests {
     #[test]
     fn trickling_reader_is_closed_only_if_the_memory_is_used_up() {
         for (unread_max, expected) in [(2_000_000, None), (1_000_000, Some(CloseReason::Unread))] {
-            let connections = Connections::new(MemoryBudget::new(1 << 30, unread_max));
+            let connections = Connections::new(MemoryBudget::with_limits(1 << 30, unread_max));
             let mut added = [connections.add()];
             let mut unread = added[0].0.count_unread(vec![7; 1_000_000].into());
             for _ in 0..SLOW_CHECKS_MIN {
@@ -311,7 +310,7 @@ mod tests {
 
     #[test]
     fn largest_slow_readers_are_closed_while_memory_is_short() {
-        let connections = Connections::new(MemoryBudget::new(1 << 30, 20_000_000));
+        let connections = Connections::new(MemoryBudget::with_limits(1 << 30, 20_000_000));
         let mut added = [connections.add(), connections.add(), connections.add()];
         let unread = |at: usize, bytes| added[at].0.count_unread(Bytes::from(vec![7; bytes]));
         let _small = unread(0, 1_000_000);

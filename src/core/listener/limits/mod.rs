@@ -9,6 +9,6 @@
 //!
 //! [`connection_limits`] derives the numbers from the configuration, and holds the shared state.
 
-pub(crate) mod connection_limits;
-pub(crate) mod connections;
-pub(crate) mod unfinished_requests;
+pub mod connection_limits;
+pub mod connections;
+pub mod unfinished_requests;

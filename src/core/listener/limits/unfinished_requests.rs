@@ -33,7 +33,7 @@ const PROGRESS_BYTES_MIN: usize = 16 * 1024;
 const CALL_BYTES: usize = 4096;
 
 /// All requests that wait for the rest of a message.
-pub(crate) struct UnfinishedRequests {
+pub struct UnfinishedRequests {
     table: Mutex<Table>,
     bytes_max: usize,
     progress_within: Duration,
@@ -54,7 +54,7 @@ struct Entry {
 }
 
 /// A request that waits for the rest of a message.
-pub(crate) struct UnfinishedRequest {
+pub struct UnfinishedRequest {
     all: Arc<UnfinishedRequests>,
     id: u64,
     cancelled: oneshot::Receiver<()>,
@@ -65,7 +65,7 @@ pub(crate) struct UnfinishedRequest {
 
 impl UnfinishedRequests {
     /// Creates a table for `bytes_max` bytes of unfinished messages.
-    pub(crate) fn new(bytes_max: usize) -> Self {
+    pub fn new(bytes_max: usize) -> Self {
         Self {
             table: Mutex::default(),
             bytes_max,
@@ -83,7 +83,7 @@ impl UnfinishedRequests {
     }
 
     /// Registers a request until the result is dropped.
-    pub(crate) fn add(self: &Arc<Self>) -> UnfinishedRequest {
+    pub fn add(self: &Arc<Self>) -> UnfinishedRequest {
         let (keep, cancelled) = oneshot::channel();
         let mut table = self.table.lock();
         let id = table.next;
@@ -107,7 +107,7 @@ impl UnfinishedRequests {
 
 impl UnfinishedRequest {
     /// Records that `bytes` have arrived. Returns an error when the request is cancelled.
-    pub(crate) fn poll_cancelled(&mut self, bytes: usize, cx: &mut Context<'_>) -> Poll<Status> {
+    pub fn poll_cancelled(&mut self, bytes: usize, cx: &mut Context<'_>) -> Poll<Status> {
         self.resize(bytes + CALL_BYTES);
         if Pin::new(&mut self.cancelled).poll(cx).is_pending() && !self.is_stalled(bytes, cx) {
             return Poll::Pending;

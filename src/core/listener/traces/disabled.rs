@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use http::HeaderMap;
+use quorate_config::TracingConfig;
+use quorate_server::Stage;
 use tonic::Code;
-
-use crate::{config::TracingConfig, server::Stage};
 
 /// Why the exporter cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -16,28 +16,28 @@ use crate::{config::TracingConfig, server::Stage};
 pub struct TracesError;
 
 /// An exporter that cannot be created.
-pub(crate) enum Traces {}
+pub enum Traces {}
 
 /// A span that cannot be created.
-pub(crate) enum CallSpan {}
+pub enum CallSpan {}
 
 impl Traces {
     /// Always fails.
-    pub(crate) fn start(_: &TracingConfig) -> Result<Self, TracesError> {
+    pub fn start(_: &TracingConfig) -> Result<Self, TracesError> {
         Err(TracesError)
     }
 
-    pub(crate) fn begin(&self, _: &str, _: &HeaderMap, _: &str) -> Option<CallSpan> {
+    pub fn begin(&self, _: &str, _: &HeaderMap, _: &str) -> Option<CallSpan> {
         match *self {}
     }
 
-    pub(crate) fn shut_down(&self) {
+    pub fn shut_down(&self) {
         match *self {}
     }
 }
 
 impl CallSpan {
-    pub(crate) fn end(self, _: Code, _: &[(Stage, Duration)]) {
+    pub fn end(self, _: Code, _: &[(Stage, Duration)]) {
         match self {}
     }
 }

@@ -14,9 +14,10 @@ use opentelemetry_sdk::{
     propagation::TraceContextPropagator,
     trace::{Sampler, SdkTracer, SdkTracerProvider},
 };
+use quorate_config::TracingConfig;
+use quorate_runtime::clock;
+use quorate_server::Stage;
 use tonic::Code;
-
-use crate::{config::TracingConfig, runtime::clock, server::Stage};
 
 /// How long a stopping member waits for the collector.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -29,13 +30,13 @@ const HEADER_BYTES_MAX: usize = 512;
 pub struct TracesError(#[from] ExporterBuildError);
 
 /// The exporter of traces.
-pub(crate) struct Traces {
+pub struct Traces {
     provider: SdkTracerProvider,
     tracer: SdkTracer,
 }
 
 /// The span of a call in progress.
-pub(crate) struct CallSpan {
+pub struct CallSpan {
     context: Context,
     tracer: SdkTracer,
     start: SystemTime,
@@ -46,7 +47,7 @@ impl Traces {
     ///
     /// # Errors
     /// If the address is malformed.
-    pub(crate) fn start(config: &TracingConfig) -> Result<Self, TracesError> {
+    pub fn start(config: &TracingConfig) -> Result<Self, TracesError> {
         let exporter = SpanExporter::builder()
             .with_tonic()
             .with_endpoint(format!("http://{}", config.address))
@@ -72,7 +73,7 @@ impl Traces {
     }
 
     /// Begins the span of a call such as `etcdserverpb.KV/Put`. `None` if the call is not sampled.
-    pub(crate) fn begin(&self, name: &str, headers: &HeaderMap, client: &str) -> Option<CallSpan> {
+    pub fn begin(&self, name: &str, headers: &HeaderMap, client: &str) -> Option<CallSpan> {
         let parent = TraceContextPropagator::new().extract(&TraceHeaders(headers));
         let start = clock::wall_time();
         let span = self
@@ -100,7 +101,7 @@ impl Traces {
     }
 
     /// Sends the remaining spans.
-    pub(crate) fn shut_down(&self) {
+    pub fn shut_down(&self) {
         if let Err(error) = self.provider.shutdown_with_timeout(SHUTDOWN_TIMEOUT) {
             tracing::warn!(%error, "the last traces were not sent");
         }
@@ -109,7 +110,7 @@ impl Traces {
 
 impl CallSpan {
     /// Adds the stages of the call, and ends the span with the call's gRPC code.
-    pub(crate) fn end(self, code: Code, stages: &[(Stage, Duration)]) {
+    pub fn end(self, code: Code, stages: &[(Stage, Duration)]) {
         let mut time = self.start;
         for (stage, duration) in stages {
             let span = self.tracer.span_builder(stage.name()).with_start_time(time);

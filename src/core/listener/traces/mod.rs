@@ -14,6 +14,6 @@ mod disabled;
 mod exporter;
 
 #[cfg(not(feature = "traces"))]
-pub(crate) use disabled::{CallSpan, Traces, TracesError};
+pub use disabled::{CallSpan, Traces, TracesError};
 #[cfg(feature = "traces")]
-pub(crate) use exporter::{CallSpan, Traces, TracesError};
+pub use exporter::{CallSpan, Traces, TracesError};

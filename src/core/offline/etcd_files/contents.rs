@@ -5,7 +5,7 @@ use std::path::Path;
 use quorate_state::etcd::for_each_record;
 
 use super::file::open;
-use crate::offline::error::{OfflineError, at};
+use crate::error::{OfflineError, at};
 
 /// Calls `each` with each encoded record of a backup, in the order of revisions, until it returns
 /// `false`. The file is read page by page, so it need not fit into memory.

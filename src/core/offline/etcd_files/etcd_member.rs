@@ -4,8 +4,7 @@
 //! encoding as ours, and are applied in etcd mode.
 
 use std::{
-    fs,
-    fs::File,
+    fs::{self, File},
     path::{Path, PathBuf},
 };
 
@@ -25,7 +24,7 @@ use quorate_storage::{
 };
 
 use super::file::open;
-use crate::offline::{
+use crate::{
     error::{OfflineError, at},
     support::{data_paths::DataPaths, disk_space},
 };
@@ -56,12 +55,12 @@ impl Source {
 /// A database, and the log entries that it does not contain yet. A backup has only the database.
 pub struct EtcdMember {
     pub(crate) database: Database<File>,
-    pub(crate) path: PathBuf,
-    pub(crate) log: EtcdLog,
+    pub path: PathBuf,
+    pub log: EtcdLog,
     /// The entries of `log` in our form.
-    pub(crate) entries: Vec<LogEntry>,
+    pub entries: Vec<LogEntry>,
     /// The cluster at the start of `log`.
-    pub(crate) members: Membership,
+    pub members: Membership,
     /// A database that a received one has replaced. It stays locked.
     _replaced: Option<Database<File>>,
 }

@@ -19,7 +19,7 @@ use rustix::{
     io::Errno,
 };
 
-use crate::offline::{
+use crate::{
     error::{OfflineError, at, io_at},
     support::{data_paths::DataPaths, disk_space, survivor::Survivor},
 };

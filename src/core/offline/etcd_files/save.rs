@@ -4,10 +4,8 @@
 //! correct and it is on disk.
 
 use std::{
-    fs,
-    fs::{File, TryLockError},
-    io,
-    io::Write,
+    fs::{self, File, TryLockError},
+    io::{self, Write},
     os::unix::fs::{MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
 };
@@ -17,7 +15,7 @@ use quorate_storage::{
     writeback::Writeback,
 };
 
-use crate::offline::{
+use crate::{
     error::{OfflineError, io_at},
     support::{
         disk_space,

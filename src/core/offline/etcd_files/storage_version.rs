@@ -18,7 +18,7 @@ use quorate_storage::{
 };
 
 use super::file::open;
-use crate::offline::{
+use crate::{
     error::{OfflineError, at},
     support::{disk_space, files::sync_folder},
 };

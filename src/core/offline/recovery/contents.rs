@@ -9,7 +9,7 @@ use quorate_storage::{
     data_dir::StoredIdentity,
 };
 
-use crate::offline::{
+use crate::{
     error::OfflineError,
     support::{replay::Replay, survivor::Survivor},
 };

@@ -20,7 +20,7 @@ use quorate_raft::{
 use quorate_state::membership::{Member, MemberChange, Operation};
 use quorate_storage::backend::{Backend, Durable};
 
-use crate::offline::{error::OfflineError, support::replay::Replay};
+use crate::{error::OfflineError, support::replay::Replay};
 
 /// How far the new term is above the last known one. The lost members may have held elections that
 /// this member does not know of.

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_storage::data_dir::{DataDir, is_used, recovery_offer, set_aside};
 
-use crate::offline::error::OfflineError;
+use crate::error::OfflineError;
 
 /// A recovery that a member offers.
 pub struct InPlace {

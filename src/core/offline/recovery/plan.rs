@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, fs, path::PathBuf};
 use quorate_state::membership;
 
 use super::{contents::Facts, rebuild::token};
-use crate::offline::{
+use crate::{
     error::OfflineError,
     support::{data_paths::DataPaths, survivor::Survivor},
 };

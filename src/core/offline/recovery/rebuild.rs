@@ -8,6 +8,7 @@
 
 use std::path::Path;
 
+use quorate_config::InitialMember;
 use quorate_storage::data_dir::{
     DataDir, DataDirError, is_unfinished,
     unchanged::{ReadOnlyDir, is_vacant},
@@ -15,16 +16,13 @@ use quorate_storage::data_dir::{
 
 use super::contents::Facts;
 use crate::{
-    config::InitialMember,
-    offline::{
-        error::OfflineError,
-        new_cluster::NewCluster,
-        support::{
-            data_paths::DataPaths,
-            disk_space,
-            new_directory::{FirstState, NewDirectory, NewState, Step, add_bump},
-            survivor::{Survivor, refuse_inside},
-        },
+    error::OfflineError,
+    new_cluster::NewCluster,
+    support::{
+        data_paths::DataPaths,
+        disk_space,
+        new_directory::{FirstState, NewDirectory, NewState, Step, add_bump},
+        survivor::{Survivor, refuse_inside},
     },
 };
 
@@ -83,7 +81,7 @@ pub fn rebuild(wanted: &Rebuild, dry_run: bool) -> Result<Rebuilt, OfflineError>
 }
 
 /// Checks that a survivor can be read, and that its own disk has space for the new directory.
-pub(crate) fn check_rebuild_in_place(from: &DataPaths) -> Result<(), OfflineError> {
+pub fn check_rebuild_in_place(from: &DataPaths) -> Result<(), OfflineError> {
     let survivor = Survivor::open(from)?;
     let facts = Facts::of(&survivor)?;
     disk_space::check(&DataPaths::of(&from.data_dir), new_state_bytes(&facts))

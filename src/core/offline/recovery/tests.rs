@@ -11,6 +11,7 @@ use std::{
 
 use bytes::Bytes;
 use prost::Message as _;
+use quorate_config::{InitialMember, ServerConfig};
 use quorate_proto::etcdserverpb::{
     AlarmRequest, AlarmType, LeaseGrantRequest, PutRequest, alarm_request::AlarmAction,
 };
@@ -18,6 +19,7 @@ use quorate_raft::{
     Configuration, HardState, LogEntry, LogKind, LogPoint, LogState, LogStore, LogWrite,
     MembershipChange, bootstrap, change_entry,
 };
+use quorate_startup::open_member;
 use quorate_state::{
     apply::{Command, Proposal},
     key_range::KeyRange,
@@ -33,12 +35,8 @@ use tempfile::TempDir;
 
 use super::{force::TERMS_AHEAD, rebuild::rebuild_in_steps, *};
 use crate::{
-    config::{InitialMember, ServerConfig},
-    offline::{
-        DataPaths, OfflineError,
-        support::{new_directory::Step, replay::Replay, survivor::Survivor},
-    },
-    startup::open_member,
+    DataPaths, OfflineError,
+    support::{new_directory::Step, replay::Replay, survivor::Survivor},
 };
 
 const CLUSTER: u64 = 0xc1;

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_config::ServerConfig;
+
 /// Paths of a member's data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DataPaths {
@@ -11,6 +13,14 @@ pub struct DataPaths {
 }
 
 impl DataPaths {
+    /// The directories that a member with this configuration uses.
+    pub fn of_member(config: &ServerConfig) -> Self {
+        Self {
+            data_dir: config.data_dir.clone(),
+            wal_dir: config.wal_dir.clone(),
+        }
+    }
+
     /// A data directory that contains its log.
     pub fn of(data_dir: &Path) -> Self {
         Self {

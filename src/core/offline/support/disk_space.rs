@@ -19,7 +19,7 @@ use quorate_storage::{
 };
 
 use super::data_paths::DataPaths;
-use crate::offline::error::OfflineError;
+use crate::error::OfflineError;
 
 /// Space needed besides the copy of the state: for lock files, the identity, and pages that LMDB
 /// rewrites.

@@ -9,7 +9,7 @@ use std::{
 
 use quorate_state::etcd::EtcdFileError;
 
-use crate::offline::error::{OfflineError, at, io_at};
+use crate::error::{OfflineError, at, io_at};
 
 /// Creates or replaces a file that only its owner can read, lets `fill` write it, and syncs it.
 pub(crate) fn create_file(

@@ -14,14 +14,13 @@ use quorate_raft::{
 };
 use quorate_state::{apply::encode_applied, etcd::add_empty_record, mvcc::StoredRevisions};
 use quorate_storage::{
-    backend,
-    backend::{Durable, Lmdb, Table, table::meta},
+    backend::{self, Durable, Lmdb, Table, table::meta},
     data_dir::{DataDir, LogOwner},
     wal::{LogSettings, SegmentLog},
 };
 
 use super::data_paths::DataPaths;
-use crate::offline::{
+use crate::{
     error::{OfflineError, io_at},
     new_cluster::NewCluster,
 };

@@ -1,6 +1,7 @@
 //! Checks that the log and the state file in a data directory are its own. A start, a recovery and a
 //! salvage share these rules.
 
+use quorate_peer::CLUSTER;
 use quorate_state::{apply::decode_applied, membership::Membership};
 use quorate_storage::{
     backend::IntactCommit,
@@ -13,14 +14,14 @@ use quorate_storage::{
 };
 
 use super::data_paths::DataPaths;
-use crate::{offline::error::OfflineError, peer::CLUSTER};
+use crate::error::OfflineError;
 
 /// Reads the log of a used directory, and changes nothing. Without an identity, the mark in the
 /// data directory shows whose log it must be, if there is one.
 ///
 /// # Errors
 /// [`DataDirError::LogLost`] if there is no log, and those of [`LogScan::read`].
-pub(crate) fn scan_log(
+pub fn scan_log(
     place: &DataPaths,
     identity: Option<&StoredIdentity>,
 ) -> Result<LogScan, OfflineError> {
@@ -37,7 +38,7 @@ pub(crate) fn scan_log(
 
 /// Returns the newest intact commit of a damaged state file after which `log` has all entries.
 /// `is_last_unusable` leaves out the last commit, although its pages are linked correctly.
-pub(crate) fn commit_for_repair(
+pub fn commit_for_repair(
     place: &DataPaths,
     log: &LogScan,
     is_last_unusable: bool,
@@ -50,7 +51,7 @@ pub(crate) fn commit_for_repair(
 }
 
 /// The error for a used directory whose log is missing or empty.
-pub(crate) fn log_lost(place: &DataPaths) -> DataDirError {
+pub fn log_lost(place: &DataPaths) -> DataDirError {
     let paths = LogPaths::new(&place.data_dir, place.wal_dir.as_deref());
     DataDirError::LogLost {
         log: paths.directory.display().to_string(),
@@ -63,7 +64,7 @@ pub(crate) fn log_lost(place: &DataPaths) -> DataDirError {
 ///
 /// # Errors
 /// [`DataDirError::OtherOrigin`], and those of [`read_directories`].
-pub(crate) fn check_origin(place: &DataPaths, members: &Membership) -> Result<(), DataDirError> {
+pub fn check_origin(place: &DataPaths, members: &Membership) -> Result<(), DataDirError> {
     let directories = read_directories(&place.data_dir)?.unwrap_or_default();
     match (members.origin(), directories.get(&CLUSTER)) {
         (Some(found), Some(own)) if found != *own => Err(DataDirError::OtherOrigin {

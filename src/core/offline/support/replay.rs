@@ -9,7 +9,7 @@ use quorate_state::{
 };
 use quorate_storage::backend::Backend;
 
-use crate::offline::error::OfflineError;
+use crate::error::OfflineError;
 
 /// Bytes of entries that are read from the log at a time.
 const SLICE_BYTES: u64 = 8 << 20;

@@ -20,7 +20,7 @@ use super::{
     own_files::{check_origin, commit_for_repair, log_lost, scan_log},
     replay::Replay,
 };
-use crate::offline::error::OfflineError;
+use crate::error::OfflineError;
 
 /// An open surviving directory.
 pub struct Survivor {

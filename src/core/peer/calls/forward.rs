@@ -11,7 +11,7 @@ use quorate_state::auth::Author;
 use tonic::{Response, Status};
 
 use super::traits::{HashLink, HashScope, LeaderFuture, LeaderLink};
-use crate::peer::{
+use crate::{
     etcd::client::HttpPeer,
     link_limits::{FORWARD_TIMEOUT, HASH_TIMEOUT},
     links::{

@@ -2,24 +2,21 @@
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
+use quorate_config::etcd_releases::{UnsupportedEtcd, check_etcd_release};
 use quorate_net::{
-    http_limits,
-    http_limits::Windows,
+    http_limits::{self, Windows},
     tls::{ClientTls, connect::Connector},
 };
-use quorate_proto::{peer as wire, peer::peer_client::PeerClient};
+use quorate_proto::peer::{self as wire, peer_client::PeerClient};
 
-use crate::{
-    config::etcd_releases::{UnsupportedEtcd, check_etcd_release},
-    peer::{etcd::client::HttpPeer, links::dial::causes},
-};
+use crate::{etcd::client::HttpPeer, links::dial::causes};
 
 /// Largest response that is accepted. A member takes a few hundred bytes in it.
 const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Why there is no response.
 #[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
-pub(crate) enum AskError {
+pub enum AskError {
     /// A server may be running there nevertheless.
     #[error("no answer within {0:?}")]
     TimedOut(Duration),
@@ -31,7 +28,7 @@ pub(crate) enum AskError {
 /// ask only for the cluster.
 ///
 /// Each of its two requests takes at most `limit`, not counting the name lookup.
-pub(crate) async fn ask_cluster(
+pub async fn ask_cluster(
     url: &str,
     member: u64,
     limit: Duration,
@@ -75,7 +72,7 @@ async fn ask(connector: Connector, member: u64) -> Result<wire::ClusterAnswer, S
 }
 
 /// Returns why Quorate cannot be a member beside the etcd at `url`, if one answers within `limit`.
-pub(crate) async fn unsupported_etcd(
+pub async fn unsupported_etcd(
     url: &str,
     limit: Duration,
     tls: Option<&Arc<ClientTls>>,

@@ -4,14 +4,11 @@
 use std::{net::IpAddr, sync::Arc};
 
 use quorate_net::{
-    http_limits,
-    http_limits::Windows,
+    http_limits::{self, Windows},
     tls::{ClientTls, connect::Connector},
 };
-use quorate_proto::{
-    peer as wire,
-    peer::{peer_client::PeerClient, snapshot_chunk::Part},
-};
+use quorate_proto::peer::{self as wire, peer_client::PeerClient, snapshot_chunk::Part};
+use quorate_runtime::{background::spawn_task, clock::Clock};
 use tokio::{
     sync::{Semaphore, mpsc},
     time::timeout,
@@ -20,28 +17,25 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use crate::{
-    peer::{
-        introduction::{Ids, Introduction},
-        link_limits::{
-            ATTEMPT_TIMEOUT_MIN, CHUNK_BYTES, CHUNKS_QUEUED_MAX, FORWARD_TIMEOUT, HASH_TIMEOUT,
-            RECEIVE_BYTES_MAX,
-        },
-        links::dial::{Client, causes},
-        snapshot::{
-            large_chunks::{announced, next_chunk, rows_bytes, stall_timeout},
-            receiver::SnapshotReceiver,
-            sender::SnapshotSender,
-            traits::{SnapshotSink, SnapshotSource},
-        },
+    introduction::{Ids, Introduction},
+    link_limits::{
+        ATTEMPT_TIMEOUT_MIN, CHUNK_BYTES, CHUNKS_QUEUED_MAX, FORWARD_TIMEOUT, HASH_TIMEOUT,
+        RECEIVE_BYTES_MAX,
     },
-    runtime::{background::spawn_task, clock::Clock},
+    links::dial::{Client, causes},
+    snapshot::{
+        large_chunks::{announced, next_chunk, rows_bytes, stall_timeout},
+        receiver::SnapshotReceiver,
+        sender::SnapshotSender,
+        traits::{SnapshotSink, SnapshotSource},
+    },
 };
 
 /// A repair is not resumed, so its transfers need not be told apart.
 const NO_NONCE: u64 = 0;
 
 /// The connection of a damaged member to a healthy one.
-pub(crate) struct RepairClient {
+pub struct RepairClient {
     client: Client,
     member: u64,
     directories: Vec<wire::Directory>,
@@ -49,7 +43,7 @@ pub(crate) struct RepairClient {
 
 impl RepairClient {
     /// Prepares calls to `member` at `url`. The first call connects.
-    pub(crate) fn new(
+    pub fn new(
         ids: Ids,
         member: u64,
         url: &str,
@@ -73,12 +67,12 @@ impl RepairClient {
     }
 
     /// Has this member's alarm raised. Returns whether an operator has requested the repair.
-    pub(crate) async fn report_damaged(&mut self) -> Result<bool, String> {
+    pub async fn report_damaged(&mut self) -> Result<bool, String> {
         self.report(false).await
     }
 
     /// Has this member's alarm disarmed.
-    pub(crate) async fn report_repaired(&mut self) -> Result<(), String> {
+    pub async fn report_repaired(&mut self) -> Result<(), String> {
         self.report(true).await?;
         Ok(())
     }
@@ -95,7 +89,7 @@ impl RepairClient {
     }
 
     /// Fetches a snapshot into `sink`, and finishes that. Returns the applied index.
-    pub(crate) async fn fetch(&mut self, sink: Box<dyn SnapshotSink>) -> Result<u64, String> {
+    pub async fn fetch(&mut self, sink: Box<dyn SnapshotSink>) -> Result<u64, String> {
         let request = wire::Introduction {
             directories: self.directories.clone(),
             ..Default::default()
@@ -133,9 +127,7 @@ async fn within<T>(
 type Chunk = Result<wire::SnapshotChunk, Status>;
 
 /// Sends the newest durable state, to one member at a time.
-pub(in crate::peer) fn send_rows(
-    source: Arc<dyn SnapshotSource>,
-) -> Result<ReceiverStream<Chunk>, Status> {
+pub(crate) fn send_rows(source: Arc<dyn SnapshotSource>) -> Result<ReceiverStream<Chunk>, Status> {
     static SENDING: Semaphore = Semaphore::const_new(1);
     let turn = SENDING
         .try_acquire()

@@ -16,14 +16,13 @@ use quorate_proto::{
         LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveRequest,
         LeaseTimeToLiveResponse,
     },
-    peer as wire,
-    peer::PromoteVerdict,
+    peer::{self as wire, PromoteVerdict},
 };
 use serde::{Deserialize, Serialize};
 use tonic::Status;
 
 use super::client::{CLUSTER_ID, HttpPeer, refusal};
-use crate::peer::calls::traits::HashScope;
+use crate::calls::traits::HashScope;
 
 /// etcd renews one lease in each request. This many are sent at the same time.
 const RENEWALS_AT_ONCE: usize = 16;
@@ -76,13 +75,13 @@ pub(super) struct TimeToLiveResponse {
 /// The body of a request to `/members/hashkv`, and the header of its response.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(in crate::peer) struct Revision {
+pub(crate) struct Revision {
     pub revision: i64,
 }
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(in crate::peer) struct HashResponse {
+pub(crate) struct HashResponse {
     pub header: Revision,
     pub hash: u32,
     pub compact_revision: i64,
@@ -91,7 +90,7 @@ pub(in crate::peer) struct HashResponse {
 
 impl HttpPeer {
     /// Renews the first leases of `ids`. Returns their TTLs in seconds, or 0 for an unknown one.
-    pub(in crate::peer) async fn renew(&self, ids: &[i64]) -> Result<Vec<i64>, Status> {
+    pub(crate) async fn renew(&self, ids: &[i64]) -> Result<Vec<i64>, Status> {
         let renew = async |&id| {
             let renewed = self
                 .lease_call::<LeaseKeepAliveResponse>("/leases", &LeaseKeepAliveRequest { id })
@@ -101,7 +100,7 @@ impl HttpPeer {
         try_join_all(ids.iter().take(RENEWALS_AT_ONCE).map(renew)).await
     }
 
-    pub(in crate::peer) async fn time_to_live(
+    pub(crate) async fn time_to_live(
         &self,
         id: i64,
         keys: bool,
@@ -143,7 +142,7 @@ impl HttpPeer {
 
     /// Asks the leader for a promotion. etcd checks the permission again, so it needs the client's
     /// token.
-    pub(in crate::peer) async fn promote(
+    pub(crate) async fn promote(
         &self,
         id: u64,
         token: Option<String>,
@@ -168,7 +167,7 @@ impl HttpPeer {
 
     /// Asks for a hash. `FailedPrecondition` if the revision is compacted, and `Unimplemented` for
     /// the hash of changes.
-    pub(in crate::peer) async fn hash(
+    pub(crate) async fn hash(
         &self,
         cluster_id: u64,
         scope: HashScope,
@@ -189,7 +188,7 @@ impl HttpPeer {
     }
 
     /// Asks for the hash of the history up to `revision`. Revision 0 is the current one.
-    pub(in crate::peer) async fn hash_at(
+    pub(crate) async fn hash_at(
         &self,
         cluster_id: u64,
         revision: i64,

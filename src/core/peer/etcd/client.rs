@@ -17,12 +17,12 @@ use serde::Deserialize;
 use tokio::sync::Semaphore;
 use tonic::body::Body;
 
-use crate::peer::{link_limits::RECEIVE_BYTES_MAX, links::dial::causes};
+use crate::{link_limits::RECEIVE_BYTES_MAX, links::dial::causes};
 
 /// The header with the cluster's id in hexadecimal.
-pub(in crate::peer) const CLUSTER_ID: &str = "x-etcd-cluster-id";
+pub(crate) const CLUSTER_ID: &str = "x-etcd-cluster-id";
 /// The header of Quorate's responses in HTTP/1. A proxy would replace the header `Server`.
-pub(in crate::peer) const QUORATE: &str = "x-quorate";
+pub(crate) const QUORATE: &str = "x-quorate";
 /// etcd closes a connection after 5 seconds without a byte.
 const IDLE_MAX: Duration = Duration::from_secs(3);
 /// Short requests to one member at a time. Each needs a connection; further ones wait.
@@ -30,7 +30,7 @@ const REQUESTS_MAX: usize = 32;
 
 /// A client of one peer URL. It keeps its connections for later requests. Cheap to clone.
 #[derive(Clone)]
-pub(in crate::peer) struct HttpPeer {
+pub(crate) struct HttpPeer {
     client: Client<Connector, Body>,
     uri: Uri,
     turns: Arc<Semaphore>,
@@ -46,7 +46,7 @@ pub(crate) struct Versions {
 }
 
 impl HttpPeer {
-    pub(in crate::peer) fn new(connector: Connector) -> Self {
+    pub(crate) fn new(connector: Connector) -> Self {
         let mut builder = Client::builder(TokioExecutor::new());
         builder
             .pool_timer(TokioTimer::new())
@@ -59,7 +59,7 @@ impl HttpPeer {
         }
     }
 
-    pub(in crate::peer) fn request(&self, method: Method, path: &str) -> request::Builder {
+    pub(crate) fn request(&self, method: Method, path: &str) -> request::Builder {
         let scheme = self.uri.scheme_str().unwrap_or_default();
         let host = self.uri.authority().map_or("", |host| host.as_str());
         Request::builder()
@@ -81,7 +81,7 @@ impl HttpPeer {
     }
 
     /// Sends a short request, and reads its whole response.
-    pub(in crate::peer) async fn call(
+    pub(crate) async fn call(
         &self,
         request: request::Builder,
         body: Vec<u8>,
@@ -100,7 +100,7 @@ impl HttpPeer {
     }
 
     /// Returns the versions if etcd answers, and `None` if another program does.
-    pub(in crate::peer) async fn etcd_versions(&self) -> Result<Option<Versions>, String> {
+    pub(crate) async fn etcd_versions(&self) -> Result<Option<Versions>, String> {
         let page = self
             .call(self.request(Method::GET, "/version"), Vec::new())
             .await?;
@@ -113,7 +113,7 @@ impl HttpPeer {
     }
 
     /// Whether a member of Quorate answers in HTTP/1.
-    pub(in crate::peer) async fn is_quorate(&self) -> bool {
+    pub(crate) async fn is_quorate(&self) -> bool {
         let page = self
             .call(self.request(Method::GET, "/version"), Vec::new())
             .await;
@@ -121,10 +121,7 @@ impl HttpPeer {
     }
 
     /// Asks etcd for its cluster. It reports neither its term nor removed members.
-    pub(in crate::peer) async fn cluster(
-        &self,
-        versions: Versions,
-    ) -> Result<wire::ClusterAnswer, String> {
+    pub(crate) async fn cluster(&self, versions: Versions) -> Result<wire::ClusterAnswer, String> {
         let page = self
             .call(self.request(Method::GET, "/members"), Vec::new())
             .await?;

@@ -14,7 +14,9 @@ use http::{Method, StatusCode, header::CONTENT_TYPE, request};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use prost::Message;
+use quorate_config::etcd_releases::check_etcd_release;
 use quorate_proto::peer as wire;
+use quorate_runtime::{background::spawn_task, clock::Clock};
 use tokio::{
     task::AbortHandle,
     time::{sleep, timeout},
@@ -23,26 +25,21 @@ use tokio_stream::StreamExt;
 use tonic::body::Body;
 use tracing::{debug, info, warn};
 
-use super::client::QUORATE;
 use super::{
-    client::{CLUSTER_ID, HttpPeer, refusal},
+    client::{CLUSTER_ID, HttpPeer, QUORATE, refusal},
     codec::{RaftMessage, StreamDecoder, StreamKind},
     streams::SILENCE_MAX,
 };
 use crate::{
-    config::etcd_releases::check_etcd_release,
-    peer::{
-        inbound::{Inbound, LinkEvent},
-        link_limits::{BATCH_BYTES_MAX, RETRY_PAUSE_UNREACHABLE},
-        links::{
-            connectivity::Side,
-            dial::{DialError, causes},
-            queue::Outgoing,
-            remote::{CONNECTED, Peer},
-        },
-        message_type::{APPEND, Route},
+    inbound::{Inbound, LinkEvent},
+    link_limits::{BATCH_BYTES_MAX, RETRY_PAUSE_UNREACHABLE},
+    links::{
+        connectivity::Side,
+        dial::{DialError, causes},
+        queue::Outgoing,
+        remote::{CONNECTED, Peer},
     },
-    runtime::{background::spawn_task, clock::Clock},
+    message_type::{APPEND, Route},
 };
 
 /// Messages of one route that are posted at the same time. Each takes a round trip.
@@ -54,7 +51,7 @@ const POST_BYTES_PER_SEC_MIN: usize = 16 * 1024;
 ///
 /// # Errors
 /// No URL of the peer answers, or it runs an etcd of an unsupported version.
-pub(in crate::peer) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, DialError> {
+pub(crate) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, DialError> {
     let dialer = &peer.dialer;
     let mut last = DialError::NoUrl;
     for url in peer.urls() {
@@ -96,7 +93,7 @@ pub(in crate::peer) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, D
 }
 
 /// One route to a member of etcd.
-pub(in crate::peer) struct EtcdLink<'a> {
+pub(crate) struct EtcdLink<'a> {
     pub peer: &'a Peer,
     pub client: &'a HttpPeer,
     pub inbound: &'a dyn Inbound,
@@ -104,7 +101,7 @@ pub(in crate::peer) struct EtcdLink<'a> {
 
 impl EtcdLink<'_> {
     /// Exchanges messages until the peer is lost or etcd mode ends. Returns the reason.
-    pub(in crate::peer) async fn run(&self, route: Route, outgoing: Outgoing) -> String {
+    pub(crate) async fn run(&self, route: Route, outgoing: Outgoing) -> String {
         let Err(reason) = tokio::select! {
             ended = self.receive(route) => ended,
             ended = send(self.peer, self.inbound, outgoing, Some(self)) => ended,

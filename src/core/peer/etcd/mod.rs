@@ -29,6 +29,6 @@ pub(super) mod client;
 pub(crate) mod codec;
 pub(super) mod link;
 mod refusal;
-pub(super) mod serve;
+pub(crate) mod serve;
 pub(super) mod snapshot;
 pub(super) mod streams;

@@ -12,13 +12,14 @@ use http::{Method, Request, Response, StatusCode, request::Parts};
 use http_body::Frame;
 use http_body_util::{BodyExt, Limited, StreamBody};
 use prost::Message;
+use quorate_config::etcd_releases::check_etcd_release;
 use quorate_proto::{
     etcdserverpb::{
         LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveResponse, ResponseHeader,
     },
-    peer as wire,
-    peer::PromoteVerdict,
+    peer::{self as wire, PromoteVerdict},
 };
+use quorate_runtime::clock;
 use quorate_state::membership::Member;
 use tokio::{sync::watch, time::timeout};
 use tonic::{Code, Status, body::Body};
@@ -32,16 +33,12 @@ use super::{
     snapshot,
 };
 use crate::{
-    config::etcd_releases::check_etcd_release,
-    peer::{
-        calls::traits::HashScope,
-        inbound::{EtcdCluster, Inbound},
-        introduction::Ids,
-        keep_alive::{LongRequest, LongRequests},
-        link_limits::RECEIVE_BYTES_MAX,
-        links::outbox::Outbox,
-    },
-    runtime::clock,
+    calls::traits::HashScope,
+    inbound::{EtcdCluster, Inbound},
+    introduction::Ids,
+    keep_alive::{LongRequest, LongRequests},
+    link_limits::RECEIVE_BYTES_MAX,
+    links::outbox::Outbox,
 };
 
 /// A stream without messages sends a sign of life after this time. etcd gives it up after 5
@@ -50,7 +47,7 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(1500);
 
 /// The paths of the peer port that only etcd uses.
 #[derive(Clone)]
-pub(in crate::peer) struct EtcdService {
+pub(crate) struct EtcdService {
     pub ids: Ids,
     pub inbound: Arc<dyn Inbound>,
     pub outbox: Option<Arc<Outbox>>,
@@ -58,11 +55,7 @@ pub(in crate::peer) struct EtcdService {
 }
 
 impl EtcdService {
-    pub(in crate::peer) async fn answer(
-        self,
-        request: Request<Body>,
-        mode: EtcdCluster,
-    ) -> Response<Body> {
+    pub(crate) async fn answer(self, request: Request<Body>, mode: EtcdCluster) -> Response<Body> {
         let (head, body) = request.into_parts();
         let answered = self.route(&head, body, &mode).await;
         let (status, body) = answered.unwrap_or_else(|(status, text)| (status, full(text + "\n")));
@@ -320,7 +313,7 @@ async fn decode<M: Message + Default>(body: Body) -> Result<M, Refusal> {
 }
 
 /// Returns the members as JSON, as etcd lists them at `/members` and after a promotion.
-pub(in crate::peer) fn members_page(members: &[wire::ClusterMember]) -> String {
+pub(crate) fn members_page(members: &[wire::ClusterMember]) -> String {
     let mut objects = Vec::new();
     for listed in members {
         let member = Member {

@@ -7,8 +7,7 @@
 
 use std::{
     future::ready,
-    io,
-    io::{BufWriter, Read, Write},
+    io::{self, BufWriter, Read, Write},
     sync::{Arc, atomic::Ordering},
 };
 
@@ -24,7 +23,9 @@ use quorate_state::{
     membership::Membership,
 };
 use quorate_storage::{
-    backend::DurableRead, bbolt, bbolt::Buckets, etcd_log::snapshot::encode_message,
+    backend::DurableRead,
+    bbolt::{self, Buckets},
+    etcd_log::snapshot::encode_message,
 };
 use tokio::{
     runtime::Handle,
@@ -42,7 +43,7 @@ use super::{
     link::EtcdLink,
     refusal::{Refusal, bad_request},
 };
-use crate::peer::{
+use crate::{
     inbound::Inbound,
     link_limits::{
         CHUNK_BYTES, CHUNKS_QUEUED_MAX, RECEIVE_BYTES_MAX, SNAPSHOT_FINISH_TIMEOUT,
@@ -54,7 +55,7 @@ use crate::peer::{
 
 /// Sends the newest durable state. The caller has set `is_sending_snapshot`, which is cleared when
 /// the state is closed again.
-pub(in crate::peer) async fn send(
+pub(crate) async fn send(
     peer: Arc<Peer>,
     client: Arc<HttpPeer>,
     source: Arc<dyn SnapshotSource>,

@@ -10,10 +10,10 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use quorate_runtime::clock::Clock;
 use tokio::sync::mpsc;
 
 use super::codec::StreamKind;
-use crate::runtime::clock::Clock;
 
 /// A stream on which nothing moves for this long is given up. etcd writes to it three times as
 /// often.
@@ -25,7 +25,7 @@ const PIECE_BYTES: usize = 64 * 1024;
 
 /// The streams over which a member of etcd reads this member's messages.
 #[derive(Default)]
-pub(in crate::peer) struct Streams([Mutex<Option<FrameWriter>>; 2]);
+pub(crate) struct Streams([Mutex<Option<FrameWriter>>; 2]);
 
 /// The end of a stream to which this member writes.
 #[derive(Clone)]
@@ -68,7 +68,7 @@ impl Streams {
         }
     }
 
-    pub(in crate::peer) fn close(&self) {
+    pub(crate) fn close(&self) {
         for stream in &self.0 {
             *stream.lock() = None;
         }
@@ -113,10 +113,10 @@ mod tests {
     use std::pin::pin;
 
     use futures_util::FutureExt;
+    use quorate_runtime::clock::now;
     use quorate_testing::SimulatedClock;
 
     use super::*;
-    use crate::runtime::clock::now;
 
     #[tokio::test]
     async fn slow_stream_stays_open_and_a_stalled_one_ends() {

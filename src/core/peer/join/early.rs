@@ -14,14 +14,14 @@ use tokio::{runtime::Handle, task::JoinSet};
 use tonic::body::Body;
 
 use super::page::{JoinPage, PATH, status_only};
-use crate::peer::{accept::Incoming, introduction::is_call_of_member, link_limits::AcceptLimits};
+use crate::{accept::Incoming, introduction::is_call_of_member, link_limits::AcceptLimits};
 
 /// Serves `page` until the future is dropped, which closes all connections. Other requests are
 /// refused. `on_call` is called for those that come from a member of any cluster.
 ///
 /// # Errors
 /// If there is no listener.
-pub(crate) async fn serve_newcomer(
+pub async fn serve_newcomer(
     listeners: Vec<Listener>,
     page: JoinPage,
     on_call: impl Fn() + Clone + Send + Sync + 'static,

@@ -11,7 +11,7 @@ mod early;
 mod page;
 mod report;
 
-pub(crate) use early::serve_newcomer;
+pub use early::serve_newcomer;
 pub(super) use page::PATH;
-pub(crate) use page::{JoinClient, JoinPage};
+pub use page::{JoinClient, JoinPage};
 pub use report::{KnownMember, MemberReport, NewcomerReport, Query, Report, Standing, Stopping};

@@ -9,6 +9,7 @@ use std::{net::IpAddr, sync::Arc};
 use aws_lc_rs::{digest::SHA256_OUTPUT_LEN, hmac};
 use http::{Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full, Limited};
+use quorate_config::Secret;
 use quorate_net::{
     log_limiter::LogLimiter,
     tls::{ClientTls, accept::HANDSHAKE_TIMEOUT, connect::Connector},
@@ -17,16 +18,16 @@ use serde::{Serialize, de::DeserializeOwned};
 use tonic::body::Body;
 
 use super::report::{Query, Report};
-use crate::{config::Secret, peer::etcd::client::HttpPeer};
+use crate::etcd::client::HttpPeer;
 
-pub(in crate::peer) const PATH: &str = "/join";
+pub(crate) const PATH: &str = "/join";
 /// A query has one URL. A longer one is refused.
 const QUERY_BYTES_MAX: usize = 4096;
 /// The context of the tag of a query.
 const QUERY: &[u8] = b"query";
 
 /// Asks other processes for their reports.
-pub(crate) struct JoinClient {
+pub struct JoinClient {
     pub secret: Secret,
     pub tls: Option<Arc<ClientTls>>,
     pub source_address: Option<IpAddr>,
@@ -34,7 +35,7 @@ pub(crate) struct JoinClient {
 
 impl JoinClient {
     /// Sends a query on a new connection. The caller limits the time.
-    pub(crate) async fn ask(&self, url: &str, query: &Query) -> Result<Report, String> {
+    pub async fn ask(&self, url: &str, query: &Query) -> Result<Report, String> {
         let connector =
             Connector::new(url, self.tls.as_ref()).map_err(|error| error.to_string())?;
         let peer = HttpPeer::new(connector.with_source(self.source_address));
@@ -64,10 +65,7 @@ pub struct JoinPage {
 
 impl JoinPage {
     /// `report` is called for each query that is signed with `secret`.
-    pub(crate) fn new(
-        secret: Secret,
-        report: impl Fn(&Query) -> Report + Send + Sync + 'static,
-    ) -> Self {
+    pub fn new(secret: Secret, report: impl Fn(&Query) -> Report + Send + Sync + 'static) -> Self {
         Self {
             secret,
             report: Box::new(report),
@@ -75,7 +73,7 @@ impl JoinPage {
         }
     }
 
-    pub(in crate::peer) async fn answer(&self, request: Request<Body>) -> Response<Body> {
+    pub(crate) async fn answer(&self, request: Request<Body>) -> Response<Body> {
         let reading = Limited::new(request.into_body(), QUERY_BYTES_MAX).collect();
         let Ok(Ok(body)) = tokio::time::timeout(HANDSHAKE_TIMEOUT, reading).await else {
             return status_only(StatusCode::BAD_REQUEST);

@@ -96,7 +96,7 @@ pub enum Stopping {
 
 impl Report {
     /// Returns whether this process is in the cluster `cluster_id`, and knows its member `id`.
-    pub(crate) fn has_member(&self, cluster_id: u64, id: u64) -> bool {
+    pub fn has_member(&self, cluster_id: u64, id: u64) -> bool {
         self.member().is_some_and(|own| {
             own.cluster_id == cluster_id && own.members.iter().any(|it| it.id == id)
         })

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::dial::DialError;
-use crate::peer::link_limits::{RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, RETRY_PAUSE_UNREACHABLE};
+use crate::link_limits::{RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, RETRY_PAUSE_UNREACHABLE};
 
 /// The next pause of one link. It becomes long only while the peer rejects the link. After a fault
 /// of the network, a long pause would cause an election.

@@ -6,8 +6,9 @@
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use quorate_runtime::clock;
 
-use crate::{peer::message_type::Route, runtime::clock};
+use crate::message_type::Route;
 
 /// The side that made the connection of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,7 +19,7 @@ pub(crate) enum Side {
 
 /// The state of the long-lived streams to one peer.
 #[derive(Default)]
-pub(crate) struct Connectivity {
+pub struct Connectivity {
     state: Mutex<State>,
 }
 
@@ -47,7 +48,7 @@ struct Slot {
 
 impl Connectivity {
     /// Since when streams of both kinds have been up. `None` while one of them is down.
-    pub(crate) fn active_since(&self) -> Option<Instant> {
+    pub fn active_since(&self) -> Option<Instant> {
         self.state.lock().active_since()
     }
 
@@ -93,7 +94,7 @@ impl Connectivity {
 
     /// Returns the number of failed attempts since the peer was last connected.
     #[cfg(test)]
-    pub(crate) fn failures(&self) -> u64 {
+    pub fn failures(&self) -> u64 {
         self.state.lock().failures
     }
 }

@@ -12,16 +12,15 @@ use std::{
 
 use http::Uri;
 use hyper_util::rt::TokioIo;
+use quorate_config::limits::PEER_VERSION;
 use quorate_net::{
-    http_limits,
-    http_limits::Windows,
-    tls,
+    http_limits::{self, Windows},
     tls::{
-        ClientTls,
+        self, ClientTls,
         connect::{Connector, UrlRefused},
     },
 };
-use quorate_proto::{peer as wire, peer::peer_client::PeerClient};
+use quorate_proto::peer::{self as wire, peer_client::PeerClient};
 use quorate_state::membership::format_of;
 use tokio::time::timeout;
 use tonic::{
@@ -32,13 +31,10 @@ use tower_service::Service;
 
 use super::moved_members::MovedMembers;
 use crate::{
-    config::limits::PEER_VERSION,
-    peer::{
-        directories::{CompareError, Directories, DirectoryMismatch},
-        introduction::{Ids, Introduction, check_format},
-        keep_alive::{IdleTimeout, PING_TIMEOUT},
-        link_limits::{KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX},
-    },
+    directories::{CompareError, Directories, DirectoryMismatch},
+    introduction::{Ids, Introduction, check_format},
+    keep_alive::{IdleTimeout, PING_TIMEOUT},
+    link_limits::{KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX},
 };
 
 /// A client for one peer. It adds the ids of this member to each call. Cheap to clone.
@@ -46,7 +42,7 @@ pub(crate) type Client = PeerClient<InterceptedService<Channel, Introduction>>;
 
 /// What this member needs to call others. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Dialer {
+pub struct Dialer {
     pub ids: Ids,
     /// Time limit for connecting to one URL.
     pub attempt_timeout: Duration,
@@ -62,7 +58,7 @@ pub(crate) struct Dialer {
 
 impl Dialer {
     /// Returns the connector for a peer URL.
-    pub(crate) fn connector(&self, url: &str) -> Result<Connector, UrlRefused> {
+    pub fn connector(&self, url: &str) -> Result<Connector, UrlRefused> {
         let connector = Connector::new(url, self.tls.as_ref())?.with_source(self.source_address);
         Ok(connector.with_tcp_timeout(self.attempt_timeout / 4))
     }

@@ -10,6 +10,7 @@
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use quorate_proto::peer as wire;
+use quorate_runtime::clock;
 use tonic::Streaming;
 use tracing::{debug, info, warn};
 
@@ -21,15 +22,12 @@ use super::{
     remote::{CONNECTED, Peer, wait},
 };
 use crate::{
-    peer::{
-        compression::checked_messages,
-        etcd::{client::HttpPeer, link::EtcdLink},
-        inbound::{Inbound, LinkEvent},
-        introduction::OTHER_CLUSTER,
-        link_limits::{QUICK_RETRY_AFTER, QUICK_RETRY_PAUSES_MS, RETRY_PAUSE_UNREACHABLE},
-        message_type::Route,
-    },
-    runtime::clock,
+    compression::checked_messages,
+    etcd::{client::HttpPeer, link::EtcdLink},
+    inbound::{Inbound, LinkEvent},
+    introduction::OTHER_CLUSTER,
+    link_limits::{QUICK_RETRY_AFTER, QUICK_RETRY_PAUSES_MS, RETRY_PAUSE_UNREACHABLE},
+    message_type::Route,
 };
 
 /// How often the round-trip time to a peer is measured.

@@ -9,21 +9,21 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use quorate_proto::peer as wire;
 
-use crate::peer::link_limits::{MOVED_MEMBERS_MAX, REPORTED_URLS_MAX};
+use crate::link_limits::{MOVED_MEMBERS_MAX, REPORTED_URLS_MAX};
 
 /// The newest report of each member that this one has called.
 #[derive(Default)]
-pub(crate) struct MovedMembers(Mutex<BTreeMap<u64, Vec<wire::MovedMember>>>);
+pub struct MovedMembers(Mutex<BTreeMap<u64, Vec<wire::MovedMember>>>);
 
 impl MovedMembers {
     /// Replaces the report of a member.
-    pub(crate) fn set(&self, reporter: u64, mut members: Vec<wire::MovedMember>) {
+    pub fn set(&self, reporter: u64, mut members: Vec<wire::MovedMember>) {
         members.truncate(MOVED_MEMBERS_MAX);
         self.0.lock().insert(reporter, members);
     }
 
     /// Adds the reported URLs of `member` to those that are known. A report cannot turn off TLS.
-    pub(crate) fn complete(&self, member: u64, mut urls: Vec<String>) -> Vec<String> {
+    pub fn complete(&self, member: u64, mut urls: Vec<String>) -> Vec<String> {
         let urls_max = urls.len() + REPORTED_URLS_MAX;
         let needs_tls = urls.iter().any(|url| url.starts_with("https://"));
         let reports = self.0.lock();

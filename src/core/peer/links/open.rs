@@ -14,7 +14,7 @@ use super::{
     dial::{DialError, Dialled},
     remote::Peer,
 };
-use crate::peer::{
+use crate::{
     compression::compress,
     etcd::{client::HttpPeer, link::identify},
     inbound::Inbound,

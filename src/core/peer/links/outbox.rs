@@ -15,6 +15,7 @@ use arc_swap::ArcSwap;
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use prost::Message;
+use quorate_config::limits::TICK;
 use quorate_net::tls::ClientTls;
 use quorate_proto::peer as wire;
 use tokio::{runtime::Handle, task::AbortHandle};
@@ -22,26 +23,26 @@ use tracing::{debug, info, warn};
 
 use super::{dial::Dialer, link::keep_connected, remote::Peer};
 use crate::{
-    config::limits::TICK,
-    peer::{
-        directories::Directories,
-        etcd,
-        inbound::{Inbound, LinkEvent},
-        introduction::Ids,
-        link_limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX},
-        message_type::{Route, route},
-        routing::{probes::keep_probing, router::Router, routes::Detour},
-        snapshot::{send, send::Report, traits::SnapshotSource},
-        transport::Transport,
+    directories::Directories,
+    etcd,
+    inbound::{Inbound, LinkEvent},
+    introduction::Ids,
+    link_limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX},
+    message_type::{Route, route},
+    routing::{probes::keep_probing, router::Router, routes::Detour},
+    snapshot::{
+        send::{self, Report},
+        traits::SnapshotSource,
     },
+    transport::Transport,
 };
 
 /// The links to all other members. Dropping it closes them.
-pub(crate) struct Outbox {
-    pub(in crate::peer) dialer: Dialer,
+pub struct Outbox {
+    pub(crate) dialer: Dialer,
     inbound: Arc<dyn Inbound>,
-    pub(in crate::peer) source: Arc<dyn SnapshotSource>,
-    pub(crate) router: Arc<Router>,
+    pub(crate) source: Arc<dyn SnapshotSource>,
+    pub router: Arc<Router>,
     runtime: Handle,
     /// The URLs at which this member can be reached.
     own_urls: Arc<[String]>,
@@ -91,7 +92,7 @@ impl Outbox {
     /// `runtime` does all network work; tokio's time and I/O drivers must be enabled. `inbound` is
     /// notified of messages that could not be delivered. `own_urls` are advertised to other
     /// members.
-    pub(crate) fn new(
+    pub fn new(
         ids: Ids,
         inbound: Arc<dyn Inbound>,
         source: Arc<dyn SnapshotSource>,
@@ -120,40 +121,40 @@ impl Outbox {
         }
     }
 
-    pub(crate) fn with_tls(mut self, tls: Option<Arc<ClientTls>>) -> Self {
+    pub fn with_tls(mut self, tls: Option<Arc<ClientTls>>) -> Self {
         self.dialer.tls = tls;
         self
     }
 
-    pub(crate) fn with_source_address(mut self, address: Option<IpAddr>) -> Self {
+    pub fn with_source_address(mut self, address: Option<IpAddr>) -> Self {
         self.dialer.source_address = address;
         self
     }
 
-    pub(crate) fn with_compression(mut self, compresses: bool) -> Self {
+    pub fn with_compression(mut self, compresses: bool) -> Self {
         self.dialer.compresses = compresses;
         self
     }
 
     /// Sets the interval at which peers are pinged.
-    pub(crate) fn with_heartbeat_interval(mut self, interval: Duration) -> Self {
+    pub fn with_heartbeat_interval(mut self, interval: Duration) -> Self {
         self.router = Router::new(interval);
         self
     }
 
     /// Allows more time to connect if the election timeout is long, as it is on slow networks.
-    pub(crate) fn with_election_timeout(mut self, timeout: Duration) -> Self {
+    pub fn with_election_timeout(mut self, timeout: Duration) -> Self {
         self.dialer.attempt_timeout = timeout.max(ATTEMPT_TIMEOUT_MIN);
         self
     }
 
-    pub(crate) fn with_directories(mut self, directories: Directories) -> Self {
+    pub fn with_directories(mut self, directories: Directories) -> Self {
         self.dialer.directories = Arc::new(directories);
         self
     }
 
     /// The known ids of the members' data directories.
-    pub(crate) fn directories(&self) -> &Arc<Directories> {
+    pub fn directories(&self) -> &Arc<Directories> {
         &self.dialer.directories
     }
 
@@ -246,11 +247,11 @@ impl Outbox {
     }
 
     /// Returns whether the member list has this id. It is not enough to have called this member.
-    pub(in crate::peer) fn is_member(&self, id: u64) -> bool {
+    pub(crate) fn is_member(&self, id: u64) -> bool {
         self.known.lock().members.contains_key(&id)
     }
 
-    pub(in crate::peer) fn peer(&self, member: u64) -> Option<Arc<Peer>> {
+    pub(crate) fn peer(&self, member: u64) -> Option<Arc<Peer>> {
         self.peers
             .load()
             .get(&member)

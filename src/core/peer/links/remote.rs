@@ -21,7 +21,7 @@ use super::{
     dial::{Client, DialError, Dialer, Dialled, dial, dial_via},
     queue::{Outgoing, PushError, Queue},
 };
-use crate::peer::{
+use crate::{
     etcd::{client::HttpPeer, streams::Streams},
     link_limits::{
         CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, REPLICATE_QUEUE_BYTES_MAX,
@@ -31,7 +31,7 @@ use crate::peer::{
 };
 
 /// etcd's log line for a connected peer. Scripts wait for it.
-pub(in crate::peer) const CONNECTED: &str = "established TCP streaming connection with remote peer";
+pub(crate) const CONNECTED: &str = "established TCP streaming connection with remote peer";
 
 /// The third member through which a peer is reached.
 #[derive(Clone)]
@@ -42,7 +42,7 @@ pub(crate) struct Relay {
 }
 
 /// Another member and the state of the links to it.
-pub(crate) struct Peer {
+pub struct Peer {
     pub id: u64,
     pub connectivity: Connectivity,
     /// The client on the control connection, for calls to the leader. Empty while that link is
@@ -59,8 +59,8 @@ pub(crate) struct Peer {
     /// The server version that the peer last reported.
     pub version: ArcSwapOption<String>,
     /// Set if the peer ran etcd when it last answered.
-    pub(in crate::peer) etcd: ArcSwapOption<HttpPeer>,
-    pub(in crate::peer) etcd_streams: Streams,
+    pub(crate) etcd: ArcSwapOption<HttpPeer>,
+    pub(crate) etcd_streams: Streams,
     /// Set while a snapshot is being sent to this peer, until its source is closed.
     pub is_sending_snapshot: Arc<AtomicBool>,
     urls: Mutex<Vec<String>>,
@@ -77,7 +77,7 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
-    pub(crate) fn new(id: u64, urls: Vec<String>, own_urls: Arc<[String]>, dialer: Dialer) -> Self {
+    pub fn new(id: u64, urls: Vec<String>, own_urls: Arc<[String]>, dialer: Dialer) -> Self {
         Self {
             id,
             connectivity: Connectivity::default(),
@@ -109,12 +109,12 @@ impl Peer {
     }
 
     /// Returns the client on the control connection, if that is up.
-    pub(crate) fn client(&self) -> Option<Client> {
+    pub fn client(&self) -> Option<Client> {
         self.client.borrow().clone()
     }
 
     /// Returns the id of the relay that the links should use.
-    pub(crate) fn via(&self) -> Option<u64> {
+    pub fn via(&self) -> Option<u64> {
         self.relay.borrow().as_ref().map(|relay| relay.id)
     }
 
@@ -171,7 +171,7 @@ impl Peer {
     }
 
     /// Records why a direct connection has failed.
-    pub(in crate::peer) fn note_failure(&self, error: &DialError) {
+    pub(crate) fn note_failure(&self, error: &DialError) {
         self.is_rejected
             .fetch_or(error.is_rejection(), Ordering::Relaxed);
     }
@@ -182,7 +182,7 @@ impl Peer {
     }
 
     /// The URLs to try, in this order.
-    pub(crate) fn urls(&self) -> Vec<String> {
+    pub fn urls(&self) -> Vec<String> {
         let known = self.urls.lock().to_vec();
         self.dialer.moved_members.complete(self.id, known)
     }
@@ -203,7 +203,7 @@ impl Peer {
 
     /// Queues a message of [`Route::Replicate`] or [`Route::Control`]. [`Peer::flush`] reports
     /// whether it was dropped.
-    pub(crate) fn push(&self, message: wire::Message) {
+    pub fn push(&self, message: wire::Message) {
         let urgent = is_urgent(message.r#type);
         let pushed = self.queue(route(message.r#type)).push(message);
         if let Err(error) = pushed {
@@ -223,7 +223,7 @@ impl Peer {
     }
 
     /// Wakes the streams. Returns whether messages were dropped since the last call.
-    pub(crate) fn flush(&self) -> bool {
+    pub fn flush(&self) -> bool {
         self.control.wake();
         self.replicate.wake();
         self.has_dropped_message.swap(false, Ordering::Relaxed)
@@ -231,7 +231,7 @@ impl Peer {
 
     /// Ends both streams permanently. Aborting their tasks would not be enough: HTTP/2 polls the
     /// request bodies elsewhere, so the requests would stay open.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         self.control.close();
         self.replicate.close();
         self.etcd_streams.close();
@@ -247,7 +247,7 @@ impl Peer {
 
     /// Creates a return stream for a stream that a member of etcd has opened. It replaces any of
     /// Quorate.
-    pub(in crate::peer) fn attach_stream_of_etcd(&self, stream: Route) -> Outgoing {
+    pub(crate) fn attach_stream_of_etcd(&self, stream: Route) -> Outgoing {
         self.return_path_lost(stream);
         self.queue(stream).attach_return()
     }
@@ -273,7 +273,7 @@ impl Peer {
 }
 
 /// Waits for `pause`, or until [`Peer::retry_now`] is called, but at least for [`RETRY_PAUSE_MIN`].
-pub(in crate::peer) async fn wait(peer: &Peer, pause: Duration) {
+pub(crate) async fn wait(peer: &Peer, pause: Duration) {
     let wanted = peer.retry.notified();
     tokio::pin!(wanted);
     // Enabled before the first sleep, so that a call during that sleep is not missed.

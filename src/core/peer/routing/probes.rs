@@ -7,7 +7,7 @@ use tonic::Status;
 use tracing::debug;
 
 use super::router::Router;
-use crate::peer::{
+use crate::{
     link_limits::{KEEP_ALIVE_TIMEOUT, RETRY_PAUSE_MAX},
     links::{
         dial::{Client, causes},

@@ -9,7 +9,7 @@ use http::{Request, Response};
 use tonic::{Status, body::Body, transport::Channel};
 use tower_service::Service;
 
-use crate::peer::{
+use crate::{
     introduction::RelayedCall,
     link_limits::KEEP_ALIVE_TIMEOUT_BULK,
     links::{dial::causes, outbox::Outbox},

@@ -4,20 +4,18 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use quorate_proto::peer as wire;
+use quorate_runtime::clock::Clock;
 use tokio::{runtime::Handle, sync::watch, task::AbortHandle};
 use tracing::info;
 
 use super::routes::{Detour, Routes};
-use crate::{
-    peer::links::remote::{Peer, Relay},
-    runtime::clock::Clock,
-};
+use crate::links::remote::{Peer, Relay};
 
 /// Shortest interval between pings. With less, a busy machine would cause many false alarms.
 const TICK_MIN: Duration = Duration::from_millis(50);
 
 /// Chooses the route to each peer.
-pub(crate) struct Router {
+pub struct Router {
     tick: Duration,
     /// The ping of the current tick.
     pub(super) ping: watch::Sender<wire::Ping>,
@@ -33,7 +31,7 @@ struct State {
 }
 
 impl Router {
-    pub(crate) fn new(heartbeat_interval: Duration) -> Arc<Self> {
+    pub fn new(heartbeat_interval: Duration) -> Arc<Self> {
         Arc::new(Self {
             tick: heartbeat_interval.max(TICK_MIN),
             ping: watch::Sender::default(),
@@ -42,7 +40,7 @@ impl Router {
     }
 
     /// Sets the peers. They are pinged only if there are two or more, so that one can be a relay.
-    pub(crate) fn set_peers(self: &Arc<Self>, peers: BTreeMap<u64, Arc<Peer>>, runtime: &Handle) {
+    pub fn set_peers(self: &Arc<Self>, peers: BTreeMap<u64, Arc<Peer>>, runtime: &Handle) {
         let mut state = self.state.lock();
         let ids: Vec<_> = peers.keys().copied().collect();
         state.routes.set_peers(&ids);
@@ -57,32 +55,32 @@ impl Router {
     }
 
     /// See [`Routes::detours`].
-    pub(crate) fn detours(&self) -> Vec<Detour> {
+    pub fn detours(&self) -> Vec<Detour> {
         self.state.lock().routes.detours()
     }
 
     /// See [`Routes::is_link_cut`].
-    pub(crate) fn is_link_cut(&self, one: u64, other: u64) -> bool {
+    pub fn is_link_cut(&self, one: u64, other: u64) -> bool {
         self.state.lock().routes.is_link_cut(one, other)
     }
 
     /// See [`Routes::usable_bytes`].
-    pub(crate) fn set_usable_bytes(&self, bytes: u64) {
+    pub fn set_usable_bytes(&self, bytes: u64) {
         self.state.lock().routes.usable_bytes = Some(bytes);
     }
 
     /// See [`Routes::usable_bytes_of`].
-    pub(crate) fn usable_bytes_of(&self, peer: u64) -> Option<u64> {
+    pub fn usable_bytes_of(&self, peer: u64) -> Option<u64> {
         self.state.lock().routes.usable_bytes_of(peer)
     }
 
     /// See [`Routes::is_reached`].
-    pub(crate) fn is_reached(&self, peer: u64) -> bool {
+    pub fn is_reached(&self, peer: u64) -> bool {
         self.state.lock().routes.is_reached(peer)
     }
 
     /// See [`Routes::is_unreachable_for`].
-    pub(crate) fn is_unreachable_for(&self, peers: &[u64]) -> bool {
+    pub fn is_unreachable_for(&self, peers: &[u64]) -> bool {
         self.state.lock().routes.is_unreachable_for(peers)
     }
 

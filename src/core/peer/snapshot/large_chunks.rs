@@ -7,12 +7,10 @@ use std::time::Duration;
 
 use futures_util::{Stream, TryStreamExt};
 use quorate_proto::peer::{SnapshotChunk, snapshot_chunk::Part};
+use quorate_runtime::clock::{Clock, Elapsed};
 use tonic::Status;
 
-use crate::{
-    peer::link_limits::{CHUNK_BYTES, RECEIVE_BYTES_MAX, SNAPSHOT_STALL_TIMEOUT},
-    runtime::clock::{Clock, Elapsed},
-};
+use crate::link_limits::{CHUNK_BYTES, RECEIVE_BYTES_MAX, SNAPSHOT_STALL_TIMEOUT};
 
 /// Returns how long a chunk of this size may take.
 pub(crate) fn stall_timeout(bytes: u64) -> Duration {
@@ -61,10 +59,10 @@ mod tests {
 
     use futures_util::{FutureExt, StreamExt, stream};
     use quorate_proto::peer::Rows;
+    use quorate_runtime::clock::now;
     use quorate_testing::SimulatedClock;
 
     use super::*;
-    use crate::runtime::clock::now;
 
     #[test]
     fn timeout_grows_with_the_chunk() {

@@ -9,10 +9,8 @@
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use quorate_proto::{
-    peer as wire,
-    peer::{snapshot_answer::Answer, snapshot_chunk::Part},
-};
+use quorate_proto::peer::{self as wire, snapshot_answer::Answer, snapshot_chunk::Part};
+use quorate_runtime::{background, clock::Clock};
 use tokio::sync::{mpsc, oneshot};
 use tonic::{Status, Streaming};
 use tracing::info;
@@ -24,13 +22,10 @@ use super::{
     transfer_metrics::TransferMetrics,
 };
 use crate::{
-    peer::{
-        inbound::Inbound,
-        introduction::Ids,
-        link_limits::{CHUNKS_QUEUED_MAX, SNAPSHOT_STALL_TIMEOUT},
-        message_type,
-    },
-    runtime::{background, clock::Clock},
+    inbound::Inbound,
+    introduction::Ids,
+    link_limits::{CHUNKS_QUEUED_MAX, SNAPSHOT_STALL_TIMEOUT},
+    message_type,
 };
 
 /// Responses to the sender.

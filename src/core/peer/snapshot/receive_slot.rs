@@ -17,12 +17,13 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_proto::peer as wire;
+use quorate_runtime::background;
 use tokio::sync::{Notify, watch};
 use tonic::Status;
 use tracing::info;
 
 use super::receiver::SnapshotReceiver;
-use crate::{peer::link_limits::SNAPSHOT_CANCEL_TIMEOUT, runtime::background};
+use crate::link_limits::SNAPSHOT_CANCEL_TIMEOUT;
 
 /// Holds the snapshot that is being received, or the stored part of an interrupted one.
 pub(crate) struct ReceiveSlot {

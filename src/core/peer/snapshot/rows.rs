@@ -65,7 +65,7 @@ impl Block {
     }
 
     /// The key of the last row, if there is one.
-    pub(crate) fn last_key(&self) -> Option<&[u8]> {
+    pub fn last_key(&self) -> Option<&[u8]> {
         (self.rows > 0).then(|| &self.bytes[self.last_key.clone()])
     }
 

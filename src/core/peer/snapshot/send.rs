@@ -17,10 +17,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_proto::{
-    peer as wire,
-    peer::{snapshot_answer::Answer, snapshot_chunk::Part},
-};
+use quorate_proto::peer::{self as wire, snapshot_answer::Answer, snapshot_chunk::Part};
+use quorate_runtime::{background, clock};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
@@ -33,19 +31,15 @@ use super::{
     transfer_metrics::TransferMetrics,
 };
 use crate::{
-    peer::{
-        inbound::Inbound,
-        link_limits::{
-            CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT_BULK, RETRY_PAUSE_MAX,
-            RETRY_PAUSE_MIN, SNAPSHOT_FINISH_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT,
-            SNAPSHOT_STALL_TIMEOUT,
-        },
-        links::{
-            dial::{Client, DialError, Dialled, causes},
-            remote::Peer,
-        },
+    inbound::Inbound,
+    link_limits::{
+        CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT_BULK, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN,
+        SNAPSHOT_FINISH_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT, SNAPSHOT_STALL_TIMEOUT,
     },
-    runtime::{background, clock},
+    links::{
+        dial::{Client, DialError, Dialled, causes},
+        remote::Peer,
+    },
 };
 
 /// Interval at which the source is asked whether the snapshot may stay open.

@@ -5,10 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::{
-    peer::inbound::{Inbound, SnapshotTransferEvent},
-    runtime::clock,
-};
+use quorate_runtime::clock;
+
+use crate::inbound::{Inbound, SnapshotTransferEvent};
 
 /// Metrics of one snapshot transfer. Dropping it before [`Self::end`] counts as a failure.
 pub(crate) struct TransferMetrics {

@@ -15,7 +15,7 @@ use tokio::{
 };
 
 use super::LIMITS;
-use crate::peer::accept::Incoming;
+use crate::accept::Incoming;
 
 #[test]
 fn limited_number_of_handshakes_wait_for_their_own_runtime() {

@@ -9,7 +9,7 @@ use tokio::{
 use tonic::Code;
 
 use super::*;
-use crate::peer::{
+use crate::{
     LeaderLink as _,
     link_limits::{KEEP_ALIVE_TIMEOUT, REPLICATE_QUEUE_MESSAGES_MAX},
     links::dial::{DialError, Dialled, dial},
@@ -211,10 +211,7 @@ async fn incoming_call_ends_the_retry_pause() {
     one.outbox
         .set_peers(vec![(2, vec![format!("http://{address}")])]);
     let peer = one.outbox.peer(2).unwrap();
-    let mut pause = std::pin::pin!(crate::peer::links::remote::wait(
-        &peer,
-        Duration::from_secs(3600)
-    ));
+    let mut pause = std::pin::pin!(crate::links::remote::wait(&peer, Duration::from_secs(3600)));
     assert!(futures_util::FutureExt::now_or_never(&mut pause).is_none());
     let two = Member::start_with(
         Ids {

@@ -3,7 +3,7 @@
 use tokio::{net::TcpStream, sync::watch, task::JoinSet};
 
 use super::{links::freezing_proxy, snapshots, *};
-use crate::peer::{
+use crate::{
     Detour, LeaderLink as _,
     link_limits::{KEEP_ALIVE_TIMEOUT, QUICK_RETRY_AFTER},
     links::dial::{dial, dial_via},

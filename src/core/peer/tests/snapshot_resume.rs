@@ -15,7 +15,7 @@ use super::{
     snapshots::{chunk, header, request, rows, trailer},
     *,
 };
-use crate::peer::{
+use crate::{
     SnapshotReceiver, SnapshotSender,
     link_limits::{CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT},
     links::dial::{Dialled, dial},

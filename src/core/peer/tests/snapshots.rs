@@ -6,7 +6,7 @@ use quorate_proto::peer::{snapshot_answer::Answer, snapshot_chunk::Part};
 use tonic::{Code, Status};
 
 use super::*;
-use crate::peer::{
+use crate::{
     link_limits::{CHUNK_BYTES, KEEP_ALIVE_TIMEOUT},
     links::{
         dial::{Dialled, dial},

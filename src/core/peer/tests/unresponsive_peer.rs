@@ -93,7 +93,7 @@ impl Peer for UnresponsivePeer {
         Ok(Response::new(wire::Identity {
             cluster_id,
             member_id,
-            version: crate::config::limits::PEER_VERSION.into(),
+            version: quorate_config::limits::PEER_VERSION.into(),
             ..wire::Identity::default()
         }))
     }

@@ -204,7 +204,7 @@ mod tests {
     impl RotatedLog {
         fn new() -> Self {
             let dir = tempfile::tempdir().unwrap();
-            let now = crate::runtime::clock::now();
+            let now = quorate_runtime::clock::now();
             let file = AuditFile::open(&dir.path().join("audit"), now).unwrap();
             Self { dir, file, now }
         }

@@ -6,24 +6,24 @@ use super::{
     passwords::Passwords,
     token_expiry::TokenExpiry,
 };
-use crate::security::audit::{AuditError, AuditLog};
+use crate::audit::{AuditError, AuditLog};
 
 /// Everything that a member needs to authenticate requests.
 pub struct Authenticator {
-    pub(crate) tokens: Provider,
-    pub(crate) certificates_name_users: bool,
-    pub(crate) passwords: Passwords,
+    pub tokens: Provider,
+    pub certificates_name_users: bool,
+    pub passwords: Passwords,
     pub token_expiry: TokenExpiry,
-    pub(crate) audit: Option<AuditLog>,
+    pub audit: Option<AuditLog>,
     /// The source of the letters of simple tokens.
-    pub(crate) random: RandomNumbers,
+    pub random: RandomNumbers,
 }
 
 /// Returns the next random number.
 pub type RandomNumbers = Box<dyn Fn() -> u64 + Send + Sync>;
 
 /// How a member issues and verifies tokens.
-pub(crate) enum Provider {
+pub enum Provider {
     None,
     Simple,
     Jwt(Box<JwtKeys>),

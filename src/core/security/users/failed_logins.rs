@@ -115,8 +115,9 @@ impl Limit {
 
 #[cfg(test)]
 mod tests {
+    use quorate_runtime::clock;
+
     use super::*;
-    use crate::runtime::clock;
 
     const HERE: Source = Source::V4(1);
 

@@ -16,15 +16,15 @@
 //!   used
 
 mod authenticator;
-pub(crate) mod failed_logins;
+pub mod failed_logins;
 mod hash_slots;
-pub(crate) mod jwt;
+pub mod jwt;
 mod options;
-pub(crate) mod passwords;
-pub(crate) mod source;
+pub mod passwords;
+pub mod source;
 pub(crate) mod token_expiry;
 
-pub(crate) use authenticator::Provider;
+pub use authenticator::Provider;
 pub use authenticator::{AuthSetupError, Authenticator, RandomNumbers};
 pub use options::{AuthConfig, JwtConfig, TokenConfig};
 pub use source::Source;

@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use crate::security::audit::AuditTarget;
+use crate::audit::AuditTarget;
 
 /// How users are authenticated, and where changes are logged.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -71,7 +71,7 @@ impl TokenExpiry {
     }
 
     /// Records that this member has applied the log up to `index`.
-    pub(crate) fn mark_applied(&self, index: u64, now: Instant) {
+    pub fn mark_applied(&self, index: u64, now: Instant) {
         let mut state = self.write();
         // Of the marks that are old enough, only the newest is needed.
         while state
@@ -89,19 +89,19 @@ impl TokenExpiry {
 
     /// Ends the tokens of all entries up to `index`. In etcd mode no entry deletes expired tokens,
     /// so a member that starts must not trust earlier ones. etcd forgets them too.
-    pub(crate) fn end_until(&self, index: u64) {
+    pub fn end_until(&self, index: u64) {
         self.write().ended_until = index;
     }
 
     /// Renews tokens without a log entry, as etcd does. They stay valid at this member.
-    pub(crate) fn renew_here(&self, tokens: BTreeSet<TokenDigest>, now: Instant) {
+    pub fn renew_here(&self, tokens: BTreeSet<TokenDigest>, now: Instant) {
         self.write()
             .renewed_here
             .extend(tokens.into_iter().map(|digest| (digest, now)));
     }
 
     /// Returns the last index whose tokens have expired, or 0.
-    pub(crate) fn expired_index(&self, now: Instant) -> u64 {
+    pub fn expired_index(&self, now: Instant) -> u64 {
         self.expired_in(&self.read(), now)
     }
 
@@ -117,7 +117,7 @@ impl TokenExpiry {
 
     /// Returns whether a token is still valid, and queues it for renewal if that is due. `renewed`
     /// is the index of the entry that issued or last renewed it.
-    pub(crate) fn use_token(&self, digest: TokenDigest, renewed: u64, now: Instant) -> bool {
+    pub fn use_token(&self, digest: TokenDigest, renewed: u64, now: Instant) -> bool {
         let state = self.read();
         if renewed <= self.expired_in(&state, now) && !state.renewed_here.contains_key(&digest) {
             return false;
@@ -147,8 +147,9 @@ impl TokenExpiry {
 
 #[cfg(test)]
 mod tests {
+    use quorate_runtime::clock;
+
     use super::*;
-    use crate::runtime::clock;
 
     const TOKEN: TokenDigest = [1; 32];
 

@@ -26,14 +26,15 @@ use std::{
     },
 };
 
+use quorate_config::{MemoryShares, limits};
 use quorate_state::mvcc::RangeBudget;
 use tokio::sync::Notify;
 
 use super::turns::{ConnectionTurns, Turns};
-use crate::{config::limits, server::unavailable::Unavailable};
+use crate::unavailable::Unavailable;
 
 /// The size of a small message, and of the smallest part of a response.
-pub(crate) const SMALL_BYTES: usize = 16 * 1024;
+pub const SMALL_BYTES: usize = 16 * 1024;
 /// A connection that holds less than this in a phase is always within its share.
 const SHARE_BYTES_MIN: usize = 64 * 1024;
 /// A large message above its share is refused, so that share is several times what is free.
@@ -45,7 +46,7 @@ const PARTS_PER_SHARE: usize = 16;
 
 /// What a call uses memory for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Phase {
+pub enum Phase {
     /// The call itself and its message.
     Request,
     /// What a read has found and not sent yet: mainly the locations of records.
@@ -67,9 +68,8 @@ impl Usage {
 }
 
 /// The memory for all clients of a member. Work that has begun may exceed it.
-pub(crate) struct MemoryBudget {
-    requests_max: usize,
-    unread_max: usize,
+pub struct MemoryBudget {
+    pub shares: MemoryShares,
     used: Usage,
     /// Wakes the waiting work of all connections.
     pub(super) freed: Notify,
@@ -77,20 +77,28 @@ pub(crate) struct MemoryBudget {
 }
 
 impl MemoryBudget {
-    /// Creates a budget with this many bytes for requests and for unread responses. Watchers get
-    /// half as much as the former, and results half as much as the latter.
-    pub(crate) fn new(requests_max: usize, unread_max: usize) -> Arc<Self> {
+    /// Creates a budget in which nothing is used.
+    pub fn new(shares: MemoryShares) -> Arc<Self> {
         Arc::new(Self {
-            requests_max,
-            unread_max,
+            shares,
             used: Usage::default(),
             freed: Notify::new(),
             turns: Turns::of_member(),
         })
     }
 
+    /// Creates a budget with this many bytes for requests, and half as many for watchers.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn with_limits(requests: usize, unread_responses: usize) -> Arc<Self> {
+        Self::new(MemoryShares {
+            requests,
+            watchers: requests / 2,
+            ..MemoryShares::of(1 << 32).with_unread_responses(unread_responses)
+        })
+    }
+
     /// Opens the account of a connection.
-    pub(crate) fn account(self: &Arc<Self>) -> Arc<Account> {
+    pub fn account(self: &Arc<Self>) -> Arc<Account> {
         Arc::new(Account {
             budget: Arc::clone(self),
             held: Usage::default(),
@@ -101,12 +109,12 @@ impl MemoryBudget {
         })
     }
 
-    pub(crate) fn bytes_max(&self, phase: Phase) -> usize {
+    pub fn bytes_max(&self, phase: Phase) -> usize {
         match phase {
-            Phase::Request => self.requests_max,
-            Phase::Result => self.unread_max.div_ceil(2),
-            Phase::Unread => self.unread_max,
-            Phase::Watch => self.requests_max / 2,
+            Phase::Request => self.shares.requests,
+            Phase::Result => self.shares.results,
+            Phase::Unread => self.shares.unread_responses,
+            Phase::Watch => self.shares.watchers,
         }
     }
 
@@ -120,30 +128,31 @@ impl MemoryBudget {
 
     /// The bytes by which responses exceed a quarter of their limit. Memory is short if there are
     /// any.
-    pub(crate) fn excess(&self) -> usize {
-        (self.used(Phase::Result) + self.used(Phase::Unread)).saturating_sub(self.unread_max / 4)
+    pub fn excess(&self) -> usize {
+        (self.used(Phase::Result) + self.used(Phase::Unread))
+            .saturating_sub(self.shares.unread_responses / 4)
     }
 
     /// Whether even a connection that holds nothing must wait for a scan or a large record.
-    pub(crate) fn is_used_up(&self) -> bool {
+    pub fn is_used_up(&self) -> bool {
         self.free(Phase::Result) == 0 || self.free(Phase::Unread) == 0
     }
 
     /// Lets all waiting work check its share again. Call it periodically: a share also grows when
     /// other connections free memory, which wakes no work while some is free.
-    pub(crate) fn wake_all(&self) {
+    pub fn wake_all(&self) {
         self.freed.notify_waiters();
     }
 
     /// The bytes that a scan may build in one piece. All scans that run at a time then build
     /// about the limit for unread responses.
-    pub(crate) fn scan_bytes(&self) -> usize {
-        self.unread_max / super::turns::SCANS_MAX
+    pub fn scan_bytes(&self) -> usize {
+        self.shares.unread_responses / super::turns::SCANS_MAX
     }
 
     /// Limits the ranges of a write when they are tried, before it is proposed. The keys to visit
     /// grow with `stored_keys`, so that a range over all of them is served.
-    pub(crate) fn range_budget_for_trial(&self, stored_keys: usize) -> RangeBudget {
+    pub fn range_budget_for_trial(&self, stored_keys: usize) -> RangeBudget {
         RangeBudget {
             keys_max: 2 * stored_keys + limits::WRITE_TXN_EXTRA_KEYS,
             bytes_max: 0,
@@ -154,30 +163,30 @@ impl MemoryBudget {
 
 /// The memory that one connection holds.
 pub struct Account {
-    pub(crate) budget: Arc<MemoryBudget>,
+    pub budget: Arc<MemoryBudget>,
     held: Usage,
     /// The part of [`Phase::Request`] that is in charges above [`SMALL_BYTES`].
     large_messages: AtomicUsize,
     /// Bytes of responses that the client has read so far.
-    pub(crate) read_bytes: AtomicUsize,
+    pub read_bytes: AtomicUsize,
     /// Wakes the waiting work of this connection.
     pub(super) freed: Notify,
     pub(super) turns: ConnectionTurns,
 }
 
 impl Account {
-    pub(crate) fn held(&self, phase: Phase) -> usize {
+    pub fn held(&self, phase: Phase) -> usize {
         self.held.of(phase).load(SeqCst)
     }
 
     /// Whether the connection may take `bytes` more. Its share is as much as is free, half of that
     /// for unread responses, and a multiple for large messages.
-    pub(crate) fn may_take(&self, phase: Phase, bytes: usize) -> bool {
+    pub fn may_take(&self, phase: Phase, bytes: usize) -> bool {
         self.may_take_beside(phase, bytes, 0)
     }
 
     /// Like [`Self::may_take`], but does not count `own_bytes`, which the same call holds already.
-    pub(crate) fn may_take_beside(&self, phase: Phase, bytes: usize, own_bytes: usize) -> bool {
+    pub fn may_take_beside(&self, phase: Phase, bytes: usize, own_bytes: usize) -> bool {
         let held = self.held(phase) - own_bytes;
         let free = || {
             let used = self.budget.used(phase) - own_bytes;
@@ -204,7 +213,7 @@ impl Account {
     }
 
     /// The size for the next part of a response. It shrinks as memory fills.
-    pub(crate) fn part_bytes(&self) -> usize {
+    pub fn part_bytes(&self) -> usize {
         (self.left_for_parts() / PARTS_PER_SHARE).clamp(SMALL_BYTES, PART_BYTES_MAX)
     }
 
@@ -213,7 +222,7 @@ impl Account {
     /// they never make its events and small responses wait.
     fn left_for_parts(&self) -> usize {
         let free = self.budget.free(Phase::Unread);
-        let share = free.saturating_sub(self.budget.unread_max / 4) / 8;
+        let share = free.saturating_sub(self.budget.shares.unread_responses / 4) / 8;
         share
             .max(SHARE_BYTES_MIN)
             .saturating_sub(self.held(Phase::Unread))
@@ -240,7 +249,7 @@ impl Account {
     ///
     /// # Errors
     /// [`Unavailable::TooManyRequests`] if the connection's requests fill its share.
-    pub(crate) fn charge_request(self: &Arc<Self>, bytes: usize) -> Result<Charge, Unavailable> {
+    pub fn charge_request(self: &Arc<Self>, bytes: usize) -> Result<Charge, Unavailable> {
         if self.may_take(Phase::Request, bytes) {
             Ok(self.charge(Phase::Request, bytes))
         } else {
@@ -249,7 +258,7 @@ impl Account {
     }
 
     /// Counts memory until the result is dropped, even above the share.
-    pub(crate) fn charge(self: &Arc<Self>, phase: Phase, bytes: usize) -> Charge {
+    pub fn charge(self: &Arc<Self>, phase: Phase, bytes: usize) -> Charge {
         self.held.of(phase).fetch_add(bytes, SeqCst);
         self.budget.used.of(phase).fetch_add(bytes, SeqCst);
         if is_large_message(phase, bytes) {
@@ -265,13 +274,13 @@ impl Account {
 
 /// Memory that counts for a connection until this is dropped.
 pub struct Charge {
-    pub(crate) account: Arc<Account>,
+    pub account: Arc<Account>,
     phase: Phase,
     bytes: usize,
 }
 
 impl Charge {
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.bytes
     }
 }
@@ -324,7 +333,7 @@ mod tests {
 
     #[test]
     fn greedy_connections_leave_requests_for_others() {
-        let budget = MemoryBudget::new(100 * MIB, MIB);
+        let budget = MemoryBudget::with_limits(100 * MIB, MIB);
         let take_all = |account: Arc<Account>| {
             from_fn(|| account.charge_request(MIB).ok()).collect::<Vec<_>>()
         };
@@ -342,7 +351,7 @@ mod tests {
 
     #[test]
     fn parts_leave_memory_for_the_events_of_each_connection() {
-        let budget = MemoryBudget::new(MIB, 512 * MIB);
+        let budget = MemoryBudget::with_limits(MIB, 512 * MIB);
         let accounts = [(); 50].map(|()| budget.account());
         let mut parts = Vec::new();
         for account in &accounts {
@@ -359,14 +368,14 @@ mod tests {
 
     #[test]
     fn write_may_visit_all_keys_but_not_many_times() {
-        let budget = MemoryBudget::new(MIB, MIB);
+        let budget = MemoryBudget::with_limits(MIB, MIB);
         let keys = 5_000_000;
         assert!((keys..3 * keys).contains(&budget.range_budget_for_trial(keys).keys_max));
     }
 
     #[test]
     fn writes_of_one_connection_leave_results_for_others() {
-        let budget = MemoryBudget::new(MIB, 512 * MIB);
+        let budget = MemoryBudget::with_limits(MIB, 512 * MIB);
         let (greedy, other) = (budget.account(), budget.account());
         let take = |()| {
             greedy.charge(

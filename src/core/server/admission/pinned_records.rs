@@ -5,14 +5,14 @@ use std::time::Duration;
 use quorate_state::mvcc::{KvList, Located, View};
 use quorate_storage::backend::{BackendError, Result};
 
-use crate::server::{disk::sweep_progress::Pin, handle::ServerHandle};
+use crate::{disk::sweep_progress::Pin, handle::ServerHandle};
 
 /// Responses delay the sweep of a compaction for at least this time, and at most twice as long.
 const SWEEP_DELAY: Duration = Duration::from_secs(30);
 
 /// The records of a revision and of all later ones. They stay readable although history is
 /// compacted, until [`run_pin_expiry`] or a full space quota ends that.
-pub(crate) struct PinnedRecords {
+pub struct PinnedRecords {
     pub server: ServerHandle,
     main: i64,
     pin: Pin,
@@ -21,7 +21,7 @@ pub(crate) struct PinnedRecords {
 impl PinnedRecords {
     /// Pins main revision `main`. The caller must afterwards find that the revision of its read is
     /// not compacted. So a compaction either shows in that check, or its sweep respects the pin.
-    pub(crate) fn new(server: &ServerHandle, main: i64) -> Self {
+    pub fn new(server: &ServerHandle, main: i64) -> Self {
         Self {
             server: server.clone(),
             main,
@@ -33,7 +33,7 @@ impl PinnedRecords {
     ///
     /// # Errors
     /// If the disk can't be read or is damaged.
-    pub(crate) fn read(&self, records: &mut Located, bytes_max: usize) -> Result<Option<KvList>> {
+    pub fn read(&self, records: &mut Located, bytes_max: usize) -> Result<Option<KvList>> {
         let store = &self.server.state.store;
         match records.read(&View::new(store.backend().state(), self.main), bytes_max) {
             Err(BackendError::Missing(_))
@@ -47,7 +47,7 @@ impl PinnedRecords {
 }
 
 /// Ends the pins that have delayed a sweep for too long. It never returns.
-pub(crate) async fn run_pin_expiry(server: ServerHandle) {
+pub async fn run_pin_expiry(server: ServerHandle) {
     loop {
         let compacted = server.state.store.compact_revision();
         server.clock.sleep(SWEEP_DELAY).await;
@@ -67,7 +67,7 @@ mod tests {
     use quorate_testing::MemoryStore;
 
     use super::*;
-    use crate::server::testing::isolated_server;
+    use crate::testing::isolated_server;
 
     fn put_and_pin(server: &ServerHandle, key: &'static str) -> (PinnedRecords, Box<Located>) {
         let mut disk = WriterDisk::default();

@@ -1,22 +1,19 @@
-//! Work that needs a thread or [memory](super::memory) waits here for its turn.
+//! The turns for work on blocking threads. [`waiting`](super::waiting) hands them out.
 //!
 //! Each connection has a queue for each kind of [`Work`]. Only the first in that queue competes
 //! with other connections, so a client with few requests is served soon. Work never holds a thread
 //! while it waits for memory.
 
-use std::{pin::pin, sync::Arc};
+use std::sync::Arc;
 
-use futures_util::future::select;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
-
-use super::memory::{Account, Phase, SMALL_BYTES};
 
 /// Scans at a time. Each has a thread, which competes with raft and apply for the processor.
 pub(super) const SCANS_MAX: usize = 8;
 
 /// Work on a blocking thread. Each kind has its own turns, so short work never waits for long work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Work {
+pub enum Work {
     /// Decodes a large request, which may take many times its size.
     Decode,
     /// Visits many keys or leases.
@@ -32,7 +29,7 @@ pub(crate) enum Work {
 const KINDS: usize = 5;
 
 impl Work {
-    fn index(self) -> usize {
+    pub(super) fn index(self) -> usize {
         match self {
             Self::Decode => 0,
             Self::Scan => 1,
@@ -55,7 +52,7 @@ impl Turns {
         Self(counts.map(|count| Arc::new(Semaphore::new(count))))
     }
 
-    async fn take(&self, work: Work) -> OwnedSemaphorePermit {
+    pub(super) async fn take(&self, work: Work) -> OwnedSemaphorePermit {
         let turn = Arc::clone(&self.0[work.index()]).acquire_owned().await;
         turn.expect("the semaphore is never closed")
     }
@@ -63,14 +60,16 @@ impl Turns {
 
 /// The queues of one connection.
 pub(super) struct ConnectionTurns {
-    running: Turns,
+    pub(super) running: Turns,
     /// Held by the one part that may exceed the share for parts.
-    spare_part: Arc<Semaphore>,
-    /// Held by the first waiting work of each kind, and by the first waiting short read.
-    first: [Mutex<()>; KINDS],
-    first_short_read: Mutex<()>,
+    pub(super) spare_part: Arc<Semaphore>,
+    /// Held by the first waiting work of each kind. The rest of that kind waits behind it, so each
+    /// connection has a single competitor for the turns of the member.
+    pub(super) first: [Mutex<()>; KINDS],
+    /// Short reads need memory but no thread, so they do not queue behind scans.
+    pub(super) first_short_read: Mutex<()>,
     /// Small parts need no memory, so they do not queue behind a large part that waits for it.
-    first_small_part: Mutex<()>,
+    pub(super) first_small_part: Mutex<()>,
 }
 
 impl Default for ConnectionTurns {
@@ -86,170 +85,7 @@ impl Default for ConnectionTurns {
 }
 
 /// Permission for work to run, until this is dropped.
-pub(crate) struct Turn {
-    _of_connection: OwnedSemaphorePermit,
-    _of_member: OwnedSemaphorePermit,
-}
-
-impl Account {
-    /// Whether there is memory for a read of few keys, which is the normal case.
-    pub(crate) fn may_read(&self) -> bool {
-        self.may_take(Phase::Result, 0) && self.may_take(Phase::Unread, 0)
-    }
-
-    /// Waits until [`Self::may_read`]. Such a read needs no turn.
-    pub(crate) async fn wait_to_read(&self) {
-        let _first = self.turns.first_short_read.lock().await;
-        self.wait_until(|| self.may_read()).await;
-    }
-
-    /// Waits until `work` may run. The caller limits the time.
-    pub(crate) async fn turn(&self, work: Work) -> Turn {
-        let queue = match work {
-            Work::Part(bytes) if bytes <= SMALL_BYTES => &self.turns.first_small_part,
-            _ => &self.turns.first[work.index()],
-        };
-        let _first = queue.lock().await;
-        let of_connection = self.turns.running.take(work).await;
-        loop {
-            self.wait_until(|| self.has_memory_for(work)).await;
-            let of_member = self.budget.turns.take(work).await;
-            // The work that ran meanwhile may have taken the memory.
-            if self.has_memory_for(work) {
-                return Turn {
-                    _of_connection: of_connection,
-                    _of_member: of_member,
-                };
-            }
-        }
-    }
-
-    /// Waits until a part of this size lacks only the share for parts, and returns a turn for it.
-    /// So a paused response does not stop the others of its connection. There is one such part at a
-    /// time: the caller holds the permit until the part is sent.
-    pub(crate) async fn spare_part_turn(&self, bytes: usize) -> (Turn, OwnedSemaphorePermit) {
-        let spare = Arc::clone(&self.turns.spare_part).acquire_owned().await;
-        let spare = spare.expect("the semaphore is never closed");
-        let is_needed = || !self.may_take_part(bytes) && self.may_take(Phase::Unread, bytes);
-        loop {
-            self.wait_until(is_needed).await;
-            let turn = self.turn(Work::Part(0)).await;
-            // The work that ran meanwhile may have taken the memory.
-            if is_needed() {
-                return (turn, spare);
-            }
-        }
-    }
-
-    fn has_memory_for(&self, work: Work) -> bool {
-        let may_take_much = |phase| self.may_take(phase, usize::MAX);
-        match work {
-            Work::Decode => true,
-            Work::Scan | Work::LongScan => {
-                may_take_much(Phase::Result) && may_take_much(Phase::Unread)
-            }
-            Work::Part(bytes) => self.may_take_part(bytes),
-            Work::Json => may_take_much(Phase::Unread),
-        }
-    }
-
-    async fn wait_until(&self, has_memory: impl Fn() -> bool) {
-        loop {
-            // These are created before the check, so that they notice memory that is freed after
-            // it.
-            let own = pin!(self.freed.notified());
-            let any = pin!(self.budget.freed.notified());
-            if has_memory() {
-                return;
-            }
-            select(own, any).await;
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use futures_util::FutureExt;
-
-    use super::*;
-    use crate::server::MemoryBudget;
-
-    const MIB: usize = 1 << 20;
-
-    #[test]
-    fn connections_take_turns() {
-        let budget = MemoryBudget::new(MIB, MIB);
-        let (busy, other) = (budget.account(), budget.account());
-        let running = busy.turn(Work::Decode).now_or_never().unwrap();
-        let mut waiting = [&busy, &busy, &other].map(|account| account.turn(Work::Decode).boxed());
-        let mut poll = || waiting.each_mut().map(|turn| turn.now_or_never().is_some());
-        assert_eq!(poll(), [false; 3]);
-        drop(running);
-        assert_eq!(poll(), [false, false, true]);
-    }
-
-    #[test]
-    fn scan_waits_for_results_but_their_parts_do_not() {
-        let budget = MemoryBudget::new(MIB, MIB);
-        let (busy, other) = (budget.account(), budget.account());
-        let result = busy.charge(Phase::Result, 10 * MIB);
-        let mut scan = other.turn(Work::Scan).boxed();
-        assert!((&mut scan).now_or_never().is_none());
-        assert!(other.may_read() && !busy.may_read());
-        assert!(busy.turn(Work::Part(10 * MIB)).now_or_never().is_some());
-        drop(result);
-        assert!(scan.now_or_never().is_some());
-    }
-
-    #[test]
-    fn small_part_passes_a_part_that_waits_for_memory() {
-        let account = MemoryBudget::new(MIB, 64 * MIB).account();
-        let _unread = account.charge(Phase::Unread, 8 * MIB);
-        let mut large = account.turn(Work::Part(MIB)).boxed();
-        assert!((&mut large).now_or_never().is_none());
-        assert!(account.turn(Work::Part(100)).now_or_never().is_some());
-    }
-
-    #[test]
-    fn part_waits_until_its_own_client_reads() {
-        let budget = MemoryBudget::new(MIB, 64 * MIB);
-        let account = budget.account();
-        let unread = account.charge(Phase::Unread, 8 * MIB);
-        let mut part = account.turn(Work::Part(MIB)).boxed();
-        assert!((&mut part).now_or_never().is_none());
-        assert!(
-            budget
-                .account()
-                .turn(Work::Part(MIB))
-                .now_or_never()
-                .is_some()
-        );
-        drop(unread);
-        assert!(part.now_or_never().is_some());
-    }
-
-    #[test]
-    fn long_scans_leave_turns_for_scans() {
-        let budget = MemoryBudget::new(MIB, MIB);
-        let accounts = [(); SCANS_MAX].map(|()| budget.account());
-        let long = accounts
-            .each_ref()
-            .map(|account| account.turn(Work::LongScan).now_or_never());
-        assert_eq!(long.iter().flatten().count(), 2);
-        assert!(accounts[0].turn(Work::Scan).now_or_never().is_some());
-    }
-
-    #[test]
-    fn one_part_at_a_time_passes_a_paused_response() {
-        let account = MemoryBudget::new(MIB, 64 * MIB).account();
-        let spare = || account.spare_part_turn(MIB).now_or_never();
-        assert!(spare().is_none());
-        let _paused = account.charge(Phase::Unread, 8 * MIB);
-        let first = spare().unwrap();
-        assert!(spare().is_none());
-        drop(first);
-        assert!(spare().is_some());
-        let _whole_share = account.charge(Phase::Unread, 16 * MIB);
-        assert!(spare().is_none());
-    }
+pub struct Turn {
+    pub(super) _of_connection: OwnedSemaphorePermit,
+    pub(super) _of_member: OwnedSemaphorePermit,
 }

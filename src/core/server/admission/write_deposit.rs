@@ -17,7 +17,7 @@ use quorate_state::{
 };
 
 /// An amount of work, in nanoseconds of the apply thread.
-pub(super) type Work = u64;
+pub(crate) type Work = u64;
 
 /// The work that may be in progress. A write whose turn has come waits about this long at most.
 pub(super) const CAPACITY: Work = 200_000_000;
@@ -41,7 +41,7 @@ const TRIAL: RangeBudget = RangeBudget {
 
 /// What is known about a write before it is applied.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Deposit {
+pub struct Deposit {
     /// The least part of [`CAPACITY`] that it holds.
     pub work: Work,
     /// The size of the encoded command.
@@ -59,7 +59,7 @@ impl Deposit {
     };
 
     /// Returns the deposit of a command. `None` if it has priority and never waits.
-    pub(crate) fn of(command: &Command, store: &MvccStore) -> Option<Self> {
+    pub fn of(command: &Command, store: &MvccStore) -> Option<Self> {
         let mut trial = Trial {
             store,
             left: Some(TRIAL),
@@ -200,7 +200,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::server::testing::isolated_server;
+    use crate::testing::isolated_server;
 
     #[test]
     fn scan_is_long_if_it_finds_much_data() {

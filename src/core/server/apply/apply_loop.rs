@@ -9,6 +9,8 @@ use std::{
 
 use parking_lot::{Mutex, RwLock};
 use quorate_raft::{Committed, EntryKind};
+use quorate_runtime::clock::Clock;
+use quorate_security::users::Authenticator;
 use quorate_state::{
     apply::{Applied, Applier, Effect, Fault, Reads},
     membership::Membership,
@@ -18,22 +20,18 @@ use quorate_storage::backend::{Backend, Durable};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::apply_progress::ApplyProgress;
-use crate::security::users::Authenticator;
 use crate::{
-    runtime::clock::Clock,
-    server::{
-        admission::memory::{Account, Phase},
-        consensus::{
-            node_handle::NodeHandle,
-            pending_requests::{ApplyTimes, Delivery, PendingRequests},
-            tasks::{ApplyTask, Progress},
-        },
-        corruption::compact_hashes::CompactHashes,
-        disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress},
-        leases::clock::LeaseClock,
-        metrics::{AppliedCounts, Metrics},
-        watch::handle::WatchHandle,
+    admission::memory::{Account, Phase},
+    consensus::{
+        node_handle::NodeHandle,
+        pending_requests::{ApplyTimes, Delivery, PendingRequests},
+        tasks::{ApplyTask, Progress},
     },
+    corruption::compact_hashes::CompactHashes,
+    disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress},
+    leases::clock::LeaseClock,
+    metrics::{AppliedCounts, Metrics},
+    watch::handle::WatchHandle,
 };
 
 /// Longest time to apply a batch before its outcomes are delivered. So early entries of a large
@@ -43,7 +41,7 @@ const BATCH_TIME_MAX: Duration = Duration::from_millis(20);
 const FLUSHER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Installs the received snapshot of this index and opens it.
-pub(crate) type InstallReceived = Box<dyn Fn(u64) -> Result<Arc<dyn Durable>, String> + Send>;
+pub type InstallReceived = Box<dyn Fn(u64) -> Result<Arc<dyn Durable>, String> + Send>;
 
 /// The parts of the apply thread.
 pub struct ApplyLoop {
@@ -77,7 +75,7 @@ pub struct ApplyLoop {
 }
 
 /// The apply loop of a running member, which two threads may use in turn.
-pub(crate) struct SharedApplyLoop {
+pub struct SharedApplyLoop {
     /// `None` after a fault, so that nothing more is applied.
     apply: Mutex<Option<ApplyLoop>>,
     on_fault: Box<dyn Fn(Fault) + Send + Sync>,
@@ -85,7 +83,7 @@ pub(crate) struct SharedApplyLoop {
 
 impl SharedApplyLoop {
     /// Returns the loop, and the work of the apply thread. That ends after the node loop.
-    pub(crate) fn new(
+    pub fn new(
         mut apply: ApplyLoop,
         on_fault: impl Fn(Fault) + Send + Sync + 'static,
     ) -> (Arc<Self>, impl FnOnce()) {
@@ -108,7 +106,7 @@ impl SharedApplyLoop {
     /// Applies a proposal on the calling thread if no task comes before it. Returns whether it did.
     ///
     /// For a single client, waking the apply thread would be a fifth of the CPU time of a put.
-    pub(crate) fn try_apply(&self, entry: &Committed) -> bool {
+    pub fn try_apply(&self, entry: &Committed) -> bool {
         let Some(mut slot) = self.apply.try_lock() else {
             return false;
         };
@@ -331,7 +329,7 @@ impl ApplyLoop {
                         configuration: configuration.clone(),
                     });
                     // A snapshot for a new member is read from the disk, and must list that member.
-                    self.flush.now();
+                    self.flush.request_flush();
                 }
                 Effect::MemberRemoved { member } => {
                     tracing::info!(member_id = %format!("{member:x}"), "removed member");
@@ -379,7 +377,7 @@ impl ApplyLoop {
         if bytes <= self.generation_bytes_max {
             return;
         }
-        self.flush.now();
+        self.flush.request_flush();
         let has_room = || {
             self.backend
                 .wait_for_room(self.generation_bytes_max, FLUSHER_CHECK_INTERVAL)

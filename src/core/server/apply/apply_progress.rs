@@ -35,7 +35,7 @@ impl ApplyProgress {
         );
     }
 
-    pub(crate) fn is_learner(&self) -> bool {
+    pub fn is_learner(&self) -> bool {
         self.is_learner.load(Ordering::SeqCst)
     }
 

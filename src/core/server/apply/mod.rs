@@ -4,5 +4,5 @@
 //!   watchers.
 //! - [`apply_progress`] lets requests wait until an index is applied.
 
-pub(crate) mod apply_loop;
+pub mod apply_loop;
 pub(crate) mod apply_progress;

@@ -27,6 +27,6 @@ pub type Persisted = Box<dyn Fn(Result<u64, LogFault>) + Send>;
 pub type StartWriter = Box<dyn Fn(Persisted) -> std::io::Result<Box<dyn GroupWriter>> + Send>;
 
 /// A group writer with its own thread.
-pub(crate) fn group_writer(log: Arc<dyn LogStore>) -> StartWriter {
+pub fn group_writer(log: Arc<dyn LogStore>) -> StartWriter {
     Box::new(move |persisted| Ok(Box::new(LogWriter::start(Arc::clone(&log), persisted)?)))
 }

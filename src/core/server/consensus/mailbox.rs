@@ -13,13 +13,13 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use quorate_config::limits::COUNTED_BYTES_MAX;
+use quorate_peer::message_type;
 use quorate_proto::peer as wire;
 use quorate_raft::{AppliedState, Configuration, Followers, LogFault, MembershipChange};
 use tokio::sync::oneshot;
 
-use crate::{
-    config::limits::COUNTED_BYTES_MAX, peer::message_type, server::unavailable::Unavailable,
-};
+use crate::unavailable::Unavailable;
 
 /// Limit of queued proposals. Further ones are refused.
 const PROPOSALS_MAX: usize = 20_000;
@@ -204,7 +204,7 @@ pub(crate) struct ProposedChange {
 
 /// Why the mailbox refused an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MailboxError {
+pub enum MailboxError {
     Full,
     Closed,
 }

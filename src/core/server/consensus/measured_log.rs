@@ -3,17 +3,18 @@
 use std::sync::Arc;
 
 use quorate_raft::{LogEntry, LogFault, LogState, LogStore, LogWrite};
+use quorate_runtime::clock::now;
 
-use crate::{runtime::clock::now, server::metrics::Metrics};
+use crate::metrics::Metrics;
 
 /// Forwards all calls to the log. Each write is one sync, so its time is reported as the sync time.
-pub(crate) struct MeasuredLog {
+pub struct MeasuredLog {
     log: Arc<dyn LogStore>,
     metrics: Arc<Metrics>,
 }
 
 impl MeasuredLog {
-    pub(crate) fn new(log: Arc<dyn LogStore>, metrics: Arc<Metrics>) -> Self {
+    pub fn new(log: Arc<dyn LogStore>, metrics: Arc<Metrics>) -> Self {
         Self { log, metrics }
     }
 }

@@ -8,11 +8,11 @@
 //! - [`pending_requests`] has the requests that wait for the outcome of their proposal.
 //! - [`measured_log`] measures how long writes to the Raft log take.
 
-pub(crate) mod group_writer;
+pub mod group_writer;
 pub(crate) mod mailbox;
 pub(crate) mod measured_log;
-pub(crate) mod node_handle;
-pub(crate) mod node_loop;
+pub mod node_handle;
+pub mod node_loop;
 pub(crate) mod pending_requests;
 pub(crate) mod shared_reads;
 pub(crate) mod tasks;

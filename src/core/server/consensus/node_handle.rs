@@ -14,7 +14,7 @@ use super::{
     mailbox::{Control, Mailbox, MailboxError, ProposedChange, ReadWaiter},
     tasks::Progress,
 };
-use crate::server::unavailable::Unavailable;
+use crate::unavailable::Unavailable;
 
 impl From<MailboxError> for Unavailable {
     fn from(error: MailboxError) -> Self {
@@ -47,7 +47,7 @@ pub struct NodeStatus {
 
 /// The node's status, which other threads read without asking the loop.
 #[derive(Default)]
-pub(crate) struct PublishedStatus {
+pub struct PublishedStatus {
     term: AtomicU64,
     leader: AtomicU64,
     role: AtomicU8,
@@ -68,7 +68,7 @@ pub(crate) struct PublishedStatus {
 impl PublishedStatus {
     /// Publishes the status. This must happen before any effect of `status` leaves this member. So
     /// an acknowledged write is never above the published commit index.
-    pub(crate) fn update(&self, status: &Status, is_alone: bool) {
+    pub fn update(&self, status: &Status, is_alone: bool) {
         let lone = if status.decides_alone {
             status.committed
         } else {
@@ -103,11 +103,11 @@ impl PublishedStatus {
 #[derive(Clone)]
 pub struct NodeHandle {
     pub(crate) mailbox: Arc<Mailbox>,
-    pub(crate) published: Arc<PublishedStatus>,
-    pub(crate) leadership: watch::Receiver<Leadership>,
+    pub published: Arc<PublishedStatus>,
+    pub leadership: watch::Receiver<Leadership>,
 }
 
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 impl NodeHandle {
     /// A handle without a node loop.
     pub(crate) fn disconnected() -> Self {
@@ -156,13 +156,13 @@ impl NodeHandle {
     }
 
     /// Drops this proposal or change if it still waits for a leader.
-    pub(crate) fn withdraw(&self, id: u64) {
+    pub fn withdraw(&self, id: u64) {
         self.mailbox.withdraw(id);
     }
 
     /// Returns how much of the log each member has. `None` if this member does not lead or is
     /// stopping.
-    pub(crate) async fn followers(&self) -> Option<Followers> {
+    pub async fn followers(&self) -> Option<Followers> {
         let (reply, answer) = oneshot::channel();
         self.mailbox.control(Control::Followers(reply));
         answer.await.ok().flatten()
@@ -196,7 +196,7 @@ impl NodeHandle {
     }
 
     /// Transfers leadership, if this member leads, to the member that can take over soonest.
-    pub(crate) fn hand_over(&self) {
+    pub fn hand_over(&self) {
         self.mailbox.control(Control::HandOver);
     }
 
@@ -274,17 +274,17 @@ impl NodeHandle {
     }
 
     /// The current leadership. The receiver can wait for changes.
-    pub(crate) fn leadership(&self) -> watch::Receiver<Leadership> {
+    pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.clone()
     }
 
     /// [`NodeStatus::is_cut_off`]. The receiver can wait for changes.
-    pub(crate) fn cut_off(&self) -> watch::Receiver<bool> {
+    pub fn cut_off(&self) -> watch::Receiver<bool> {
         self.published.cut_off_changes.subscribe()
     }
 
     /// Whether the loop has ended, and nothing more is written to the log.
-    pub(crate) fn has_ended(&self) -> bool {
+    pub fn has_ended(&self) -> bool {
         self.published.has_ended.load(Ordering::Acquire)
     }
 

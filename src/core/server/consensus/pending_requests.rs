@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use quorate_state::{apply::Reply, refusal::Refusal};
 use tokio::sync::oneshot;
 
-use crate::server::{
+use crate::{
     admission::{
         memory::{Account, Charge},
         write_queue::WritePermit,
@@ -63,9 +63,9 @@ struct PendingRequest {
 #[derive(Clone)]
 pub struct ReplyMemory {
     /// The account that is charged for the reply.
-    pub(crate) account: Arc<Account>,
+    pub account: Arc<Account>,
     /// The bytes that the request has charged in advance.
-    pub(crate) reserved_bytes: usize,
+    pub reserved_bytes: usize,
 }
 
 /// Requests that wait for their proposal to be applied here. Admission limits their number.
@@ -237,11 +237,11 @@ pub fn first_proposal_id(member_id: u64, unix_millis: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::server::MemoryBudget;
+    use crate::MemoryBudget;
 
     fn memory() -> ReplyMemory {
         ReplyMemory {
-            account: MemoryBudget::new(1, 1).account(),
+            account: MemoryBudget::with_limits(1, 1).account(),
             reserved_bytes: 0,
         }
     }

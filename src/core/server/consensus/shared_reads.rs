@@ -18,7 +18,7 @@ use futures_util::{
 };
 use thread_local::ThreadLocal;
 
-use crate::server::unavailable::Unavailable;
+use crate::unavailable::Unavailable;
 
 /// A group has one deadline, so it takes further reads only for this long.
 const JOIN_WITHIN: Duration = Duration::from_millis(100);
@@ -51,7 +51,7 @@ impl<T> Group<T> {
 impl<T: Clone + Send + Sync> SharedReads<T> {
     /// Joins this thread's group, or begins one with `confirm`. That must set its flag before the
     /// read index is determined. It is cancelled when all reads of the group are.
-    pub(crate) fn join<F: Future<Output = T> + Send + 'static>(
+    pub fn join<F: Future<Output = T> + Send + 'static>(
         &self,
         now: Instant,
         confirm: impl FnOnce(Arc<AtomicBool>) -> F,

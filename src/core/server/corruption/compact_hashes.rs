@@ -18,7 +18,7 @@ use quorate_state::mvcc::{View, hash_changes_in, hash_compaction_as_etcd, hash_v
 use quorate_storage::backend::{Backend, BackendError};
 use tokio::sync::watch;
 
-use crate::server::disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress};
+use crate::disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress};
 
 /// Number of hashes kept. Source: etcd 3.7, `server/storage/mvcc/hash.go`.
 const HASHES_MAX: usize = 10;
@@ -57,7 +57,7 @@ struct SweepOnDrop {
 impl Drop for SweepOnDrop {
     fn drop(&mut self) {
         self.sweep.compacted(self.revision);
-        self.flush.now();
+        self.flush.request_flush();
     }
 }
 
@@ -187,7 +187,7 @@ impl CompactHashes {
     }
 
     /// Like [`Self::get`], but only for a hash of all data.
-    pub(crate) async fn get_full(&self, revision: i64) -> Option<(u32, i64)> {
+    pub async fn get_full(&self, revision: i64) -> Option<(u32, i64)> {
         self.get(revision)
             .await
             .filter(|(_, compact_revision)| *compact_revision != CHANGES_ONLY)

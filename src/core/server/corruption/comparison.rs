@@ -7,6 +7,8 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
+use quorate_config::limits::ETCD_HASH_BYTES_MAX;
+use quorate_peer::{HashLink, HashScope};
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 use quorate_state::{alarm::AlarmKind, membership::quorum, mvcc::KvHash};
 use quorate_storage::backend::DAMAGE_REMEDY;
@@ -17,11 +19,7 @@ use super::{
     hashes::{hash_here, hash_history, is_comparable},
     verdict::{Answer, Verdict, judge},
 };
-use crate::{
-    config::limits::ETCD_HASH_BYTES_MAX,
-    peer::{HashLink, HashScope},
-    server::handle::ServerHandle,
-};
+use crate::handle::ServerHandle;
 
 /// Revisions that a starting member compares, and how long it waits for their hashes.
 const REVISIONS_AT_START: i64 = 1000;
@@ -42,7 +40,7 @@ const NO_MAJORITY_WITH_ETCD: &str = "\
 
 /// Compares members.
 #[derive(Clone)]
-pub(crate) struct Comparison {
+pub struct Comparison {
     pub server: ServerHandle,
     pub link: Arc<dyn HashLink>,
 }
@@ -50,7 +48,7 @@ pub(crate) struct Comparison {
 impl Comparison {
     /// Compares the last changes before this member serves clients. Returns the fault if it
     /// differs.
-    pub(crate) async fn check_changes_at_start(&self) -> Result<(), String> {
+    pub async fn check_changes_at_start(&self) -> Result<(), String> {
         let scope = self
             .changes_after(self.server.state.store.current_revision() - REVISIONS_AT_START)
             .await;
@@ -80,7 +78,7 @@ impl Comparison {
     /// Returns the fault if any member differs, unless a quorum has the same data as this one.
     ///
     /// Unlike in etcd, this member has caught up by now. So there is always a common revision.
-    pub(crate) async fn check_all_at_start(&self) -> Result<(), String> {
+    pub async fn check_all_at_start(&self) -> Result<(), String> {
         match self.compare_with_each().await {
             Err(fault) if !self.is_confirmed().await => Err(fault),
             _ => Ok(()),
@@ -165,7 +163,7 @@ impl Comparison {
     }
 
     /// Compares new changes and compactions while this member is responsible. It never returns.
-    pub(crate) async fn run_incremental(self, interval: Duration) {
+    pub async fn run_incremental(self, interval: Duration) {
         let store = &self.server.state.store;
         let mut checked = store.current_revision();
         let mut compaction = store.compact_revision();
@@ -219,7 +217,7 @@ impl Comparison {
     }
 
     /// Compares all data while this member is responsible. It never returns.
-    pub(crate) async fn run_full(self, interval: Duration) {
+    pub async fn run_full(self, interval: Duration) {
         tracing::info!(?interval, "enabled corruption checking");
         loop {
             self.server.clock.sleep(interval).await;

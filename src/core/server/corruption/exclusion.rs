@@ -3,13 +3,13 @@
 use quorate_state::{alarm::AlarmKind, membership::quorum};
 use quorate_storage::backend::DAMAGE_REMEDY;
 
-use crate::server::handle::ServerHandle;
+use crate::handle::ServerHandle;
 
 /// The reason why a member stops whose hash is not that of a quorum.
-pub(crate) const DIFFERS_FROM_PEERS: &str = "found data inconsistency with peers";
+pub const DIFFERS_FROM_PEERS: &str = "found data inconsistency with peers";
 
 /// Returns the fault with which this member must stop, if the cluster has excluded it.
-pub(crate) fn exclusion(server: &ServerHandle) -> Option<String> {
+pub fn exclusion(server: &ServerHandle) -> Option<String> {
     let alarms = server.state.alarms.read();
     let own = server.identity.member_id;
     let reason = if alarms.has(AlarmKind::RepairRequested, own) {
@@ -23,7 +23,7 @@ pub(crate) fn exclusion(server: &ServerHandle) -> Option<String> {
 }
 
 /// Whether the connected voters are a quorum without `member`.
-pub(crate) fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
+pub fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
     let voters: Vec<_> = server
         .members()
         .iter()

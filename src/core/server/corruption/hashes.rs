@@ -1,5 +1,6 @@
 //! Computes this member's hashes for comparisons.
 
+use quorate_peer::HashScope;
 use quorate_proto::peer::HashReply;
 use quorate_state::{
     mvcc::{KvHash, MvccStore, View, hash_changes, hash_kv},
@@ -8,7 +9,7 @@ use quorate_state::{
 use quorate_storage::backend::BackendError;
 use tonic::Status;
 
-use crate::{peer::HashScope, server::handle::ServerHandle};
+use crate::handle::ServerHandle;
 
 /// Returns a hash, after everything that was acknowledged is applied.
 ///

@@ -16,6 +16,6 @@ mod scrub;
 mod threads;
 mod verdict;
 
-pub(crate) use comparison::Comparison;
-pub(crate) use exclusion::{DIFFERS_FROM_PEERS, exclusion, has_quorum_without};
-pub(crate) use threads::CheckThreads;
+pub use comparison::Comparison;
+pub use exclusion::{DIFFERS_FROM_PEERS, exclusion, has_quorum_without};
+pub use threads::CheckThreads;

@@ -13,12 +13,16 @@ use std::{
 use crossbeam_channel::{Receiver, TryRecvError};
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 use quorate_raft::{LogFault, LogStore};
+use quorate_runtime::background::spawn_background;
 use quorate_state::alarm::AlarmKind;
-use quorate_storage::backend::{BackendError, DAMAGE_REMEDY, Table, index, index::Tree};
+use quorate_storage::backend::{
+    BackendError, DAMAGE_REMEDY, Table,
+    index::{self, Tree},
+};
 use tokio::runtime::Handle;
 
 use super::exclusion::{exclusion, has_quorum_without};
-use crate::{runtime::background::spawn_background, server::handle::ServerHandle};
+use crate::handle::ServerHandle;
 
 /// Bytes that are read at a time.
 const STEP_BYTES: usize = 1 << 20;

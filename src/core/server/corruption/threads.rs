@@ -8,17 +8,17 @@ use crossbeam_channel::Sender;
 use quorate_raft::LogStore;
 
 use super::{compact_hashes::HashJobs, scrub::spawn_scrubber};
-use crate::server::handle::ServerHandle;
+use crate::handle::ServerHandle;
 
 /// The threads that check a member's data.
-pub(crate) struct CheckThreads {
+pub struct CheckThreads {
     /// Nothing is ever sent. Dropping it stops the threads.
     stop: Sender<()>,
 }
 
 impl CheckThreads {
     /// Starts the hash thread, and the scrub thread if it has an interval.
-    pub(crate) fn start(
+    pub fn start(
         server: &ServerHandle,
         hash_jobs: HashJobs,
         log: &Arc<dyn LogStore>,
@@ -33,7 +33,7 @@ impl CheckThreads {
     }
 
     /// Tells the threads to end. It does not wait, because a hash that has begun can take long.
-    pub(crate) fn stop(self) {
+    pub fn stop(self) {
         drop(self.stop);
     }
 }

@@ -2,10 +2,12 @@
 
 use std::{collections::VecDeque, time::Duration};
 
+use quorate_config::AutoCompaction;
 use quorate_proto::etcdserverpb::CompactionRequest;
+use quorate_runtime::clock::Ticker;
 use quorate_state::{apply::Command, refusal::Refusal};
 
-use crate::{config::AutoCompaction, runtime::clock::Ticker, server::handle::ServerHandle};
+use crate::handle::ServerHandle;
 
 /// How often the number of revisions is checked. Source: etcd 3.7,
 /// `server/etcdserver/api/v3compactor/revision.go`.
@@ -24,7 +26,7 @@ const SAMPLES_MAX: u128 = 1_000_000;
 /// By time, as in etcd 3.7: the revision is sampled every `min(period, 1 h) / 10`. The first
 /// compaction happens after `period`, the next ones every `min(period, 1 h)`. Each compacts to the
 /// revision sampled `period` ago.
-pub(crate) async fn run_auto_compaction(server: ServerHandle, mode: AutoCompaction) {
+pub async fn run_auto_compaction(server: ServerHandle, mode: AutoCompaction) {
     match mode {
         AutoCompaction::Periodic(period) => by_time(server, period).await,
         AutoCompaction::Revision(keep) => by_revision(server, keep).await,
@@ -115,6 +117,7 @@ mod tests {
     use std::sync::Arc;
 
     use futures_util::FutureExt;
+    use quorate_runtime::clock::{self, Clock};
     use quorate_state::{
         apply::{Proposal, Reply},
         mvcc::{WriteTxn, WriterDisk},
@@ -122,10 +125,7 @@ mod tests {
     use quorate_testing::SimulatedClock;
 
     use super::*;
-    use crate::{
-        runtime::clock::{self, Clock},
-        server::{consensus::mailbox::Inbox, testing::isolated_server_with},
-    };
+    use crate::{consensus::mailbox::Inbox, testing::isolated_server_with};
 
     const MINUTE: Duration = Duration::from_secs(60);
 

@@ -11,7 +11,7 @@ use quorate_storage::backend::{BackendError, Batch, Durable, StoreCopy};
 use super::state_files::BackendFiles;
 
 /// Bytes that one step copies. Syncs of the raft log may wait for the sync of a step.
-pub(crate) const DEFRAGMENT_STEP_BYTES: usize = 2 << 20;
+pub const DEFRAGMENT_STEP_BYTES: usize = 2 << 20;
 
 /// Why a file was not defragmented.
 #[derive(Debug, thiserror::Error)]

@@ -18,7 +18,7 @@ use quorate_storage::backend::Sizes;
 use tokio::sync::oneshot;
 
 use super::flush_policy::Replay;
-use crate::server::apply::apply_progress::ApplyProgress;
+use crate::apply::apply_progress::ApplyProgress;
 
 /// Limits for the number of changes after which a generation is closed. See [`changes_per_flush`].
 const CHANGES_PER_FLUSH: RangeInclusive<u64> = 2048..=50_000;
@@ -44,7 +44,7 @@ pub enum Wake {
     Defragment(DefragmentReply),
 }
 
-pub(super) type DefragmentReply = oneshot::Sender<Result<(), String>>;
+pub(crate) type DefragmentReply = oneshot::Sender<Result<(), String>>;
 
 /// Largest number of queued requests.
 pub(super) const WAKES_MAX: usize = 16;
@@ -86,25 +86,25 @@ impl FlushSignal {
     }
 
     /// Requests a flush, whatever the size of the generation.
-    pub fn now(&self) {
+    pub fn request_flush(&self) {
         self.ask(Wake::Flush);
     }
 
     /// Flushes the entries up to an applied index, and waits until they are on disk.
     pub(crate) async fn flush_until(&self, index: u64) {
         if self.shared.flushed.index() < index && self.wake.is_empty() {
-            self.now();
+            self.request_flush();
         }
         self.shared.flushed.reached(index).await;
     }
 
     /// Bytes that new data may take on the disk, as of the last flush.
-    pub(crate) fn usable_bytes(&self) -> u64 {
+    pub fn usable_bytes(&self) -> u64 {
         self.shared.usable.load(Ordering::Relaxed)
     }
 
     /// The number of keys, as of the last flush.
-    pub(crate) fn stored_keys(&self) -> usize {
+    pub fn stored_keys(&self) -> usize {
         self.shared.stored_keys.load(Ordering::Relaxed)
     }
 
@@ -142,7 +142,7 @@ impl FlushSignal {
         }
         let was_requested = self.shared.is_full.swap(true, Ordering::Relaxed);
         if !was_requested {
-            self.now();
+            self.request_flush();
         }
     }
 
@@ -189,7 +189,7 @@ impl FlushSignal {
     /// Stops the flusher after a last flush.
     pub fn stop(&self) {
         self.set_stopped();
-        self.now();
+        self.request_flush();
     }
 
     /// Whether the flusher was asked to stop, or has ended with a fault.
@@ -203,7 +203,7 @@ impl FlushSignal {
     }
 
     /// Bytes on disk as of the last flush.
-    pub(crate) fn disk_sizes(&self) -> Sizes {
+    pub fn disk_sizes(&self) -> Sizes {
         Sizes {
             allocated: self.shared.allocated.load(Ordering::Relaxed),
             in_use: self.shared.in_use.load(Ordering::Relaxed),
@@ -214,7 +214,7 @@ impl FlushSignal {
     /// The most bytes that the space quota has counted since the file last shrank. That is what the
     /// length of etcd's file means, which its alerts compare with the quota and with the bytes in
     /// use.
-    pub(crate) fn peak_charged(&self) -> u64 {
+    pub fn peak_charged(&self) -> u64 {
         self.shared.peak_charged.load(Ordering::Relaxed)
     }
 

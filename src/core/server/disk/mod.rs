@@ -15,6 +15,6 @@ pub(crate) mod flush_signal;
 pub(crate) mod flusher;
 pub(crate) mod received_snapshots;
 pub(crate) mod snapshot_source;
-pub(crate) mod space;
+pub mod space;
 pub(crate) mod state_files;
 pub(crate) mod sweep_progress;

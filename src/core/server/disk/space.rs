@@ -15,7 +15,7 @@ use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 use quorate_state::{alarm::AlarmKind, membership::quorum, mvcc::KeptDeletes};
 use quorate_storage::backend::{BackendError, Sizes};
 
-use crate::server::handle::ServerHandle;
+use crate::handle::ServerHandle;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Parts of the space quota above which a warning is logged, and below which the alarm ends.
@@ -26,14 +26,14 @@ const ALARM_TIME_MIN: Duration = Duration::from_secs(5);
 const WARNING_INTERVAL: Duration = Duration::from_secs(300);
 
 /// Returns the part of the space quota that is in use. After a fault, the member stops.
-pub(crate) async fn quota_used(server: &ServerHandle) -> f64 {
+pub async fn quota_used(server: &ServerHandle) -> f64 {
     let uncounted = uncounted_bytes(server).await.unwrap_or_else(|error| {
         (server.on_fault)(error.to_string());
         0
     });
     let charged = server.flush.disk_sizes().charged;
     let counted = charged.saturating_sub(uncounted as u64);
-    counted as f64 / server.limits.space_quota() as f64
+    counted as f64 / server.config.space_quota() as f64
 }
 
 /// Returns the bytes in use that do not count for the space quota.
@@ -41,7 +41,7 @@ pub(crate) async fn quota_used(server: &ServerHandle) -> f64 {
 /// A compaction keeps the deletes of its revision until the next one, which needs a new revision.
 /// If they counted, a store in which everything was deleted could stay full for ever. In etcd mode
 /// they count, because etcd counts them.
-pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, BackendError> {
+pub async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, BackendError> {
     if server.state.etcd_mode().counts_kept_deletes {
         return Ok(0);
     }
@@ -57,7 +57,7 @@ pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, Back
     } else {
         kept.in_etcd
     };
-    Ok(estimate.min(server.limits.space_quota() as usize))
+    Ok(estimate.min(server.config.space_quota() as usize))
 }
 
 /// Returns the bytes of new data for which a quorum of `voters` has space. `usable` has those bytes
@@ -65,13 +65,13 @@ pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, Back
 ///
 /// The cluster can lose the members with less. A refusal at such a member would not even save it,
 /// because it must also store the writes that the others accept.
-pub(crate) fn space_of_quorum(mut usable: Vec<u64>, voters: usize) -> Option<u64> {
+pub fn space_of_quorum(mut usable: Vec<u64>, voters: usize) -> Option<u64> {
     usable.sort_by_key(|bytes| Reverse(*bytes));
     usable.into_iter().take(quorum(voters)).next_back()
 }
 
 /// Logs a warning every few minutes while space is short. It never returns.
-pub(crate) async fn run_space_warnings(server: ServerHandle) {
+pub async fn run_space_warnings(server: ServerHandle) {
     loop {
         server.clock.sleep(CHECK_INTERVAL).await;
         let Sizes {
@@ -79,12 +79,12 @@ pub(crate) async fn run_space_warnings(server: ServerHandle) {
         } = server.flush.disk_sizes();
         let usable = server.flush.usable_bytes();
         // This upper bound needs no read of the store, so it is checked first.
-        let may_be_near_quota = charged as f64 >= WARN_ABOVE * server.limits.space_quota() as f64;
+        let may_be_near_quota = charged as f64 >= WARN_ABOVE * server.config.space_quota() as f64;
         let is_disk_nearly_full = usable <= in_use / 4;
         if may_be_near_quota && quota_used(&server).await >= WARN_ABOVE {
             tracing::warn!(
                 in_use,
-                quota = server.limits.space_quota(),
+                quota = server.config.space_quota(),
                 "the database uses more than 80 % of its quota; see `quorate du`, then delete \
                  keys and compact, or raise --quota-backend-bytes"
             );
@@ -102,7 +102,7 @@ pub(crate) async fn run_space_warnings(server: ServerHandle) {
 }
 
 /// Disarms this member's NOSPACE alarm when there is space again. It never returns.
-pub(crate) async fn run_nospace_recovery(server: ServerHandle) {
+pub async fn run_nospace_recovery(server: ServerHandle) {
     let mut raised_for = Duration::ZERO;
     // The compact revision at the last defragmentation. There is at most one for each compaction.
     let mut defragmented_at = None;

@@ -3,11 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
+use quorate_runtime::clock::Clock;
 use quorate_state::mvcc::{SweepPlan, SweepSlice};
 use quorate_storage::backend::{Result, State};
 use tokio::sync::Notify;
-
-use crate::runtime::clock::Clock;
 
 /// Shared by the apply thread, which compacts, the flusher, which sweeps, and requests that wait
 /// for a physical compaction.
@@ -129,7 +128,7 @@ impl SweepProgress {
     }
 
     /// Ends the pins that delay the sweep of the compaction at `revision`.
-    pub(crate) fn end_pins_below(&self, revision: i64) {
+    pub fn end_pins_below(&self, revision: i64) {
         let mut sweep = self.sweep.lock();
         sweep.pins_from = sweep.pins_from.max(revision);
     }
@@ -219,7 +218,7 @@ impl SweepProgress {
     }
 
     /// Waits until the compaction at `revision` is complete on the disk.
-    pub(crate) async fn completed(&self, revision: i64) {
+    pub async fn completed(&self, revision: i64) {
         while !self.is_complete_or_moves(revision).await {}
     }
 
@@ -342,7 +341,7 @@ mod tests {
     #[test]
     fn wait_fails_only_if_the_sweep_stalls() {
         const LIMIT: Duration = Duration::from_secs(70);
-        let simulated = Arc::new(SimulatedClock::new(crate::runtime::clock::now(), 0));
+        let simulated = Arc::new(SimulatedClock::new(quorate_runtime::clock::now(), 0));
         let clock = Clock::Custom(simulated.clone());
         let progress = SweepProgress::new(10, 1);
         let mut waiting = pin!(progress.completed_unless_stalled(10, &clock, LIMIT));

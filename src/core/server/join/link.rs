@@ -11,12 +11,10 @@ use futures_util::{
     future::{BoxFuture, join_all},
     stream::FuturesUnordered,
 };
+use quorate_peer::join::{Query, Report, Standing};
+use quorate_runtime::clock::Clock;
 
 use super::rules::survey::{Survey, TIMED_OUT, UNRESOLVED};
-use crate::{
-    peer::join::{Query, Report, Standing},
-    runtime::clock::Clock,
-};
 
 /// Pause between two surveys.
 pub(super) const SURVEY_PAUSE: Duration = Duration::from_millis(250);
@@ -128,11 +126,11 @@ impl Participant {
 
 /// Keeps a loop from logging the same text in each round.
 #[derive(Default)]
-pub(crate) struct Repetition(Option<(String, Instant)>);
+pub struct Repetition(Option<(String, Instant)>);
 
 impl Repetition {
     /// Returns whether `text` is new, or was last logged [`REPEAT_AFTER`] ago.
-    pub(crate) fn is_due(&mut self, text: &str, now: Instant) -> bool {
+    pub fn is_due(&mut self, text: &str, now: Instant) -> bool {
         let is_recent = |(last, at): &(String, Instant)| last == text && now < *at + REPEAT_AFTER;
         if self.0.as_ref().is_some_and(is_recent) {
             return false;

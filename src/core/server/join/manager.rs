@@ -9,7 +9,12 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_peer::{
+    Detour,
+    join::{KnownMember, MemberReport, Query, Report, Standing, Stopping},
+};
 use quorate_raft::LogStore;
+use quorate_security::audit;
 use quorate_state::membership::{Member, MemberChange, Operation};
 
 use super::{
@@ -22,16 +27,9 @@ use super::{
         survey::{Survey, overlap},
     },
 };
-use crate::security::audit;
 use crate::{
-    peer::{
-        Detour,
-        join::{KnownMember, MemberReport, Query, Report, Standing, Stopping},
-    },
-    server::{
-        handle::ServerHandle,
-        members::changes::{ChangeError, change_members, promote_member_here},
-    },
+    handle::ServerHandle,
+    members::changes::{ChangeError, change_members, promote_member_here},
 };
 
 /// After this many election timeouts, a silent member counts as down, and a missing leader as a
@@ -131,7 +129,7 @@ impl Manager {
     }
 
     /// Makes the next search ask these URLs, which this member's own list may not name.
-    pub(crate) fn suspect_rivals_at(&self, urls: Vec<String>) {
+    pub fn suspect_rivals_at(&self, urls: Vec<String>) {
         self.state.lock().strangers.extend(urls);
     }
 

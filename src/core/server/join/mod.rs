@@ -17,7 +17,7 @@
 //! `startup/managed` connects them to ports and files. `docs/internals/membership.md` explains why
 //! the rules are safe.
 
-pub(crate) mod link;
-pub(crate) mod manager;
-pub(crate) mod newcomer;
-pub(crate) mod rules;
+pub mod link;
+pub mod manager;
+pub mod newcomer;
+pub mod rules;

@@ -1,12 +1,12 @@
 //! A process without usable data asks the others, until it founds a cluster or is added to one.
 
 use parking_lot::Mutex;
+use quorate_peer::join::{NewcomerReport, Report, Standing};
 
 use super::{
     link::{Participant, Repetition, SURVEY_PAUSE},
     rules::entering::{Decision, Entry, decide},
 };
-use crate::peer::join::{NewcomerReport, Report, Standing};
 
 /// For how many election timeouts the reports of all founders must stay the same. So they were all
 /// empty at one moment, and members that are not listed have had time to call one of them.

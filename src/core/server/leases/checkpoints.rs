@@ -9,7 +9,7 @@ use quorate_proto::etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest};
 use quorate_state::apply::Command;
 
 use super::renewals::read_lessor;
-use crate::server::handle::ServerHandle;
+use crate::handle::ServerHandle;
 
 /// How often remaining times are replicated. Leases with less time left are skipped. Source: etcd
 /// 3.7, `server/lease/lessor.go`.
@@ -29,7 +29,7 @@ pub(crate) async fn run_lease_checkpoints(server: &ServerHandle) {
 
 /// Writes the remaining times in slices, since there may be a million leases.
 async fn write_checkpoints(server: &ServerHandle) {
-    if !server.limits.lease_checkpoints {
+    if !server.config.lease_checkpoint {
         return;
     }
     let mut last = None;
@@ -91,16 +91,14 @@ pub(crate) async fn clear_outdated_checkpoints(server: &ServerHandle) {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
+    use quorate_runtime::clock::Clock;
     use quorate_state::apply::Proposal;
     use quorate_storage::backend::Generation;
 
     use super::*;
     use crate::{
-        runtime::clock::Clock,
-        server::{
-            consensus::mailbox::Inbox,
-            testing::{isolated_parts, isolated_server},
-        },
+        consensus::mailbox::Inbox,
+        testing::{isolated_parts, isolated_server},
     };
 
     /// Regression: after this member had led, etcd renewed a lease of 700 s for only 400 s.
@@ -122,7 +120,7 @@ mod tests {
     #[test]
     fn only_long_leases_get_a_checkpoint() {
         let mut parts = isolated_parts(Duration::from_secs(1), Clock::System);
-        parts.limits.lease_checkpoints = true;
+        parts.config.lease_checkpoint = true;
         let server = ServerHandle::new(parts);
         for (id, ttl_secs) in [(-5, 600), (1, 60), (2, 900)] {
             assert!(

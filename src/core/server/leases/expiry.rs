@@ -23,7 +23,7 @@ use std::{pin::Pin, time::Duration};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_state::apply::{Command, LeaseExpiry};
 
-use crate::server::handle::ServerHandle;
+use crate::handle::ServerHandle;
 
 /// How often leases are checked. etcd checks every 500 ms; a shorter interval expires them closer
 /// to their TTL.
@@ -59,7 +59,7 @@ async fn expire_leases(server: &ServerHandle, in_flight: &mut InFlight) {
     };
     let expired = server
         .leases
-        .due(EXPIRED_PER_CHECK, server.limits.request_timeout, now);
+        .due(EXPIRED_PER_CHECK, server.config.request_timeout(), now);
     if expired.is_empty() {
         return;
     }

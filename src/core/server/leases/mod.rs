@@ -12,5 +12,5 @@ pub(crate) mod clock;
 mod deadlines;
 pub(crate) mod expiry;
 mod known;
-pub(crate) mod renewals;
+pub mod renewals;
 mod unapplied;

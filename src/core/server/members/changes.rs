@@ -11,7 +11,7 @@ use quorate_state::{
     refusal::Refusal,
 };
 
-use crate::server::{handle::ServerHandle, unavailable::Unavailable};
+use crate::{handle::ServerHandle, unavailable::Unavailable};
 
 /// How long a member must have been connected to count as connected. Source: etcd 3.7,
 /// `server/etcdserver/server.go`.
@@ -41,7 +41,7 @@ pub enum ChangeError {
 ///
 /// # Errors
 /// See [`ChangeError`].
-pub(crate) async fn add_member(
+pub async fn add_member(
     server: &ServerHandle,
     peer_urls: Vec<String>,
     is_learner: bool,
@@ -53,7 +53,7 @@ pub(crate) async fn add_member(
         .voters()
         .map(|member| member.id)
         .collect();
-    if server.limits.strict_reconfig {
+    if server.config.strict_reconfig_check {
         if !is_learner && !server.state.members.read().may_add_voter() {
             return Err(Refusal::NotEnoughStarted.into());
         }
@@ -76,14 +76,14 @@ pub(crate) async fn add_member(
 ///
 /// # Errors
 /// See [`ChangeError`].
-pub(crate) async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
-    if server.limits.strict_reconfig {
+pub async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
+    if server.config.strict_reconfig_check {
         check_removal(server, id)?;
     }
     let moved = move_leadership_from(server, id).await;
     // Of two members, the remaining one would need the vote of the removed one if it did not
     // receive the change.
-    let needs_successor = !moved && server.limits.strict_reconfig;
+    let needs_successor = !moved && server.config.strict_reconfig_check;
     if needs_successor && server.state.members.read().voters().count() == 2 {
         return Err(ChangeError::Unhealthy);
     }
@@ -195,7 +195,7 @@ async fn move_leadership_from(server: &ServerHandle, id: u64) -> bool {
             .await
             .is_ok()
     };
-    let timeout = server.limits.election_timeout;
+    let timeout = server.config.election_timeout;
     let moved = server
         .clock
         .timeout(timeout, other_leads)
@@ -214,7 +214,7 @@ async fn move_leadership_from(server: &ServerHandle, id: u64) -> bool {
 ///
 /// # Errors
 /// [`ChangeError::NotLeader`] if this member does not lead. See [`ChangeError`] for the others.
-pub(crate) async fn promote_member_here(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
+pub async fn promote_member_here(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     let promoted = promote_learner(server, id).await;
     match promoted {
         Ok(()) => server.metrics.learner_promote_successes.inc(),
@@ -244,7 +244,7 @@ async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeErr
     if matched * 10 < leader_index * READY_TENTHS {
         return Err(ChangeError::LearnerNotReady);
     }
-    if server.limits.strict_reconfig && !server.state.members.read().may_promote() {
+    if server.config.strict_reconfig_check && !server.state.members.read().may_promote() {
         return Err(Refusal::NotEnoughStarted.into());
     }
     let change = MemberChange::new(

@@ -1,12 +1,13 @@
 //! Decides the version of the cluster on its leader, also during a downgrade of etcd's members.
 
+use quorate_config::limits;
 use quorate_proto::membershippb::ClusterVersionSetRequest;
 use quorate_state::{
     apply::Command,
     membership::{compare_versions, next_cluster_version},
 };
 
-use crate::{config::limits, server::handle::ServerHandle};
+use crate::handle::ServerHandle;
 
 /// Sets the cluster version to the lowest version of all members. Only a leader that has applied an
 /// entry of its own term does this.

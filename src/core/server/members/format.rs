@@ -7,7 +7,7 @@ use quorate_state::{
     membership::{FORMAT, FormatChange, format_of},
 };
 
-use crate::server::handle::ServerHandle;
+use crate::handle::ServerHandle;
 
 /// Proposes the format of this build, if every member is connected and knows it. Otherwise it does
 /// nothing, and the leader tries again later.

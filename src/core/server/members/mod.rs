@@ -7,7 +7,7 @@
 //! - [`removal`] decides when a removed member may stop.
 //! - [`directory_conflicts`] stops a member whose data directory was lost or replaced.
 
-pub(crate) mod changes;
+pub mod changes;
 pub(crate) mod cluster_version;
 pub(crate) mod directory_conflicts;
 pub(crate) mod format;

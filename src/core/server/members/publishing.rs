@@ -9,7 +9,7 @@ use quorate_proto::membershippb::{Attributes, ClusterMemberAttrSetRequest};
 use quorate_state::apply::{ClusterOrigin, Command};
 
 use super::format::raise_format;
-use crate::server::{handle::ServerHandle, unavailable::Unavailable};
+use crate::{handle::ServerHandle, unavailable::Unavailable};
 
 /// Pause between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -51,7 +51,7 @@ async fn try_to_publish(server: &ServerHandle, command: &Command) -> Result<(), 
 
 /// Returns the origin of the cluster, which tells it from another cluster that was created with the
 /// same flags. If it has none yet, proposes `candidate`, a random number.
-pub(crate) async fn agree_on_origin(server: &ServerHandle, candidate: u64) -> u64 {
+pub async fn agree_on_origin(server: &ServerHandle, candidate: u64) -> u64 {
     loop {
         let origin = server.state.members.read().origin();
         if let Some(origin) = origin {

@@ -23,7 +23,7 @@ use quorate_state::membership::{Membership, quorum};
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Called when this member was removed from the cluster and may stop. May be called more than once.
-pub(crate) type OnRemoved = Box<dyn Fn() + Send + Sync>;
+pub type OnRemoved = Box<dyn Fn() + Send + Sync>;
 
 /// The members that have refused this removed member.
 pub struct RemovalConfirmations {

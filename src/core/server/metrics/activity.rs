@@ -14,7 +14,7 @@ use quorate_proto::{
 use quorate_state::key_range::parent_path;
 use slab::Slab;
 
-use crate::server::unavailable::Unavailable;
+use crate::unavailable::Unavailable;
 
 /// Observations at a time.
 const OBSERVERS_MAX: usize = 8;

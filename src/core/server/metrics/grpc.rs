@@ -74,7 +74,7 @@ pub struct MethodMetrics {
 
 impl MethodMetrics {
     /// The counter for calls that ended with this code. Unknown codes count as `Unknown`.
-    pub(crate) fn handled(&self, code: usize) -> &IntCounter {
+    pub fn handled(&self, code: usize) -> &IntCounter {
         const UNKNOWN: usize = 2;
         self.handled.get(code).unwrap_or(&self.handled[UNKNOWN])
     }
@@ -145,8 +145,8 @@ impl GrpcMetrics {
     }
 
     /// Returns the metrics of the method with this path.
-    #[cfg(test)]
-    pub(crate) fn of(&self, path: &str) -> &MethodMetrics {
+    #[cfg(any(test, feature = "testing"))]
+    pub fn of(&self, path: &str) -> &MethodMetrics {
         &self.methods[self.find(path).unwrap()]
     }
 

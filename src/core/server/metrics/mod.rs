@@ -24,6 +24,6 @@ pub(crate) mod stages;
 mod table;
 
 pub(crate) use applied::AppliedCounts;
-pub(crate) use grpc::{CallKind, GrpcMethod, MethodMetrics};
-pub(crate) use process::fd_limit;
+pub use grpc::{CallKind, GrpcMethod, MethodMetrics};
+pub use process::fd_limit;
 pub use table::Metrics;

@@ -1,7 +1,8 @@
 //! Metrics of the links to other members, labelled with their ids as in etcd.
 
+use quorate_peer::{Detour, LinkEvent};
+
 use super::{known_series::Direction, table::Metrics};
-use crate::peer::{Detour, LinkEvent};
 
 impl Metrics {
     /// Counts an event on the link from this member, `own`, to `peer`.

@@ -66,7 +66,7 @@ fn cpu_seconds() -> Counter {
 }
 
 /// Returns the largest number of file descriptors that this process may open.
-pub(crate) fn fd_limit() -> u64 {
+pub fn fd_limit() -> u64 {
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }
 

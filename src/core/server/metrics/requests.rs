@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use prometheus::IntCounter;
+use quorate_runtime::clock;
 
 use super::table::Metrics;
-use crate::runtime::clock;
 
 /// Measures a request, or the read of a range, until it is dropped. It counts as failed unless
 /// [`Self::succeeded`] is called.
-pub(crate) struct RequestTimer<'a> {
+pub struct RequestTimer<'a> {
     metrics: &'a Metrics,
     /// `None` for the read of a range.
     kind: Option<&'static str>,
@@ -19,7 +19,7 @@ pub(crate) struct RequestTimer<'a> {
 
 impl RequestTimer<'_> {
     /// Ends the measurement at this time. Callers pass a time that they have read anyway.
-    pub(crate) fn succeeded(mut self, at: Instant) {
+    pub fn succeeded(mut self, at: Instant) {
         self.success = Some(at);
     }
 }
@@ -52,7 +52,7 @@ impl Drop for RequestTimer<'_> {
 
 impl Metrics {
     /// Starts to measure a request of this kind, such as `Put`.
-    pub(crate) fn time_request(&self, kind: &'static str, start: Instant) -> RequestTimer<'_> {
+    pub fn time_request(&self, kind: &'static str, start: Instant) -> RequestTimer<'_> {
         RequestTimer {
             metrics: self,
             kind: Some(kind),
@@ -62,7 +62,7 @@ impl Metrics {
     }
 
     /// Counts the read of a range, and starts to measure it.
-    pub(crate) fn time_range(&self, start: Instant) -> RequestTimer<'_> {
+    pub fn time_range(&self, start: Instant) -> RequestTimer<'_> {
         self.range.inc();
         RequestTimer {
             metrics: self,
@@ -86,7 +86,7 @@ impl Metrics {
     }
 
     /// Counts a call by the API version that its client reports.
-    pub(crate) fn client_request(&self, is_unary: bool, version: Option<&str>) {
+    pub fn client_request(&self, is_unary: bool, version: Option<&str>) {
         // Other texts are not used as labels, or a client could create any number of series.
         let is_version = |text: &&str| {
             matches!(

@@ -1,7 +1,8 @@
 //! Metrics of snapshot transfers between members, labelled with the other member's id as in etcd.
 
+use quorate_peer::SnapshotTransferEvent;
+
 use super::table::Metrics;
-use crate::peer::SnapshotTransferEvent;
 
 impl Metrics {
     /// Counts the start or the end of a transfer with `member`. As in etcd, only successful

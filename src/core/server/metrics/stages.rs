@@ -11,9 +11,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_runtime::{background::spawn_task, clock};
 use tokio::task::JoinError;
-
-use crate::runtime::{background::spawn_task, clock};
 
 /// Stages that are recorded for one request. Later ones count towards the last of these.
 const STAGES_MAX: usize = 32;
@@ -25,7 +24,7 @@ thread_local! {
 
 /// A stage of a request. It lasts until the next one begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub enum Stage {
     Receive,
     Check,
     Admission,
@@ -39,14 +38,14 @@ pub(crate) enum Stage {
 
 impl Stage {
     /// Begins this stage of the current request, and returns the time.
-    pub(crate) fn begin(self) -> Instant {
+    pub fn begin(self) -> Instant {
         let now = clock::now();
         self.began_at(now);
         now
     }
 
     /// Records that this stage of the current request began earlier, on another thread.
-    pub(crate) fn began_at(self, time: Instant) {
+    pub fn began_at(self, time: Instant) {
         CURRENT.with_borrow_mut(|Stages(stages)| {
             let is_in_request = !stages.is_empty();
             if is_in_request && stages.len() < STAGES_MAX {
@@ -55,7 +54,7 @@ impl Stage {
         });
     }
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Receive => "receive request",
             Self::Check => "handle request",
@@ -71,11 +70,11 @@ impl Stage {
 }
 
 /// The stages of one request with their start times.
-pub(crate) struct Stages(Vec<(Stage, Instant)>);
+pub struct Stages(Vec<(Stage, Instant)>);
 
 impl Stages {
     /// Creates the record of a request whose header arrived at `start`.
-    pub(crate) fn new(start: Instant) -> Self {
+    pub fn new(start: Instant) -> Self {
         // A write has seven stages.
         let mut stages = Vec::with_capacity(8);
         stages.push((Stage::Receive, start));
@@ -83,13 +82,13 @@ impl Stages {
     }
 
     /// Returns when the header of the request arrived.
-    pub(crate) fn start(&self) -> Instant {
+    pub fn start(&self) -> Instant {
         let (_, received) = self.0[0];
         received
     }
 
     /// Runs a step of the request, and records its stages.
-    pub(crate) fn record<T>(&mut self, step: impl FnOnce() -> T) -> T {
+    pub fn record<T>(&mut self, step: impl FnOnce() -> T) -> T {
         // This record is the thread's current one during the step, and returns even after a panic.
         let mut swap = || CURRENT.with_borrow_mut(|current| std::mem::swap(current, self));
         swap();
@@ -102,7 +101,7 @@ impl Stages {
     ///
     /// # Errors
     /// `work` has panicked, or the member stops.
-    pub(crate) async fn spawn<T: Send + 'static>(
+    pub async fn spawn<T: Send + 'static>(
         work: impl Future<Output = T> + Send + 'static,
     ) -> Result<T, JoinError> {
         let (result, Self(stages)) = spawn_task(async move {
@@ -120,7 +119,7 @@ impl Stages {
     }
 
     /// Returns the stages in order, with their durations. The last one lasts until `end`.
-    pub(crate) fn durations(&self, end: Instant) -> Vec<(Stage, Duration)> {
+    pub fn durations(&self, end: Instant) -> Vec<(Stage, Duration)> {
         let ends = self.0.iter().skip(1).map(|(_, start)| *start).chain([end]);
         self.0
             .iter()

@@ -1,6 +1,7 @@
 //! Draws random commands and reads from a seed.
 
 use bytes::Bytes;
+use quorate_api::kv::duplicate_keys::has_duplicate_key;
 use quorate_proto::etcdserverpb::{
     CompactionRequest, Compare, DeleteRangeRequest, LeaseCheckpoint, LeaseCheckpointRequest,
     LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
@@ -10,8 +11,6 @@ use quorate_proto::etcdserverpb::{
 };
 use quorate_state::apply::Command;
 use quorate_verify::model::Model;
-
-use crate::api::kv::duplicate_keys::has_duplicate_key;
 
 pub(crate) struct Draw(u64);
 

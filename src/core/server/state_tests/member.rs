@@ -12,7 +12,7 @@ use quorate_storage::backend::{Backend, Durable, Table, index};
 use quorate_testing::comparable_rows;
 use quorate_verify::model::Model;
 
-use crate::server::disk::sweep_progress::{Slice, SweepProgress};
+use crate::disk::sweep_progress::{Slice, SweepProgress};
 
 pub(crate) struct TestMember {
     disk: Arc<dyn Durable>,

@@ -1,6 +1,7 @@
 //! Converts commands and replies of the store to the messages that the model uses.
 
 use prost::Message;
+use quorate_api::kv::encoding::encode_copied;
 use quorate_proto::{
     etcdserverpb::{self as wire, LeaseGrantResponse, LeaseRevokeResponse, ResponseHeader},
     mvccpb::{Event, KeyValue, event::EventType},
@@ -12,7 +13,7 @@ use quorate_state::{
 };
 use quorate_verify::history::{Answer, Call};
 
-use crate::api::{grpc::error::ApiError, kv::encoding::encode_copied};
+use crate::api_error::ApiError;
 
 /// The call that a client would make for this command. `None` for commands that only members send.
 pub(crate) fn call(command: &Command) -> Option<Call> {

@@ -6,6 +6,11 @@ use std::sync::{
 };
 
 use parking_lot::{Condvar, Mutex};
+use quorate_config::{
+    MemoryShares,
+    limits::{WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT},
+};
+use quorate_watch::{History, HubStats, Interest, RevisionChanges, WatchHub};
 use tokio::sync::Semaphore;
 use tonic::Status;
 
@@ -14,10 +19,6 @@ use super::{
     queue::{QueuedEvents, WatchQueue},
     stream::{WatchRequests, WatchResponses},
     watch_loop::WatchLoop,
-};
-use crate::{
-    config::limits::{self, WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT},
-    watch::{History, HubStats, Interest, RevisionChanges, WatchHub},
 };
 
 /// Sends revisions and requests to the watch thread. It is cheap to clone.
@@ -29,10 +30,9 @@ pub struct WatchHandle {
 }
 
 impl WatchHandle {
-    /// Returns the handle and the loop, which is not running yet. Their limits follow from
-    /// `calls_bytes_max`, the memory for the calls of clients.
-    pub fn new(history: Arc<dyn History>, calls_bytes_max: usize) -> (Self, WatchLoop) {
-        let queued = QueuedEvents::new(limits::watch_queues_bytes_max(calls_bytes_max));
+    /// Returns the handle and the loop, which is not running yet.
+    pub fn new(history: Arc<dyn History>, shares: MemoryShares) -> (Self, WatchLoop) {
+        let queued = QueuedEvents::new(shares.queued_events);
         let interest = Arc::new(Interest::default());
         let shared = Arc::new(Shared {
             interest: Arc::clone(&interest),
@@ -46,7 +46,7 @@ impl WatchHandle {
         let hub = WatchHub::new(history, interest);
         let handle = Self {
             shared: Arc::clone(&shared),
-            feed_bytes_max: limits::recent_bytes_max(calls_bytes_max),
+            feed_bytes_max: shares.watch_feed,
         };
         (handle, WatchLoop { shared, hub })
     }
@@ -145,7 +145,7 @@ impl WatchHandle {
     }
 
     /// The number of responses with events that wait for their clients.
-    pub(crate) fn queued_responses(&self) -> usize {
+    pub fn queued_responses(&self) -> usize {
         self.shared.queued.responses()
     }
 

@@ -8,8 +8,7 @@ use quorate_state::{
     mvcc::{MvccStore, Revisions},
 };
 use quorate_storage::backend::BackendError;
-
-use crate::watch::{History, HistoryError};
+use quorate_watch::{History, HistoryError};
 
 /// Gives the watch hub access to the store.
 pub struct StoreHistory(pub Arc<MvccStore>);

@@ -11,14 +11,14 @@ use std::{
 };
 
 use parking_lot::{Condvar, Mutex};
+use quorate_watch::{HubStats, Interest, Rejection, RevisionChanges, StreamId, WatchSpec};
 use tokio::sync::OwnedSemaphorePermit;
 use tonic::Status;
 
 use super::queue::{QueuedEvents, WatchQueue};
-use crate::watch::{HubStats, Interest, Rejection, RevisionChanges, StreamId, WatchSpec};
 
 /// What the watch thread shares with its handles and streams.
-pub(super) struct Shared {
+pub(crate) struct Shared {
     pub interest: Arc<Interest>,
     pub mailbox: Mutex<Mailbox>,
     pub filled: Condvar,
@@ -30,7 +30,7 @@ pub(super) struct Shared {
 }
 
 #[derive(Default)]
-pub(super) struct Mailbox {
+pub(crate) struct Mailbox {
     pub changes: Vec<Arc<RevisionChanges>>,
     pub changes_bytes: usize,
     /// Revisions were dropped since the last turn.
@@ -42,14 +42,14 @@ pub(super) struct Mailbox {
 }
 
 /// A request of a stream to the hub.
-pub(super) struct Input {
+pub(crate) struct Input {
     pub stream: StreamId,
     pub request: Request,
     /// Counts a request of the client until it is handled.
     pub permit: Option<OwnedSemaphorePermit>,
 }
 
-pub(super) enum Request {
+pub(crate) enum Request {
     Open(Arc<WatchQueue>),
     Create(WatchSpec),
     Reject(Rejection),

@@ -5,11 +5,11 @@
 //! - [`history`] reads older revisions from the store, for watchers that are behind.
 //! - [`queue`] holds the responses of one stream until its client reads them.
 
-pub(crate) mod handle;
+pub mod handle;
 pub(crate) mod history;
 mod mailbox;
 pub(crate) mod queue;
-pub(crate) mod stream;
+pub mod stream;
 #[cfg(test)]
 mod tests;
 pub(crate) mod watch_loop;

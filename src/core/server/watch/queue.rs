@@ -6,7 +6,7 @@
 //! - When all streams together reach their limit, only empty queues accept events. These count as
 //!   results of their connection, and are refused above its share.
 //! - Replies to requests are always accepted. Requests wait while the queue is full, so this adds
-//!   at most [`WATCH_REQUESTS_IN_FLIGHT`](crate::config::limits::WATCH_REQUESTS_IN_FLIGHT)
+//!   at most [`WATCH_REQUESTS_IN_FLIGHT`](quorate_config::limits::WATCH_REQUESTS_IN_FLIGHT)
 //!   responses.
 
 use std::{
@@ -19,24 +19,22 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_config::limits::{WATCH_QUEUE_BYTES, WATCH_QUEUE_RESPONSES};
+use quorate_watch::{Delivery, Full, Notice, Outlet, Reservation};
 use tokio::sync::Notify;
 use tonic::Status;
 
-use crate::{
-    config::limits::{WATCH_QUEUE_BYTES, WATCH_QUEUE_RESPONSES},
-    server::{Account, Charge, Phase},
-    watch::{Delivery, Full, Notice, Outlet, Reservation},
-};
+use crate::{Account, Charge, Phase};
 
 /// The responses with events in all queues: their bytes and their number.
-pub(crate) struct QueuedEvents {
+pub struct QueuedEvents {
     bytes_max: usize,
     bytes: AtomicUsize,
     responses: AtomicUsize,
 }
 
 impl QueuedEvents {
-    pub(crate) fn new(bytes_max: usize) -> Self {
+    pub fn new(bytes_max: usize) -> Self {
         Self {
             bytes_max,
             bytes: AtomicUsize::new(0),
@@ -44,7 +42,7 @@ impl QueuedEvents {
         }
     }
 
-    pub(crate) fn responses(&self) -> usize {
+    pub fn responses(&self) -> usize {
         self.responses.load(Ordering::Relaxed)
     }
 
@@ -69,7 +67,7 @@ impl QueuedEvents {
 }
 
 /// The responses of one stream that its client has not received yet.
-pub(crate) struct WatchQueue {
+pub struct WatchQueue {
     state: Mutex<State>,
     total: Arc<QueuedEvents>,
     /// Notified when a full queue has capacity again.
@@ -110,7 +108,7 @@ pub(crate) struct Taken {
 
 impl WatchQueue {
     /// An empty queue whose bytes count in `total`.
-    pub(crate) fn new(total: Arc<QueuedEvents>) -> Self {
+    pub fn new(total: Arc<QueuedEvents>) -> Self {
         Self {
             state: Mutex::default(),
             total,
@@ -119,13 +117,13 @@ impl WatchQueue {
     }
 
     /// Sets the account for watchers, and for responses that exceed the limit for all streams.
-    pub(crate) fn charge_to(&self, memory: Arc<Account>) {
+    pub fn charge_to(&self, memory: Arc<Account>) {
         self.state.lock().memory = Some(memory);
     }
 
     /// Returns whether the empty queue has refused events since the last call. The caller must
     /// then notify the hub when the connection may hold more results.
-    pub(crate) fn take_refusal(&self) -> bool {
+    pub fn take_refusal(&self) -> bool {
         let mut state = self.state.lock();
         state.queue.is_empty() && std::mem::take(&mut state.has_refused)
     }
@@ -178,7 +176,7 @@ impl WatchQueue {
     }
 
     /// Ends the stream at once. The first status counts.
-    pub(crate) fn end(&self, status: Status) {
+    pub fn end(&self, status: Status) {
         let mut state = self.state.lock();
         state.clear(&self.total);
         state.end.get_or_insert(status);
@@ -186,7 +184,7 @@ impl WatchQueue {
     }
 
     /// Closes the queue because the receiver is gone. Further responses are dropped.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         let mut state = self.state.lock();
         state.clear(&self.total);
         state.closed = true;
@@ -226,7 +224,7 @@ impl WatchQueue {
         Ok(())
     }
 
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub(crate) fn queued(&self) -> (usize, usize) {
         let state = self.state.lock();
         (state.queue.len(), state.bytes)
@@ -286,9 +284,10 @@ fn event_bytes(delivery: &Delivery) -> usize {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use quorate_watch::Events;
 
     use super::*;
-    use crate::{server::MemoryBudget, watch::Events};
+    use crate::MemoryBudget;
 
     fn events(bytes: &Bytes) -> Delivery {
         Delivery {
@@ -309,7 +308,7 @@ mod tests {
     #[test]
     fn responses_above_the_total_need_the_share_of_their_connection() {
         let total = Arc::new(QueuedEvents::new(0));
-        let budget = MemoryBudget::new(0, 4 << 20);
+        let budget = MemoryBudget::with_limits(0, 4 << 20);
         let stalled = budget.account();
         let [first, second, other] = [stalled.clone(), stalled, budget.account()].map(|memory| {
             let queue = WatchQueue::new(total.clone());
@@ -328,7 +327,7 @@ mod tests {
     /// Regression: the streams of one connection took all memory, and left other streams 7 watchers.
     #[test]
     fn watchers_of_one_connection_leave_memory_for_others() {
-        let budget = MemoryBudget::new(16 << 20, 0);
+        let budget = MemoryBudget::with_limits(16 << 20, 0);
         let take_all = |memory: &Arc<Account>| {
             let queue = WatchQueue::new(Arc::new(QueuedEvents::new(0)));
             queue.charge_to(memory.clone());

@@ -5,6 +5,7 @@ use std::{
     task::{Context, Poll},
 };
 
+use quorate_watch::{Delivery, Rejection, StreamId, WatchSpec};
 use tokio::sync::Semaphore;
 use tonic::Status;
 
@@ -12,7 +13,6 @@ use super::{
     mailbox::{Input, Request, Shared},
     queue::WatchQueue,
 };
-use crate::watch::{Delivery, Rejection, StreamId, WatchSpec};
 
 /// Sends a client's requests to the hub. Each call waits while the client has too many unread
 /// responses or unanswered requests.
@@ -87,7 +87,7 @@ impl WatchResponses {
     }
 
     /// Lets the hub send the events that the queue has refused.
-    pub(crate) fn resume(&self) {
+    pub fn resume(&self) {
         self.shared.input(Input {
             stream: self.stream,
             request: Request::Capacity,
@@ -95,12 +95,12 @@ impl WatchResponses {
         });
     }
 
-    pub(crate) fn queue(&self) -> &WatchQueue {
+    pub fn queue(&self) -> &WatchQueue {
         &self.queue
     }
 
     /// Number of queued responses, and the bytes of their events.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn queued(&self) -> (usize, usize) {
         self.queue.queued()
     }

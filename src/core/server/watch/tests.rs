@@ -7,16 +7,16 @@ use std::{
 };
 
 use bytes::Bytes;
+use quorate_config::limits::{
+    WATCH_FEED_REVISIONS, WATCH_QUEUE_RESPONSES, WATCH_REQUESTS_IN_FLIGHT,
+};
+use quorate_watch::{
+    Delivery, Notice, WatchSpec,
+    testing::{MemoryHistory, decode, put, show},
+};
 use tonic::Status;
 
 use super::{handle::WatchHandle, stream::WatchResponses};
-use crate::{
-    config::limits::{WATCH_FEED_REVISIONS, WATCH_QUEUE_RESPONSES, WATCH_REQUESTS_IN_FLIGHT},
-    watch::{
-        Delivery, Notice, WatchSpec,
-        testing::{MemoryHistory, decode, put, show},
-    },
-};
 
 const DEADLINE: Duration = Duration::from_secs(120);
 
@@ -30,7 +30,10 @@ impl Rig {
     pub(super) fn new() -> Self {
         let history = Arc::new(MemoryHistory::default());
         let (fault, faults) = mpsc::channel();
-        let (handle, hub) = WatchHandle::new(history.clone(), usize::MAX);
+        let (handle, hub) = WatchHandle::new(
+            history.clone(),
+            quorate_config::MemoryShares::of(usize::MAX),
+        );
         hub.spawn(move |why| fault.send(why.to_string()).expect("the test listens"))
             .unwrap();
         Self {
@@ -152,7 +155,7 @@ async fn queue_is_bounded_in_bytes() {
         rig.commit("a", &large);
     }
     until("blocked", || rig.handle.facts().slow_watchers == 1).await;
-    assert!(responses.queued().1 <= crate::config::limits::WATCH_QUEUE_BYTES);
+    assert!(responses.queued().1 <= quorate_config::limits::WATCH_QUEUE_BYTES);
     let mut seen = 0;
     while seen < 20 {
         seen += decode(&next(&mut responses).await.unwrap()).len();

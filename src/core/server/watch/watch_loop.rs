@@ -5,11 +5,10 @@
 
 use std::{io, panic::AssertUnwindSafe, sync::Arc};
 
+use quorate_runtime::background::{RETURN_INTERVAL, return_free_memory};
+use quorate_watch::{WatchFault, WatchHub};
+
 use super::mailbox::{Input, Request, Shared};
-use crate::{
-    runtime::background::{RETURN_INTERVAL, return_free_memory},
-    watch::{WatchFault, WatchHub},
-};
 
 /// Requests handled in one turn. This limits how long events wait when many watchers are created at
 /// once.

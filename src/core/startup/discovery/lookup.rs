@@ -1,5 +1,6 @@
 //! Finds members and client endpoints in DNS: queries the service with TLS and the one without.
 
+use quorate_config::{InitialMember, SrvDiscovery};
 use quorate_net::dns::{HostsFile, Resolver, SrvRecord};
 
 use super::{
@@ -7,7 +8,6 @@ use super::{
     srv::{self, CLIENT_SERVICE, SERVER_SERVICE},
     url_target::UrlTarget,
 };
-use crate::config::{InitialMember, SrvDiscovery};
 
 /// Returns the members that the records of a domain describe. `name` is the name of this member.
 ///

@@ -10,10 +10,10 @@
 //! `server/etcdserver/api/v3discovery/discovery.go`.
 
 use bytes::Bytes;
+use quorate_config::InitialMember;
 
 use super::error::DiscoveryError;
 pub use super::error::SIZE_MAX;
-use crate::config::InitialMember;
 
 const PREFIX: &str = "/_etcd/registry";
 

@@ -8,19 +8,17 @@ use std::time::Duration;
 
 use backon::{ExponentialBuilder, Retryable};
 use quorate_client::{Client, Error, Options, Watch, Watcher, keys::requests, rpc_error};
+use quorate_config::{InitialMember, ServiceDiscovery};
 use quorate_net::tls::connect::{Connector, UrlRefused};
 use quorate_proto::etcdserverpb::{
     RangeRequest, RangeResponse,
     range_request::{SortOrder, SortTarget},
 };
+use quorate_runtime::clock;
 
 use super::{
     error::DiscoveryError,
     registry::{self, Registration},
-};
-use crate::{
-    config::{InitialMember, ServiceDiscovery},
-    runtime::clock,
 };
 
 /// How long the service may be unreachable.

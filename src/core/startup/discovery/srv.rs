@@ -2,10 +2,10 @@
 //!
 //! Source: RFC 2782 for the order. The names, and the rule that each record is one member, are from
 //! etcd 3.7, `client/pkg/srv/srv.go`.
+use quorate_config::InitialMember;
 use quorate_net::dns::SrvRecord;
 
 use super::{error::DiscoveryError, url_target::UrlTarget};
-use crate::config::InitialMember;
 
 /// Service name for peer ports.
 pub(crate) const SERVER_SERVICE: &str = "etcd-server";

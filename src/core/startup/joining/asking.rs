@@ -3,14 +3,11 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_config::ServerConfig;
+use quorate_peer::{self as peer, AskError};
 use quorate_proto::peer as wire;
 use quorate_raft::term_max;
-
-use crate::{
-    config::ServerConfig,
-    peer::{self, AskError},
-    runtime::clock,
-};
+use quorate_runtime::clock;
 
 /// Timeout of the first query. Source: etcd 3.7, `BootstrapTimeoutEffective` in
 /// `server/config/config.go`.

@@ -22,6 +22,9 @@ mod matching;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_config::{ClusterSource, ListenAddress, ListenUrl, ServerConfig, SrvDiscovery};
+use quorate_peer as peer;
+use quorate_server::Identity;
 use quorate_state::membership::member_id;
 
 use super::{
@@ -29,11 +32,6 @@ use super::{
     error::{JoinError, ServeError},
     new_member::NewMember,
     ports::BoundPorts,
-};
-use crate::{
-    config::{ClusterSource, ListenAddress, ListenUrl, ServerConfig, SrvDiscovery},
-    peer,
-    server::Identity,
 };
 
 /// How long the members of an existing cluster may be unreachable.
@@ -231,7 +229,7 @@ async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
             name: config.name.clone(),
         });
     }
-    let began = crate::runtime::clock::now();
+    let began = quorate_runtime::clock::now();
     let mut without_this_member = 0;
     let mut limit = asking::QUERY_TIMEOUT;
     loop {

@@ -2,7 +2,19 @@
 
 use std::{fs::File, num::NonZero, sync::Arc};
 
+use quorate_config::{JoinConfig, ServerConfig};
+use quorate_offline::{
+    DataPaths,
+    etcd_files::Source,
+    new_cluster::NewCluster,
+    restore::{Restore, restore},
+};
+use quorate_peer::join::JoinPage;
 use quorate_raft::LogFault;
+use quorate_server::{
+    Identity,
+    join::{newcomer::Newcomer, rules::entering::Entry},
+};
 use quorate_storage::{
     data_dir::{
         DataDir,
@@ -14,22 +26,8 @@ use quorate_storage::{
 
 use super::network::participant;
 use crate::{
-    config::{JoinConfig, ServerConfig},
-    offline::{
-        DataPaths,
-        etcd_files::Source,
-        new_cluster::NewCluster,
-        restore::{Restore, restore},
-    },
-    peer::join::JoinPage,
-    server::{
-        Identity,
-        join::{newcomer::Newcomer, rules::entering::Entry},
-    },
-    startup::{
-        error::ServeError, new_member::NewMember, ports::BoundPorts, threads::run_blocking,
-        tls_files::MemberTls,
-    },
+    error::ServeError, new_member::NewMember, ports::BoundPorts, threads::run_blocking,
+    tls_files::MemberTls,
 };
 
 /// Returns the snapshot with which a new cluster begins, or why there is none. It may block.

@@ -9,18 +9,16 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use quorate_config::{JoinConfig, JoinList, ServerConfig};
 use quorate_net::tls::connect::Connector;
-
-use crate::{
-    config::{JoinConfig, JoinList, ServerConfig},
-    peer::join::{JoinClient, Query, Report},
-    runtime::{
-        background::spawn_task,
-        clock::{Clock, now},
-    },
-    server::join::link::{JoinLink, Participant, Repetition},
-    startup::{error::ServeError, threads::run_blocking, tls_files::MemberTls},
+use quorate_peer::join::{JoinClient, Query, Report};
+use quorate_runtime::{
+    background::spawn_task,
+    clock::{Clock, now},
 };
+use quorate_server::join::link::{JoinLink, Participant, Repetition};
+
+use crate::{error::ServeError, threads::run_blocking, tls_files::MemberTls};
 
 /// How often `--join-file` is read.
 const READ_INTERVAL: Duration = Duration::from_secs(1);

@@ -5,17 +5,15 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_config::ServerConfig;
+use quorate_offline::{
+    DataPaths,
+    recovery::{Rebuild, check_rebuild_in_place, rebuild},
+};
+use quorate_server::join::rules::leaderless::RECOVERY_BUMP;
 use quorate_storage::data_dir::{is_used, recovery_offer, set_aside};
 
-use crate::{
-    config::ServerConfig,
-    offline::{
-        DataPaths,
-        recovery::{Rebuild, check_rebuild_in_place, rebuild},
-    },
-    server::join::rules::leaderless::RECOVERY_BUMP,
-    startup::error::ServeError,
-};
+use crate::error::ServeError;
 
 /// Sets the data of the stopped member aside, as the source of a recovery. If the recovery would
 /// fail, the request is dropped instead, and the member can start as before.

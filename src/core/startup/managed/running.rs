@@ -2,21 +2,19 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use quorate_config::{JoinConfig, ServerConfig};
+use quorate_peer::join::JoinPage;
 use quorate_raft::DIVERGED;
+use quorate_runtime::clock::now;
+use quorate_server::join::{
+    link::{Participant, Repetition},
+    manager::{Displacement, Manager},
+    rules::leaderless::Diagnosis,
+};
 use quorate_storage::data_dir::{DataDirError, recovery_offer};
 use tokio_util::sync::CancellationToken;
 
-use crate::{
-    config::{JoinConfig, ServerConfig},
-    peer::join::JoinPage,
-    runtime::clock::now,
-    server::join::{
-        link::{Participant, Repetition},
-        manager::{Displacement, Manager},
-        rules::leaderless::Diagnosis,
-    },
-    startup::{error::ServeError, running_member::RunningMember},
-};
+use crate::{error::ServeError, running_member::RunningMember};
 
 /// Why a process starts another member after the last one has stopped.
 pub(crate) enum Restart {

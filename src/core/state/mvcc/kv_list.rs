@@ -2,9 +2,7 @@
 
 use std::fmt;
 
-use prost::encoding::{
-    WireType, decode_key, decode_varint, encode_key, encode_varint, encoded_len_varint,
-};
+use prost::encoding::{WireType, decode_key, decode_varint, encode_key, encode_varint};
 use quorate_storage::{
     backend::{DurableRead, Found, Result, Version, unpack_record_to, unpacked_len},
     revision::Revision,
@@ -12,7 +10,7 @@ use quorate_storage::{
 
 use super::{
     located::{Located, Shown},
-    record::{record_len, write_record},
+    record::{frame_len, record_len, write_record},
     view::View,
 };
 
@@ -34,11 +32,6 @@ impl KvList {
     /// Reserves capacity for frames of this size.
     pub(super) fn reserve(&mut self, framed_bytes: usize) {
         self.frames.reserve_exact(framed_bytes);
-    }
-
-    /// The size of the frame for a record of this length.
-    pub(super) fn frame_len(length: usize) -> usize {
-        1 + encoded_len_varint(length as u64) + length
     }
 
     /// The bytes of all records in the response, including the located ones.
@@ -106,7 +99,7 @@ impl KvList {
 
     /// Begins the frame of a record with this length, which the caller must append.
     fn begin(&mut self, length: usize) -> &mut Vec<u8> {
-        self.frames.reserve(Self::frame_len(length));
+        self.frames.reserve(frame_len(length));
         encode_key(KVS_FIELD, WireType::LengthDelimited, &mut self.frames);
         encode_varint(length as u64, &mut self.frames);
         self.len += 1;
@@ -134,7 +127,7 @@ impl KvList {
         while field != KVS_FIELD && !rest.is_empty() {
             encode_key(field, WireType::LengthDelimited, &mut &mut rest[..1]);
             let length = decode_varint(&mut &rest[1..]).expect("each frame has a length");
-            rest = &mut rest[Self::frame_len(length as usize)..];
+            rest = &mut rest[frame_len(length as usize)..];
         }
         self.frames
     }
@@ -191,7 +184,7 @@ mod tests {
             list.frames().len(),
             records
                 .iter()
-                .map(|record| KvList::frame_len(record.len()))
+                .map(|record| frame_len(record.len()))
                 .sum::<usize>()
         );
     }

@@ -4,22 +4,12 @@
 
 use std::collections::VecDeque;
 
-use bytes::Bytes;
-use prost::Message;
 use quorate_storage::{
-    backend::{Found, Result, Version},
+    backend::{Found, Version},
     revision::Revision,
 };
 
-use super::{
-    kv_list::KvList,
-    record::{decode_record, record_len},
-    view::View,
-};
-
-/// A read of keys without their values ends after this many bytes of records. Its result is small,
-/// so the size of that does not limit the work.
-const RECORD_BYTES_FOR_KEYS: usize = 4 << 20;
+use super::record::{frame_len, record_len};
 
 /// What a reply shows of each version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,14 +33,14 @@ impl Shown {
             lease,
             ..found.version
         };
-        KvList::frame_len(record_len(key_len, value_len, found.revision, &version))
+        frame_len(record_len(key_len, value_len, found.revision, &version))
     }
 }
 
 /// The locations of records, in the order of the reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Located {
-    shown: Shown,
+    pub(super) shown: Shown,
     locations: VecDeque<Location>,
     bytes: usize,
 }
@@ -99,40 +89,8 @@ impl Located {
         self.shown != Shown::Record
     }
 
-    /// Removes and reads as many records as fit into `bytes_max`, or fewer if it leaves out large
-    /// values. The revision of `view` does not matter.
-    ///
-    /// # Errors
-    /// [`Missing`](quorate_storage::backend::BackendError::Missing) if a sweep has deleted one of
-    /// them, and those of the disk.
-    pub fn read(&mut self, view: &View, mut bytes_max: usize) -> Result<KvList> {
-        let mut list = KvList::default();
-        let Shown::Key { with_lease } = self.shown else {
-            let mut records = Vec::new();
-            while let Some(revision) = self.take_next(&mut bytes_max) {
-                records.push((revision, None));
-            }
-            view.copy_records(&records, &mut list)?;
-            return Ok(list);
-        };
-        let mut record_bytes = 0;
-        while record_bytes < RECORD_BYTES_FOR_KEYS
-            && let Some(revision) = self.take_next(&mut bytes_max)
-        {
-            let record = view.record_at(revision, false)?.into_owned();
-            record_bytes += record.len();
-            let mut kv = decode_record(record.into(), revision)?;
-            kv.value = Bytes::new();
-            if !with_lease {
-                kv.lease = 0;
-            }
-            list.push(&kv.encode_to_vec());
-        }
-        Ok(list)
-    }
-
     /// Removes the next location if its record fits into `bytes_left`, and subtracts its size.
-    fn take_next(&mut self, bytes_left: &mut usize) -> Option<Revision> {
+    pub(super) fn take_next(&mut self, bytes_left: &mut usize) -> Option<Revision> {
         let Location { main, sub, bytes } = *self.locations.front()?;
         *bytes_left = bytes_left.checked_sub(bytes as usize)?;
         self.locations.pop_front();

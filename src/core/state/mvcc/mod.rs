@@ -15,6 +15,7 @@ mod collect;
 mod compact;
 mod count;
 mod event;
+mod fetch;
 mod flush;
 mod hash;
 mod history;

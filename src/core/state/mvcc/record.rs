@@ -208,6 +208,11 @@ fn damaged(revision: Revision) -> BackendError {
     }
 }
 
+/// Returns the bytes that a record of this length takes as a field of a response.
+pub(super) fn frame_len(length: usize) -> usize {
+    1 + prost::length_delimiter_len(length) + length
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -12,7 +12,6 @@ use quorate_storage::{
     revision::Revision,
 };
 
-use super::kv_list::KvList;
 use crate::key_range::KeyRange;
 
 /// Records that are copied out of a generation at a time. Its writer waits meanwhile.
@@ -175,7 +174,11 @@ impl View {
     }
 
     /// Returns a record as it is stored, which may be compressed.
-    fn stored_record(&self, revision: Revision, tombstone: bool) -> Result<Cow<'_, [u8]>> {
+    pub(super) fn stored_record(
+        &self,
+        revision: Revision,
+        tombstone: bool,
+    ) -> Result<Cow<'_, [u8]>> {
         if let Some(record) = self
             .disk()?
             .get(Table::Record, revision.record_key(tombstone).as_ref())?
@@ -187,37 +190,6 @@ impl View {
             .find_map(|generation| generation.record(revision));
         held.map(|record| Cow::Owned(record.to_vec()))
             .ok_or(BackendError::Missing(revision))
-    }
-
-    /// Appends the records of these revisions to `list`, in the same order. Those whose content is
-    /// not given are read. None of them may be a tombstone.
-    ///
-    /// The disk stores records by revision, so they are read in that order. For a large listing
-    /// this is several times faster than the order of keys.
-    pub(super) fn copy_records(
-        &self,
-        wanted: &[(Revision, Option<Bytes>)],
-        list: &mut KvList,
-    ) -> Result<()> {
-        let mut to_read = Vec::new();
-        let mut records = Vec::with_capacity(wanted.len());
-        for (at, (revision, record)) in wanted.iter().enumerate() {
-            if record.is_none() {
-                to_read.push((*revision, at));
-            }
-            records.push(Cow::Borrowed(record.as_deref().unwrap_or_default()));
-        }
-        to_read.sort_unstable();
-        for (revision, at) in to_read {
-            records[at] = self.stored_record(revision, false)?;
-        }
-        let lengths = records.iter().map(|record| unpacked_len(record));
-        list.reserve(lengths.map(KvList::frame_len).sum());
-        let disk = self.disk()?;
-        for ((revision, _), record) in wanted.iter().zip(&records) {
-            list.push_stored(disk, *revision, record)?;
-        }
-        Ok(())
     }
 
     /// Calls `each` with every record from `from` on, in the order of revisions, until it returns

@@ -27,7 +27,7 @@ const VERSION_BYTES: usize = 260;
 const COUNTED_BYTES: usize = 100;
 /// Memory of a changed row of a small table besides its key and value, in bytes.
 const SMALL_ROW_BYTES: usize = 80;
-/// Words of a [`KeyFilter`]. With 50,000 keys, it takes about 3 % of the others for changed.
+/// Words of a [`KeyFilter`]. With 50,000 changed keys, its false-positive rate is about 3 %.
 const FILTER_WORDS: usize = 8192;
 
 /// The position of a version in a layer: ordered by key, then from newest to oldest.

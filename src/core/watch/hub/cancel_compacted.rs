@@ -5,7 +5,7 @@
 //! until the client cancels it, but gets nothing more.
 
 use super::WatchHub;
-use crate::watch::{Notice, watcher::State};
+use crate::{Notice, watcher::State};
 
 /// One step cancels at most this many watchers. The others follow in later steps.
 const CANCELED_AT_ONCE: usize = 4096;

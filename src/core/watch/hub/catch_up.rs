@@ -15,7 +15,7 @@ use bytes::BytesMut;
 use quorate_state::mvcc::{Change, RevisionChanges, Revisions};
 
 use super::WatchHub;
-use crate::watch::{
+use crate::{
     Events, Full, HistoryError, WatchFault, encode::append_event, group::GroupId, ranges::Keys,
     watcher::EventFormat,
 };
@@ -50,7 +50,7 @@ impl WatchHub {
     ///
     /// # Errors
     /// [`WatchFault`] if history is unreadable.
-    pub(crate) fn catch_up(&mut self) -> Result<(), WatchFault> {
+    pub fn catch_up(&mut self) -> Result<(), WatchFault> {
         self.resume();
         let Some((from, first)) = self.read_order.next(&self.behind) else {
             return Ok(());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_state::mvcc::RevisionChanges;
 
 use super::WatchHub;
-use crate::watch::{
+use crate::{
     WatchFault,
     encode::RevisionEvents,
     group::GroupId,
@@ -17,10 +17,7 @@ impl WatchHub {
     ///
     /// # Errors
     /// [`WatchFault`] if a previous value could not be read.
-    pub(crate) fn on_changes(
-        &mut self,
-        revisions: &[Arc<RevisionChanges>],
-    ) -> Result<(), WatchFault> {
+    pub fn on_changes(&mut self, revisions: &[Arc<RevisionChanges>]) -> Result<(), WatchFault> {
         if self.watchers.is_empty() {
             return Ok(());
         }
@@ -38,7 +35,7 @@ impl WatchHub {
 
     /// Reports that revisions were lost, or that a snapshot has replaced the store. The synced
     /// watchers then read what they missed from history.
-    pub(crate) fn fall_behind(&mut self) {
+    pub fn fall_behind(&mut self) {
         if self.watchers.is_empty() {
             return;
         }

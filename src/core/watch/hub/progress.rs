@@ -3,7 +3,7 @@
 //! A client requests one for its whole stream, or lets single watchers get them periodically.
 
 use super::WatchHub;
-use crate::watch::{Delivery, Notice, StreamId, delivery::NO_WATCH_ID};
+use crate::{Delivery, Notice, StreamId, delivery::NO_WATCH_ID};
 
 /// Progress requests of one stream that may wait for the hub to reach a revision. More are dropped.
 const WAITING_PROGRESS_MAX: usize = 128;
@@ -12,7 +12,7 @@ impl WatchHub {
     /// Requests the progress of the whole stream. The response follows when the hub has reached the
     /// revision that is readable now, so it covers every earlier read. There is no response if a
     /// watcher of the stream is not synced then, or has not started.
-    pub(crate) fn progress_request(&mut self, stream: StreamId) {
+    pub fn progress_request(&mut self, stream: StreamId) {
         let current = self.history.current_revision();
         let Some(client) = self.streams.get_mut(&stream) else {
             return;
@@ -29,7 +29,7 @@ impl WatchHub {
     /// Handles the stream's timer: reports progress to each watcher that requested it, is synced,
     /// and had no events since the last tick. If the outlet is full, the next tick begins with the
     /// rest.
-    pub(crate) fn progress_tick(&mut self, stream: StreamId) {
+    pub fn progress_tick(&mut self, stream: StreamId) {
         let Some(client) = self.streams.get_mut(&stream) else {
             return;
         };

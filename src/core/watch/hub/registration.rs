@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{Stream, WatchHub};
-use crate::watch::{
+use crate::{
     Delivery, Full, Notice, Outlet, Rejection, Reservation, StreamId, WatchSpec,
     delivery::NO_WATCH_ID,
     ranges::Keys,
@@ -22,7 +22,7 @@ const COVERED_BYTES_MAX: usize = 4096;
 
 impl WatchHub {
     /// Opens a stream whose responses go to `outlet`. An id must not be used twice.
-    pub(crate) fn open_stream(&mut self, stream: StreamId, outlet: Arc<dyn Outlet>) {
+    pub fn open_stream(&mut self, stream: StreamId, outlet: Arc<dyn Outlet>) {
         let opened = Stream {
             outlet,
             watchers: BTreeMap::new(),
@@ -37,7 +37,7 @@ impl WatchHub {
 
     /// Closes a stream. Nothing is sent, and an unknown id is ignored.
     /// [`Self::remove_closed_watchers`] removes its watchers later.
-    pub(crate) fn close_stream(&mut self, stream: StreamId) {
+    pub fn close_stream(&mut self, stream: StreamId) {
         let Some(closed) = self.streams.remove(&stream) else {
             return;
         };
@@ -47,7 +47,7 @@ impl WatchHub {
     }
 
     /// Removes some of the watchers of closed streams. Returns whether more are left.
-    pub(crate) fn remove_closed_watchers(&mut self) -> bool {
+    pub fn remove_closed_watchers(&mut self) -> bool {
         let left = self.closed.len().saturating_sub(CLOSED_REMOVED_AT_ONCE);
         for index in self.closed.split_off(left) {
             self.remove_watcher(index);
@@ -59,7 +59,7 @@ impl WatchHub {
     }
 
     /// Creates a watcher, or refuses it. Sends one response in either case, before any event.
-    pub(crate) fn create(&mut self, stream: StreamId, spec: WatchSpec) {
+    pub fn create(&mut self, stream: StreamId, spec: WatchSpec) {
         let Some(client) = self.streams.get(&stream) else {
             return;
         };
@@ -129,12 +129,12 @@ impl WatchHub {
 
     /// Sends a refusal for a watcher that was not created, in order with the stream's other
     /// responses.
-    pub(crate) fn reject(&self, stream: StreamId, rejection: Rejection) {
+    pub fn reject(&self, stream: StreamId, rejection: Rejection) {
         self.reply(stream, NO_WATCH_ID, Notice::Rejected(rejection));
     }
 
     /// Cancels a watcher. Sends one response, and nothing after it. An unknown id gets no response.
-    pub(crate) fn cancel(&mut self, stream: StreamId, watch_id: i64) {
+    pub fn cancel(&mut self, stream: StreamId, watch_id: i64) {
         let Some(client) = self.streams.get_mut(&stream) else {
             return;
         };

@@ -1,7 +1,7 @@
 //! Blocks the watchers of a stream whose outlet is full, and resumes them when it has capacity.
 
 use super::WatchHub;
-use crate::watch::{StreamId, watcher::State};
+use crate::{StreamId, watcher::State};
 
 /// One step unblocks at most this many watchers of a stream: about the capacity of its outlet.
 const RESUMED_AT_ONCE: usize = 128;
@@ -13,7 +13,7 @@ const MERGED_PART: usize = 16;
 impl WatchHub {
     /// Reports that the stream's outlet has capacity. Unblocks up to [`RESUMED_AT_ONCE`] watchers,
     /// furthest behind first. [`Self::catch_up`] unblocks the rest, until the outlet is full again.
-    pub(crate) fn on_capacity(&mut self, stream: StreamId) {
+    pub fn on_capacity(&mut self, stream: StreamId) {
         for _ in 0..RESUMED_AT_ONCE {
             let next = self
                 .streams

@@ -1,7 +1,7 @@
 //! Tests of watchers that are blocked or read history.
 
 use super::{Rig, on, range, since};
-use crate::watch::{
+use crate::{
     Delivery, Notice, StreamId, WatchSpec,
     testing::{decode, put, show},
 };

@@ -1,7 +1,7 @@
 //! Tests of the events that synced watchers get.
 
 use super::{Rig, on, range, since};
-use crate::watch::{
+use crate::{
     Filters, Notice, WatchSpec,
     testing::{delete, put},
 };

@@ -1,6 +1,6 @@
 //! Tests of how much work the hub does for many watchers, counted in steps.
 
-use crate::watch::{
+use crate::{
     WatchSpec,
     testing::put,
     tests::{Rig, on, range, since},

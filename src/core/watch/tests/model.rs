@@ -12,7 +12,7 @@ use quorate_proto::{
 use quorate_state::mvcc::ChangeKind;
 use quorate_verify::{history::LedgerRevision, model::Past, watcher::Watcher};
 
-use crate::watch::{
+use crate::{
     Delivery, Filters, Interest, Notice, RevisionChanges, WatchHub, WatchSpec,
     testing::{MemoryHistory, MemoryOutlet, Op, decode, delete, put},
 };
@@ -109,7 +109,7 @@ impl World {
             86..87 if self.current() > 3 => {
                 let at =
                     self.current() - self.random.below(4).min(self.current() as u64 - 2) as i64;
-                if at > crate::watch::History::compact_revision(self.history.as_ref()) {
+                if at > crate::History::compact_revision(self.history.as_ref()) {
                     self.history.compact(at);
                 }
             }

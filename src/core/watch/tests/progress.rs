@@ -1,7 +1,7 @@
 //! Tests of progress requests and periodic progress notifications.
 
 use super::{Rig, on};
-use crate::watch::{WatchSpec, testing::put};
+use crate::{WatchSpec, testing::put};
 
 /// #15220: a progress notification overtook events that a slow stream had yet to get.
 #[test]

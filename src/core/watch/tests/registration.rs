@@ -1,7 +1,7 @@
 //! Tests of creating and canceling watchers, and of their limits.
 
 use super::{Rig, on, range, since};
-use crate::watch::{
+use crate::{
     WatchSpec,
     testing::{RESERVATIONS_MAX, put},
 };

@@ -1,7 +1,7 @@
 //! Tests of watchers that start in the past, in the future or in compacted history.
 
 use super::{Rig, on, since};
-use crate::watch::{
+use crate::{
     WatchSpec,
     testing::{delete, put},
 };

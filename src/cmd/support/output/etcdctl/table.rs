@@ -2,24 +2,18 @@
 
 use std::io::{self, Write};
 
-use console::{Alignment, Style};
+use comfy_table::{CellAlignment, TableComponent};
+use console::{Alignment, pad_str};
 
 use super::{
     columns::{self, Rows},
     format::unsupported,
     reply::{Printer, Reply},
 };
-use crate::cmd::support::{
-    error::CliError,
-    output::grid::{Frame, Text, title, widen, write_row},
-};
+use crate::cmd::support::{error::CliError, output::table::title};
 
-const BOX: Frame = Frame {
-    left: "│ ",
-    gap: " │ ",
-    right: " │",
-    padded_width_max: usize::MAX,
-};
+/// The lines of the box, in the order of [`TableComponent`]. No line stands between two rows.
+const BOX: &str = "││──├─┼┤│    ┬┴┌┐└┘";
 
 /// The printer of etcdctl's format `table`.
 pub(crate) struct Table;
@@ -41,30 +35,30 @@ impl Printer for Table {
 
 /// Writes etcdctl's table: a box around all rows, centred titles, and cells aligned to the right.
 fn write_box<const N: usize>(out: &mut dyn Write, list: Rows<N>) -> io::Result<()> {
-    let titles = list.titles.map(|name| Text {
-        text: title(name),
-        style: Style::new(),
-        align: Alignment::Center,
-    });
-    let cell = |text| Text {
-        text,
-        style: Style::new(),
-        align: Alignment::Right,
-    };
-    let rows: Vec<[Text; N]> = list.rows.into_iter().map(|row| row.map(cell)).collect();
-    let mut widths = [0; N];
-    rows.iter()
-        .chain([&titles])
-        .for_each(|row| widen(&mut widths, row));
-    let rule = |junction| widths.map(|width| "─".repeat(width + 2)).join(junction);
-    writeln!(out, "┌{}┐", rule("┬"))?;
-    write_row(out, &titles, &widths, &BOX)?;
-    if !rows.is_empty() {
-        writeln!(out, "├{}┤", rule("┼"))?;
+    let titles = list.titles.map(title);
+    let mut table = comfy_table::Table::new();
+    table.load_preset(BOX).set_header(titles.clone());
+    table.add_rows(list.rows);
+    if table.is_empty() {
+        for line in [
+            TableComponent::LeftHeaderIntersection,
+            TableComponent::HeaderLines,
+            TableComponent::MiddleHeaderIntersections,
+            TableComponent::RightHeaderIntersection,
+        ] {
+            table.remove_style(line);
+        }
     }
-    rows.iter()
-        .try_for_each(|row| write_row(out, row, &widths, &BOX))?;
-    writeln!(out, "└{}┘", rule("┴"))
+    // etcdctl puts an odd space behind a title, and the library would put it in front.
+    let widths = table.column_max_content_widths();
+    let centred = |(title, width): (&String, u16)| {
+        pad_str(title, width.into(), Alignment::Center, None).into_owned()
+    };
+    table.set_header(titles.iter().zip(widths).map(centred));
+    for column in table.column_iter_mut() {
+        column.set_cell_alignment(CellAlignment::Right);
+    }
+    writeln!(out, "{table}")
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use http_body_util::BodyExt;
 use parking_lot::Mutex;
 
 use super::*;
-use crate::api::health::facts::{AlarmKind, FactFuture, known};
+use crate::health::facts::{AlarmKind, FactFuture, known};
 
 /// Health facts for tests.
 #[derive(Default)]

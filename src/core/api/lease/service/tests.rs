@@ -2,18 +2,16 @@
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
+use quorate_peer::LeaderFuture;
 use quorate_proto::peer as wire;
+use quorate_runtime::clock::Clock;
+use quorate_server::testing::{isolated_server_with, isolated_server_with_users};
 use quorate_state::refusal::AuthRefusal;
 use quorate_storage::{backend::Generation, revision::Revision};
 use quorate_testing::SimulatedClock;
 use tokio::sync::oneshot;
 
 use super::*;
-use crate::{
-    peer::LeaderFuture,
-    runtime::clock::Clock,
-    server::testing::{isolated_server_with, isolated_server_with_users},
-};
 
 /// Regression: the check waited for a long write, and the lease expired meanwhile.
 #[test]

@@ -9,15 +9,15 @@ use std::{
 
 use aws_lc_rs::hmac;
 use quorate_net::file_changes::{QUIET_PERIOD, QUIET_WAIT_MAX};
+use quorate_runtime::clock;
 
 use super::*;
-use crate::runtime::clock;
 
 const FAR_MILLIS: u64 = 4_000_000_000_000;
 
 fn testdata(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("security/users/jwt/testdata")
+        .join("users/jwt/testdata")
         .join(name)
 }
 

@@ -12,7 +12,7 @@ const SECS_END: f64 = u64::MAX as f64;
 
 /// Why a token cannot be signed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum SignError {
+pub enum SignError {
     #[error("token signing attempted with verify-only key")]
     VerifyOnly,
     #[error("{0}")]

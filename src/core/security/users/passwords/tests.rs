@@ -9,11 +9,11 @@ use futures_util::{
     FutureExt,
     future::{Either, join_all, select},
 };
+use quorate_runtime::clock;
 use quorate_testing::SimulatedClock;
 use rustix::time::{ClockId, clock_gettime};
 
 use super::*;
-use crate::runtime::clock;
 
 const SLOTS: usize = 4;
 const HERE: Source = Source::V4(1);

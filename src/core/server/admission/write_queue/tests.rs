@@ -8,14 +8,12 @@ use futures_util::{
     future::{BoxFuture, Fuse},
 };
 use quorate_proto::etcdserverpb::PutRequest;
+use quorate_runtime::clock::now;
 use quorate_state::apply::Command;
 use quorate_testing::SimulatedClock;
 
 use super::*;
-use crate::{
-    runtime::clock::now,
-    server::{MemoryBudget, Phase, testing::isolated_server},
-};
+use crate::{MemoryBudget, Phase, testing::isolated_server};
 
 const TIMEOUT: Duration = Duration::from_secs(7);
 const BYTES_MAX: usize = 1 << 20;
@@ -33,7 +31,7 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Self {
-        let budget = MemoryBudget::new(BYTES_MAX, BYTES_MAX);
+        let budget = MemoryBudget::with_limits(BYTES_MAX, BYTES_MAX);
         let start = now();
         let time = Arc::new(SimulatedClock::new(start, 0));
         Self {

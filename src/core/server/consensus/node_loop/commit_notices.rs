@@ -7,9 +7,8 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_peer::message_type::{APPEND, PROPOSE, READ_INDEX};
 use quorate_proto::peer::Message;
-
-use crate::peer::message_type::{APPEND, PROPOSE, READ_INDEX};
 
 /// A notice waits this long, and only if an append followed the last one as quickly. The timer
 /// counts whole milliseconds, so it may take up to 2 ms longer.

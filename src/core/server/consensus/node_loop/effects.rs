@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_raft::{Committed, Effects, Leadership, LogFault, LogWrite};
 
 use super::NodeLoop;
-use crate::server::consensus::{group_writer::GroupWriter, mailbox::Control, tasks::ApplyTask};
+use crate::consensus::{group_writer::GroupWriter, mailbox::Control, tasks::ApplyTask};
 
 impl NodeLoop {
     /// Carries out the effects of the node until it has none.
@@ -15,7 +15,7 @@ impl NodeLoop {
             let Some(mut effects) = self.node.poll() else {
                 break;
             };
-            (self.on_effects)(&mut effects);
+            (self.wiring.on_effects)(&mut effects);
             self.publish_status();
             let Effects {
                 mut send,
@@ -64,7 +64,7 @@ impl NodeLoop {
         let bytes = committed.iter().map(|entry| entry.data.len()).sum();
         self.backlog.push(last.index, bytes);
         if self.is_alone && committed.len() == 1 {
-            let is_applied = (self.try_apply)(last);
+            let is_applied = self.try_apply.as_ref().is_some_and(|apply| apply(last));
             if is_applied {
                 return;
             }

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use quorate_raft::Committed;
 use quorate_state::apply::Proposal;
 
-use crate::server::consensus::mailbox::{FORWARDED_BYTES_MAX, FORWARDED_MAX};
+use crate::consensus::mailbox::{FORWARDED_BYTES_MAX, FORWARDED_MAX};
 
 /// A proposal that a leader was given.
 pub(super) struct Sent {

@@ -3,15 +3,13 @@
 use std::time::Instant;
 
 use bytes::Bytes;
+use quorate_peer::message_type;
 use quorate_raft::{Configuration, LogFault};
 
 use super::NodeLoop;
 use crate::{
-    peer::message_type,
-    server::{
-        consensus::mailbox::{Control, Inbox},
-        unavailable::Unavailable,
-    },
+    consensus::mailbox::{Control, Inbox},
+    unavailable::Unavailable,
 };
 
 impl NodeLoop {

@@ -10,7 +10,7 @@ use super::{
     in_flight::Sent,
     queued_proposals::{FORWARDED_ID, Owner},
 };
-use crate::server::unavailable::Unavailable;
+use crate::unavailable::Unavailable;
 
 /// The oldest forwarded proposal counts as late after this many ticks.
 const LATE_TICKS: u32 = 4;

@@ -8,7 +8,7 @@ use std::{
 use bytes::Bytes;
 use quorate_raft::{MembershipChange, ProposeError};
 
-use crate::server::consensus::mailbox::ProposedChange;
+use crate::consensus::mailbox::ProposedChange;
 
 /// Largest number of queued changes.
 const CHANGES_MAX: usize = 64;

@@ -6,11 +6,9 @@ use std::{
 };
 
 use bytes::Bytes;
+use quorate_config::limits::COUNTED_BYTES_MAX;
 
-use crate::{
-    config::limits::COUNTED_BYTES_MAX,
-    server::consensus::mailbox::{FOLLOWERS_MAX, FORWARDED_BYTES_MAX, FORWARDED_MAX},
-};
+use crate::consensus::mailbox::{FOLLOWERS_MAX, FORWARDED_BYTES_MAX, FORWARDED_MAX};
 
 /// Bytes of proposals in one batch for the node.
 const OFFER_BYTES_MAX: usize = 1024 * 1024;

@@ -14,7 +14,7 @@ use std::{
 
 use quorate_raft::ReadReady;
 
-use crate::server::{consensus::mailbox::ReadWaiter, unavailable::Unavailable};
+use crate::{consensus::mailbox::ReadWaiter, unavailable::Unavailable};
 
 /// Rounds without an answer for this long are requested again.
 const RETRY_AFTER: Duration = Duration::from_millis(500);

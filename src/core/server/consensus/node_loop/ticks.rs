@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use quorate_raft::Role;
 
 use super::NodeLoop;
-use crate::server::unavailable::Unavailable;
+use crate::unavailable::Unavailable;
 
 /// Missed ticks that are made up for after a pause. More would only cause needless elections.
 const MISSED_TICKS_MAX: u32 = 2;

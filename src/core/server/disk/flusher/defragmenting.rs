@@ -8,7 +8,7 @@ use std::{
 use quorate_storage::backend::{Compressor, Result};
 
 use super::{Defragmenting, Flusher, MAINTENANCE_TURN};
-use crate::server::disk::{
+use crate::disk::{
     defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation},
     flush_signal::DefragmentReply,
 };

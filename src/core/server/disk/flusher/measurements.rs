@@ -12,7 +12,7 @@ use quorate_storage::{
 };
 
 use super::{Flusher, LogSyncs, OnDisk};
-use crate::server::disk::{flush_signal::changes_per_flush, sweep_progress::Slice};
+use crate::disk::{flush_signal::changes_per_flush, sweep_progress::Slice};
 
 /// Disk space for the delete of a key, besides the copies of that key.
 const DELETE_BYTES: u64 = 130;

@@ -1,10 +1,10 @@
 //! Tests of which received snapshots are kept.
 
 use prost::Message;
+use quorate_peer::Block;
 use quorate_storage::{backend::table::meta, data_dir::DataDir};
 
 use super::*;
-use crate::peer::Block;
 
 fn header(index: u64) -> wire::Message {
     wire::Message {

@@ -1,5 +1,6 @@
 //! Tests of reading a snapshot in blocks, and of its limit by the space quota.
 
+use quorate_peer::PackedRows;
 use quorate_storage::{
     backend::{Batch, Lmdb, Version, index},
     revision::Revision,
@@ -7,7 +8,6 @@ use quorate_storage::{
 use quorate_testing::MemoryStore;
 
 use super::*;
-use crate::peer::PackedRows;
 
 /// Regression: a block that ended with a key of the largest size ended the transfer. Resuming
 /// asked LMDB for a key one byte longer.

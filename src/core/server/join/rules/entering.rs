@@ -3,8 +3,9 @@
 //! Only the process with the first URL of the list founds a cluster, and it does so alone. All
 //! others join it. So founders need not agree on anything, and a restore runs once.
 
+use quorate_peer::join::Report;
+
 use super::survey::Survey;
-use crate::peer::join::Report;
 
 /// How a newcomer becomes a member.
 #[derive(Debug, PartialEq, Eq)]

@@ -1,12 +1,12 @@
 //! Finds out why a member has no leader.
 
+use quorate_peer::join::{KnownMember, MemberReport};
 use quorate_state::membership::{ORIGIN_IN_ETCD, quorum};
 
 use super::survey::{Survey, UNRESOLVED, overlap};
-use crate::peer::join::{KnownMember, MemberReport};
 
 /// A recovery raises the revision by this amount, so that clients never see it decrease.
-pub(crate) const RECOVERY_BUMP: i64 = 1_000_000_000;
+pub const RECOVERY_BUMP: i64 = 1_000_000_000;
 
 /// Why a member has no leader.
 #[derive(Debug, PartialEq, Eq)]

@@ -10,14 +10,11 @@ use std::{
     fmt,
 };
 
-use quorate_client::{
-    cluster::view::View,
-    membership::{Goal, NewMember, Step, plan},
-};
+use quorate_peer::join::{KnownMember, Report, Stopping};
+use quorate_planner::{Goal, NewMember, Step, plan, view::View};
 use quorate_state::membership::Member;
 
 use super::survey::{Survey, overlap};
-use crate::peer::join::{KnownMember, Report, Stopping};
 
 /// A change of the membership.
 #[derive(Debug, PartialEq, Eq)]

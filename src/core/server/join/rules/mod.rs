@@ -8,8 +8,8 @@
 //! | [`rivals`] | a member that meets another cluster | which of the two serves clients |
 //! | [`stopping`] | a member that was told to stop | whether the others can do without it |
 
-pub(crate) mod entering;
-pub(crate) mod leaderless;
+pub mod entering;
+pub mod leaderless;
 pub(crate) mod leading;
 pub(crate) mod rivals;
 pub(crate) mod stopping;

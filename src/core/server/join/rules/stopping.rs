@@ -1,9 +1,9 @@
 //! Decides whether a member that was told to stop may do so now.
 
+use quorate_peer::join::{KnownMember, MemberReport, Stopping};
 use quorate_state::membership::quorum;
 
 use super::survey::Survey;
-use crate::peer::join::{KnownMember, MemberReport, Stopping};
 
 /// What the stop of a member would do.
 #[derive(Debug, PartialEq, Eq)]

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_client::cluster::view::{Answer, MemberStatus, MemberView, View};
-
-use crate::peer::join::{KnownMember, MemberReport, Report};
+use quorate_peer::join::{KnownMember, MemberReport, Report};
+use quorate_planner::view::{Answer, MemberStatus, MemberView, View};
 
 /// The beginning of the reason for a missing report, if the query was neither answered nor refused.
 pub(crate) const TIMED_OUT: &str = "no answer within";

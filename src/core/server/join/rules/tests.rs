@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_peer::join::{KnownMember, MemberReport, NewcomerReport, Report, Standing, Stopping};
 use quorate_state::membership::ORIGIN_IN_ETCD;
 
 use super::{
@@ -12,7 +13,6 @@ use super::{
     stopping::{StopEffect, effect_of_stop},
     survey::{Survey, TIMED_OUT},
 };
-use crate::peer::join::{KnownMember, MemberReport, NewcomerReport, Report, Standing, Stopping};
 
 fn url(host: u64) -> String {
     format!("http://m{host}:1")

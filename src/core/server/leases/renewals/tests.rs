@@ -5,17 +5,15 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest};
 use quorate_raft::{Committed, EntryKind};
+use quorate_runtime::clock::Clock;
 use quorate_state::apply::{Effect, LeaseExpiry, Proposal};
 use quorate_storage::backend::Generation;
 use quorate_testing::SimulatedClock;
 
 use super::*;
 use crate::{
-    runtime::clock::Clock,
-    server::{
-        consensus::mailbox::Inbox,
-        testing::{isolated_server, isolated_server_with},
-    },
+    consensus::mailbox::Inbox,
+    testing::{isolated_server, isolated_server_with},
 };
 
 /// Returns a leader with the lease 7 of 600 s and the expired lease 8, and a function that lets

@@ -3,7 +3,7 @@
 #![expect(clippy::float_cmp, reason = "whole numbers are exact")]
 
 use super::*;
-use crate::server::metrics::CallKind;
+use crate::metrics::CallKind;
 
 fn metrics(extensive: bool) -> Metrics {
     let method = |service: &str, name: &str, kind| GrpcMethod {

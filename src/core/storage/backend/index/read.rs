@@ -1,4 +1,4 @@
-//! Reads the trees.
+//! Reads the two trees of the index: that of the current versions, and that of the older ones.
 
 use super::{
     super::{DurableRead, Result, Table, node_cache::SplitNode},
@@ -246,10 +246,12 @@ impl<'a> Cursor<'a> {
                 self.visit_child(child, &mut choose)?;
                 continue;
             }
+            // The leaf has stayed at its entry, so that the caller could borrow the key.
             if std::mem::take(&mut self.has_returned) {
                 reader.advance().ok_or_else(|| damaged(*id))?;
             }
             let Some(value) = reader.value else {
+                // This node is used up. Its parent may reach beyond the end of the range.
                 self.path.pop();
                 self.is_before_end = false;
                 continue;
@@ -265,6 +267,7 @@ impl<'a> Cursor<'a> {
                     Entry::decode(value).ok_or_else(|| damaged(*id))?,
                 )));
             } else {
+                // The key of the next pair is the upper bound of this child.
                 self.low.clone_from(&reader.key);
                 reader.advance().ok_or_else(|| damaged(*id))?;
                 if let Some(summary) = self.visit_child(value, &mut choose)? {

@@ -3,8 +3,8 @@
 //! A file system frees all blocks when the file is closed. Syncs of the raft log would wait for
 //! that.
 //!
-//! A file is emptied only if this process has removed it. The count of its names can only prevent
-//! that, because some file systems report 0 for every file.
+//! A file is emptied only if this process has removed it. A count of 0 hard links is no proof,
+//! because some file systems report that for every file. A higher count keeps the file intact.
 
 use std::{
     fs::File,

@@ -6,36 +6,35 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    thread,
-    thread::JoinHandle,
+    thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
 
 use bytes::Bytes;
 use crossbeam_channel::{Receiver, unbounded};
 use parking_lot::{Condvar, Mutex};
+use quorate_peer::{NoPeers, SharedTransport, Transport};
 use quorate_proto::peer as wire;
 use quorate_raft::{
     AppliedState, EntryKind, LogEntry, LogFault, LogState, LogStore, LogWrite, MembershipChange,
     Role, bootstrap,
 };
+use quorate_runtime::clock::Clock;
 use quorate_storage::data_dir::{DataDir, LogOwner};
-use quorate_testing::MemoryLog;
-use quorate_testing::log_files::{create_log, reopen_log};
+use quorate_testing::{
+    MemoryLog,
+    log_files::{create_log, reopen_log},
+};
 
 use super::{TIMEOUT, options};
 use crate::{
-    peer::{NoPeers, SharedTransport, Transport},
-    runtime::clock::Clock,
-    server::{
-        consensus::{
-            group_writer::group_writer,
-            node_handle::NodeHandle,
-            node_loop::{LoopOptions, NodeLoop, Wiring},
-            tasks::{ApplyTask, Progress},
-        },
-        unavailable::Unavailable,
+    consensus::{
+        group_writer::group_writer,
+        node_handle::NodeHandle,
+        node_loop::{LoopOptions, NodeLoop, Wiring},
+        tasks::{ApplyTask, Progress},
     },
+    unavailable::Unavailable,
 };
 
 /// The progress of a member: its applied index and the number of applied proposals.
@@ -92,8 +91,9 @@ fn member_with(
     let (dropped_in, dropped) = unbounded();
     let (faults_in, faults) = unbounded();
     let wiring = Wiring {
+        on_effects: Box::new(|_| {}),
         may_have_etcd: Box::new(|| false),
-        metrics: Arc::new(crate::server::metrics::Metrics::new(&[], false)),
+        metrics: Arc::new(crate::metrics::Metrics::new(&[], false)),
         apply: Box::new(move |task| drop(tasks_in.send(task))),
         transport,
         dropped: Box::new(move |id, _| dropped_in.send(id).unwrap()),
@@ -103,7 +103,9 @@ fn member_with(
     };
 
     let (handle, raft) = NodeLoop::new(options, log, AppliedState::default(), wiring).unwrap();
-    let raft = raft.run(handle.clone(), move |text| faults_in.send(text).unwrap());
+    let raft = raft.run(handle.clone(), Box::new(|_| false), move |text| {
+        faults_in.send(text).unwrap()
+    });
     let raft = thread::spawn(|| {
         tokio::runtime::Builder::new_current_thread()
             .enable_time()

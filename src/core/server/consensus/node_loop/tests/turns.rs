@@ -2,8 +2,7 @@
 
 use std::{
     sync::{Arc, OnceLock},
-    thread,
-    thread::ThreadId,
+    thread::{self, ThreadId},
     time::{Duration, Instant},
 };
 
@@ -11,10 +10,12 @@ use bytes::Bytes;
 use crossbeam_channel::{Receiver, unbounded};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
+use quorate_peer::{Transport, message_type};
 use quorate_proto::{etcdserverpb::PutRequest, peer as wire};
 use quorate_raft::{
     AppliedState, Configuration, LogStore, LogWrite, MembershipChange, Role, bootstrap,
 };
+use quorate_runtime::clock::Clock;
 use quorate_state::{
     apply::{Command, Proposal},
     auth::Author,
@@ -22,16 +23,12 @@ use quorate_state::{
 use quorate_testing::{MemoryLog, SimulatedClock};
 
 use super::options;
-use crate::{
-    peer::{Transport, message_type},
-    runtime::clock::Clock,
-    server::consensus::{
-        group_writer::{GroupWriter, Persisted},
-        mailbox::FORWARDED_BYTES_MAX,
-        node_handle::NodeHandle,
-        node_loop::{LoopOptions, NodeLoop, Wiring},
-        tasks::{ApplyTask, Progress},
-    },
+use crate::consensus::{
+    group_writer::{GroupWriter, Persisted},
+    mailbox::FORWARDED_BYTES_MAX,
+    node_handle::NodeHandle,
+    node_loop::{LoopOptions, NodeLoop, Wiring},
+    tasks::{ApplyTask, Progress},
 };
 
 /// A writer that makes each write durable at once.
@@ -102,8 +99,9 @@ impl Stepped {
         let sent = Arc::new(SentMessages::default());
         let writer_dropped_on = Arc::default();
         let wiring = Wiring {
+            on_effects: Box::new(|_| {}),
             may_have_etcd: Box::new(|| false),
-            metrics: Arc::new(crate::server::metrics::Metrics::new(&[], false)),
+            metrics: Arc::new(crate::metrics::Metrics::new(&[], false)),
             apply: Box::new(move |task| drop(tasks_in.send(task))),
             transport: Arc::clone(&sent) as _,
             dropped: Box::new(|id, why| panic!("proposal {id} is dropped: {why}")),
@@ -121,7 +119,7 @@ impl Stepped {
             },
             clock: Clock::Custom(Arc::new(SimulatedClock::new(
                 Instant::now(),
-                crate::runtime::clock::unix_millis(),
+                quorate_runtime::clock::unix_millis(),
             ))),
         };
         let mut options = LoopOptions {
@@ -385,7 +383,7 @@ async fn loop_pauses_between_its_reads_for_a_follower() {
             .max()
             .unwrap()
     };
-    let mut running = Box::pin(raft.run(handle, |fault| panic!("{fault}")));
+    let mut running = Box::pin(raft.run(handle, Box::new(|_| false), |fault| panic!("{fault}")));
     let mut poll = || {
         running
             .as_mut()
@@ -409,7 +407,9 @@ async fn stopping_loop_waits_for_the_disk_on_another_thread() {
     leader.handle.stop(false);
     leader
         .raft
-        .run(leader.handle, |fault| panic!("{fault}"))
+        .run(leader.handle, Box::new(|_| false), |fault| {
+            panic!("{fault}")
+        })
         .await;
     assert_ne!(
         *leader.writer_dropped_on.get().unwrap(),

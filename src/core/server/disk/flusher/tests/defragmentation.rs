@@ -12,7 +12,7 @@ use quorate_storage::{
 use tokio::sync::oneshot;
 
 use super::{Hooked, World, compact, defragment, put};
-use crate::server::disk::state_files::BackendFiles;
+use crate::disk::state_files::BackendFiles;
 
 #[test]
 fn defragmenting_keeps_all_keys() {

@@ -10,6 +10,7 @@ use std::{
 
 use quorate_proto::etcdserverpb::{DeleteRangeRequest, LeaseGrantRequest};
 use quorate_raft::LogFault;
+use quorate_runtime::clock::Clock;
 use quorate_state::{
     apply::{Command, read_applied},
     key_range::KeyRange,
@@ -18,7 +19,6 @@ use quorate_state::{
 use quorate_storage::backend::{Durable, Table};
 
 use super::{World, compact, entry, put};
-use crate::runtime::clock::Clock;
 
 #[test]
 fn entries_applied_before_the_thread_started_are_flushed() {
@@ -91,7 +91,7 @@ fn full_disk_stops_the_flusher_and_releases_waiting_threads() {
     world.apply([put(2, "b")]);
     world.hooked.full.store(true, Ordering::SeqCst);
     let thread = std::thread::spawn(move || flusher.run());
-    signal.now();
+    signal.request_flush();
     let error = thread.join().unwrap().unwrap_err().to_string();
     assert!(
         error.contains("the state") && error.contains("no storage space"),
@@ -178,7 +178,7 @@ fn commit_metric_has_only_the_time_of_the_disk_and_splits_large_flushes() {
     let world = World::new();
     let (mut flusher, _) = world.flusher();
     let clock = Arc::new(quorate_testing::SimulatedClock::new(
-        crate::runtime::clock::now(),
+        quorate_runtime::clock::now(),
         0,
     ));
     flusher.clock = Clock::Custom(Arc::clone(&clock) as _);

@@ -17,6 +17,7 @@ use std::{
 use parking_lot::Mutex;
 use quorate_proto::etcdserverpb::{CompactionRequest, PutRequest};
 use quorate_raft::{Committed, EntryKind};
+use quorate_runtime::clock::Clock;
 use quorate_state::{
     apply::{Applier, Command, Proposal, Reads, SharedState},
     mvcc::{MvccStore, View},
@@ -29,15 +30,12 @@ use tokio::sync::oneshot;
 
 use super::{Flusher, OnDisk};
 use crate::{
-    runtime::clock::Clock,
-    server::{
-        consensus::node_handle::NodeHandle,
-        disk::{
-            defragmentation::DEFRAGMENT_STEP_BYTES, flush_signal::FlushSignal,
-            sweep_progress::SweepProgress,
-        },
-        metrics::Metrics,
+    consensus::node_handle::NodeHandle,
+    disk::{
+        defragmentation::DEFRAGMENT_STEP_BYTES, flush_signal::FlushSignal,
+        sweep_progress::SweepProgress,
     },
+    metrics::Metrics,
 };
 
 type Hook = Mutex<Option<Box<dyn FnOnce() + Send>>>;

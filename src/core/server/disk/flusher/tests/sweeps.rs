@@ -7,14 +7,12 @@ use quorate_state::{
     mvcc::{Flush, SweepPlan, View},
 };
 use quorate_storage::backend::{BackendError, Durable};
+use quorate_watch::History;
 
 use super::{World, compact, overwritten, put, records};
 use crate::{
-    server::{
-        corruption::compact_hashes::CompactHashes, disk::flusher::GROWTH_PART,
-        watch::history::StoreHistory,
-    },
-    watch::History,
+    corruption::compact_hashes::CompactHashes, disk::flusher::GROWTH_PART,
+    watch::history::StoreHistory,
 };
 
 /// Regression: a view opens the disk at its first use. After a compaction and a sweep in between,

@@ -1,0 +1,257 @@
+//! Deletes the objects that no kept restore point needs.
+//!
+//! The rule uses only numbers, and no chains. So an object that a listing has missed keeps more,
+//! never less.
+
+use std::{
+    cmp::Reverse,
+    collections::{HashMap, HashSet},
+};
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use super::{listing::Catalog, plan::Goal};
+use crate::{
+    error::Result,
+    names::{Millis, Object, Run, UNRECORDED_MILLIS_MAX, ordinal},
+    store::Store,
+};
+
+const DELETES_AT_A_TIME: usize = 16;
+/// A segment counts for at most this much recorded time. That of an idle cluster covers 30 s.
+const SEGMENT_MILLIS_MAX: Millis = 40_000;
+
+/// For the id of a run, the number from which its objects are needed.
+type Floors = HashMap<u64, u64>;
+
+/// For the id of a timeline, the time from which its restore points are kept.
+struct Cutoffs(HashMap<u64, Millis>);
+
+impl Cutoffs {
+    /// The cutoff of an object's timeline. Without one, everything is kept.
+    fn of(&self, object: &Object) -> Millis {
+        self.0
+            .get(&object.run.timeline)
+            .copied()
+            .unwrap_or(Millis::MIN)
+    }
+}
+
+impl Store {
+    /// Keeps all restore points from the `cutoff` of their timeline on, and the last restore point of each timeline
+    /// that no other one continues.
+    /// Returns the number of deleted objects.
+    pub async fn prune(&self, catalog: &Catalog, cutoff: impl Fn(u64) -> Millis) -> Result<usize> {
+        self.delete_all(catalog.unneeded(cutoff)).await
+    }
+
+    /// Deletes all objects of a timeline, and returns their number.
+    pub async fn remove_timeline(&self, catalog: &Catalog, timeline: u64) -> Result<usize> {
+        self.delete_all(
+            catalog
+                .objects()
+                .chain(&catalog.incomplete)
+                .filter(|object| object.run.timeline == timeline),
+        )
+        .await
+    }
+
+    /// Deletes the snapshots of these [dead ends](Catalog::dead_ends), and returns their number.
+    /// Prunes then delete the rest.
+    pub async fn remove_dead_ends(&self, catalog: &Catalog, ends: &[&Object]) -> Result<usize> {
+        self.delete_all(
+            catalog
+                .snapshots
+                .iter()
+                .filter(|snapshot| ends.iter().any(|end| end.run.id == snapshot.run.id)),
+        )
+        .await
+    }
+
+    async fn delete_all(&self, objects: impl Iterator<Item = &Object>) -> Result<usize> {
+        let (snapshots, segments): (Vec<Object>, Vec<Object>) =
+            objects.partition(|object| object.is_snapshot);
+        let count = snapshots.len() + segments.len();
+        // Snapshots go first. If the process is killed then, no chain with a missing segment
+        // remains.
+        for objects in [snapshots, segments] {
+            let deletes =
+                stream::iter(objects).map(|object| async move { self.delete(&object).await });
+            deletes
+                .buffer_unordered(DELETES_AT_A_TIME)
+                .try_collect::<()>()
+                .await?;
+        }
+        Ok(count)
+    }
+}
+
+impl Catalog {
+    /// Returns for the id of a timeline the time before which its restore points are older than `keep`
+    /// milliseconds. `newest` is the last segment of this process.
+    ///
+    /// Their age is the time that its chain and the timelines between have recorded since. A jump of
+    /// the clock ends a connection, so no segment covers it. Unlike the clock, this time therefore
+    /// never makes a restore point seem older than it is.
+    pub(crate) fn start_of_last(
+        &self,
+        keep: Millis,
+        newest: &Object,
+    ) -> impl Fn(u64) -> Millis + use<> {
+        let mut left = keep;
+        let own_start = self.go_back(Some(newest), &mut left);
+        let mut earlier = self.timelines();
+        earlier.retain(|timeline| ordinal(timeline.id) < ordinal(newest.run.timeline));
+        earlier.sort_unstable_by_key(|timeline| Reverse(timeline.id));
+
+        let mut starts = HashMap::new();
+        // Timelines with the same ordinal were recorded at the same time.
+        for parallel in earlier.chunk_by(|one, other| ordinal(one.id) == ordinal(other.id)) {
+            let left_before = left;
+            for timeline in parallel {
+                let segments = self
+                    .segments
+                    .iter()
+                    .filter(|it| it.run.timeline == timeline.id);
+                let last = segments.max_by_key(|segment| segment.ended);
+                left = left_before;
+                starts.insert(timeline.id, self.go_back(last, &mut left));
+            }
+        }
+        move |timeline| starts.get(&timeline).copied().unwrap_or(own_start)
+    }
+
+    /// Subtracts from `left` the time that `last` and the segments before it cover. Returns the time
+    /// at which nothing is left, or [`Millis::MIN`] if they cover less.
+    fn go_back(&self, last: Option<&Object>, left: &mut Millis) -> Millis {
+        if *left == 0 {
+            return Millis::MAX;
+        }
+        let mut reached = Millis::MAX;
+        for segment in self.backwards(last) {
+            let follows_pause = reached - segment.ended > UNRECORDED_MILLIS_MAX;
+            if follows_pause {
+                reached = segment.ended;
+            }
+            let began = segment.began.max(segment.ended - SEGMENT_MILLIS_MAX);
+            let covered = (reached - began).clamp(0, *left);
+            *left -= covered;
+            reached -= covered;
+            if *left == 0 {
+                return reached;
+            }
+        }
+        Millis::MIN
+    }
+
+    /// Lowers the cutoff for each timeline to its newest snapshot, or to that of the timeline that
+    /// continues it. A timeline without any snapshot has no cutoff.
+    fn cutoffs(&self, cutoff: impl Fn(u64) -> Millis) -> Cutoffs {
+        let timelines = self.timelines();
+        let mut cutoffs = HashMap::new();
+        for timeline in &timelines {
+            let keeper_id = timeline.continued_by.unwrap_or(timeline.id);
+            let keeper = timelines.iter().find(|other| other.id == keeper_id);
+            if let Some(snapshot_time) = keeper.and_then(|keeper| keeper.snapshot_time) {
+                cutoffs.insert(timeline.id, cutoff(keeper_id).min(snapshot_time));
+            }
+        }
+        Cutoffs(cutoffs)
+    }
+
+    /// Returns the objects that [`Store::prune`] deletes.
+    pub(crate) fn unneeded(&self, cutoff: impl Fn(u64) -> Millis) -> impl Iterator<Item = &Object> {
+        let runs: HashMap<u64, Run> = self
+            .objects()
+            .map(|object| (object.run.id, object.run))
+            .collect();
+        let cutoffs = self.cutoffs(cutoff);
+        let mut floors = self.floors_of_kept_points(&runs, &cutoffs);
+        keep_chains_whole(runs.into_values().collect(), &mut floors);
+        self.keep_run_ends(&mut floors);
+
+        self.objects()
+            .chain(&self.incomplete)
+            .filter(move |object| {
+                let floor = floors.get(&object.run.id);
+                let is_needed = floor.is_some_and(|floor| object.number >= *floor);
+                object.ended < cutoffs.of(object) && !is_needed
+            })
+    }
+
+    /// Keeps each run with a restore point after the cutoff, from its last snapshot before the cutoff on.
+    /// If it has no such snapshot, it is kept whole, and the search continues in its parent.
+    fn floors_of_kept_points(&self, runs: &HashMap<u64, Run>, cutoffs: &Cutoffs) -> Floors {
+        let mut kept: HashSet<_> = self
+            .objects()
+            .filter(|object| object.ended >= cutoffs.of(object))
+            .map(|object| object.run.id)
+            .collect();
+        kept.extend(self.runs_with_last_points());
+        let mut floors = Floors::new();
+        for mut id in kept {
+            let mut child_fork = u64::MAX;
+            // The limit ends a circle of parents, which only forged names can have.
+            for _ in 0..runs.len() {
+                let Some(run) = runs.get(&id) else { break };
+                let base = self.snapshots.iter().rfind(|snapshot| {
+                    let is_on_chain = snapshot.run.id == id && snapshot.number < child_fork;
+                    is_on_chain && snapshot.ended <= cutoffs.of(snapshot)
+                });
+                if let Some(base) = base {
+                    let floor = floors.entry(id).or_insert(base.number);
+                    *floor = base.number.min(*floor);
+                    break;
+                }
+                floors.insert(id, 0);
+                id = run.parent;
+                child_fork = run.fork;
+            }
+        }
+        floors
+    }
+
+    /// Returns the runs that have the last restore point of a timeline that no other one continues. Such a
+    /// run may end before the newest snapshot, if the process of that snapshot lagged.
+    fn runs_with_last_points(&self) -> Vec<u64> {
+        let mut runs = Vec::new();
+        for timeline in self.distinct_timelines() {
+            let objects = self
+                .objects()
+                .filter(|object| object.run.timeline == timeline.id);
+            if let Some(goal) = Goal::newest_of(objects.clone()) {
+                // The revision and the time of the goal may come from two objects of one run.
+                let reaching = objects
+                    .filter(|object| goal.is_reached_by(object) || object.ended == goal.time);
+                runs.extend(reaching.map(|object| object.run.id));
+            }
+        }
+        runs
+    }
+
+    /// Keeps each run that no other one has continued, from its last snapshot on. That does not
+    /// keep the runs that fork from it, because they may never end.
+    fn keep_run_ends(&self, floors: &mut Floors) {
+        for end in self.run_ends() {
+            let last = self
+                .snapshots
+                .iter()
+                .rfind(|snapshot| snapshot.run.id == end.run.id);
+            if let Some(snapshot) = last {
+                floors.entry(end.run.id).or_insert(snapshot.number);
+            }
+        }
+    }
+}
+
+/// Keeps the runs that fork from kept segments. Otherwise it would look as if a segment were lost.
+fn keep_chains_whole(mut runs: Vec<Run>, floors: &mut Floors) {
+    // A parent comes before its children.
+    runs.sort_unstable_by_key(|run| run.fork);
+    for run in runs {
+        let parent_floor = floors.get(&run.parent);
+        if parent_floor.is_some_and(|floor| *floor < run.fork) {
+            floors.insert(run.id, 0);
+        }
+    }
+}

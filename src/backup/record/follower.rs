@@ -1,0 +1,316 @@
+//! Follows the cluster from one connection to the next.
+//!
+//! The client dials and chooses the endpoint. The watch is opened here, because each connection
+//! must first pass the [check of the timeline](super::timeline_check).
+
+use std::{
+    cell::Cell,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use aws_lc_rs::digest::{Context, SHA256};
+use futures_util::StreamExt;
+use quorate_client::{
+    Client, Connection,
+    revision_watch::{RevisionWatch, SILENCE_MAX},
+};
+use quorate_proto::{
+    etcdserverpb::StatusRequest,
+    metadata::{ORIGIN, QUORATE},
+};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    changes::Changes,
+    end::{End, in_time},
+    metrics::Metrics,
+    polls::{Polled, polls},
+    recorder::{RECENT_REVISIONS, Recorder},
+    session::{Destination, Session, Source},
+    snapshots::Schedule,
+    timeline_check::check_timeline,
+    uploads::Uploads,
+};
+use crate::{
+    catalog::Catalog,
+    contents::PublicKeys,
+    error::Error,
+    names::{Millis, Object, Timeline, now},
+    store::Store,
+};
+
+/// The pause between connections doubles while they end early.
+const RECONNECT_PAUSE: Duration = Duration::from_millis(200);
+const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// How a [`Follower`] writes its backup.
+pub struct Settings {
+    /// The keys to encrypt to.
+    pub keys: PublicKeys,
+    /// Older restore points are deleted, except for the last one of each timeline.
+    pub keep: Duration,
+    /// A new snapshot is taken when the last one has this age.
+    pub snapshot_every: Duration,
+    /// A new snapshot is taken after this many bytes of changes. By default it is the size of the
+    /// last snapshot, and at least 256 MiB.
+    pub snapshot_after_bytes: Option<u64>,
+}
+
+/// Saves a snapshot of a cluster, and then each change. Dropping it ends all uploads and prunes.
+pub struct Follower {
+    client: Client,
+    store: Store,
+    destination: Destination,
+    /// The ids of the timelines in the store, and of those that this process has left.
+    timelines: BTreeSet<u64>,
+    /// The timelines that this process has found to be over, each with the revision that it tried to
+    /// continue.
+    ended_timelines: BTreeMap<u64, i64>,
+    /// `None` if a new timeline must begin.
+    recorder: Option<Recorder>,
+    /// Whether any connection has succeeded. Until then, a failure is final.
+    has_followed: bool,
+}
+
+impl Follower {
+    /// Lists the store, and prepares to continue its newest timeline.
+    ///
+    /// # Errors
+    /// If the store fails, or plain objects would be added to an encrypted backup.
+    pub async fn new(client: Client, store: Store, settings: Settings) -> Result<Self, Error> {
+        let keys = settings.keys;
+        let catalog = Catalog::read(&store).await?;
+        let is_encrypted = catalog
+            .timelines()
+            .last()
+            .is_some_and(|newest| newest.is_encrypted);
+        if is_encrypted && keys.is_empty() {
+            return Err(Error::NoRecipient(store.url().into()));
+        }
+        let recorder = Recorder::resume(keys.clone(), catalog.newest_segments(now()), now());
+        if let Some(recorder) = &recorder {
+            client.prefer_cluster(recorder.cluster()).await;
+        }
+        let metrics = Metrics::new(client.options().on_warning);
+        let destination = Destination {
+            keys,
+            uploads: Uploads::start(store.clone(), settings.keep, metrics),
+            schedule: Schedule::new(settings.snapshot_every, settings.snapshot_after_bytes),
+        };
+        Ok(Self {
+            client,
+            store,
+            destination,
+            timelines: timeline_ids(&catalog),
+            ended_timelines: BTreeMap::new(),
+            recorder,
+            has_followed: false,
+        })
+    }
+
+    /// Returns a handle that shows what is saved so far.
+    pub fn metrics(&self) -> Arc<Metrics> {
+        Arc::clone(&self.destination.uploads.metrics)
+    }
+
+    /// Follows until the caller sets `stop_at`, and returns whether it has read all changes up to
+    /// that time. [`Follower::finish`] must follow, also if this future is dropped.
+    ///
+    /// # Errors
+    /// If the first connection fails, or a temporary file does.
+    pub async fn run(&mut self, stop_at: &Cell<Option<Millis>>) -> Result<bool, Error> {
+        let mut pause = RECONNECT_PAUSE;
+        loop {
+            let began = Instant::now();
+            match self.follow_one_connection(stop_at).await {
+                Ok(()) => return Ok(true),
+                Err(end) => self.recover(end).await?,
+            }
+            if stop_at.get().is_some() {
+                return Ok(false);
+            }
+            pause = if began.elapsed() > SILENCE_MAX {
+                RECONNECT_PAUSE
+            } else {
+                RECONNECT_PAUSE_MAX.min(pause * 2)
+            };
+            sleep(pause).await;
+        }
+    }
+
+    /// Uploads what is left, without a time limit.
+    pub async fn finish(&mut self) -> Result<(), Error> {
+        self.seal().await?;
+        self.destination.uploads.until_empty().await;
+        Ok(())
+    }
+
+    async fn follow_one_connection(&mut self, stop_at: &Cell<Option<Millis>>) -> Result<(), End> {
+        let client = self.client.clone();
+        let mut polls = polls(&client, stop_at);
+        let first = polls.select_next_some().await.map_err(End::Unreachable)?;
+        let source = Box::pin(self.connect(&first)).await?;
+        self.has_followed = true;
+        let recorder = self.recorder.as_mut().expect("a connection has a timeline");
+        self.destination
+            .uploads
+            .metrics
+            .set_timeline(recorder.place().run.timeline);
+        let session = Session::begin(source, first, recorder, &mut self.destination, stop_at)?;
+        Box::pin(session.run(polls)).await
+    }
+
+    /// Reports why a connection has ended, and prepares for the next one.
+    async fn recover(&mut self, end: End) -> Result<(), Error> {
+        let metrics = self.metrics();
+        match end {
+            End::Fatal(error) => return Err(error),
+            End::Cluster(error) | End::Unreachable(error) if !self.has_followed => {
+                return Err(error.into());
+            }
+            End::Unreachable(error) => {
+                metrics.failed(&format!(
+                    "nothing is saved, because the cluster does not answer: {error}"
+                ));
+                self.client.fail_over(&error.to_string());
+                self.client.forget_cluster();
+            }
+            End::Cluster(error) => {
+                metrics.failed(&format!("the connection has ended: {error}"));
+                self.client.fail_over(&error.to_string());
+                self.seal().await?;
+            }
+            End::Timeline(reason) => {
+                self.seal().await?;
+                let outcome = if self.leave_timeline().await {
+                    "another process has recorded more, and the backup continues from there"
+                } else {
+                    "a new timeline begins, and the last restore point of the old one is kept"
+                };
+                metrics.log(&format!("{reason}; {outcome}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives up the present run. If another process has got further, the next connection tries to
+    /// continue its run. Returns whether that is one of the same timeline.
+    async fn leave_timeline(&mut self) -> bool {
+        let Some(left) = self.recorder.take().map(|it| *it.place()) else {
+            return false;
+        };
+        self.ended_timelines.insert(left.run.timeline, left.last);
+        match Catalog::read(&self.store).await {
+            Ok(catalog) => {
+                self.timelines = timeline_ids(&catalog);
+                let is_untried = |recorder: &Recorder| {
+                    let Object { run, last, .. } = recorder.place();
+                    self.ended_timelines.get(&run.timeline) < Some(last)
+                };
+                let keys = self.destination.keys.clone();
+                let newest = catalog.newest_segments(now());
+                self.recorder = Recorder::resume(keys, newest, now()).filter(is_untried);
+            }
+            Err(error) => self
+                .metrics()
+                .failed(&format!("cannot list the store: {error}")),
+        }
+        // Its last segments may not be uploaded yet.
+        self.timelines.insert(left.run.timeline);
+        self.destination.schedule.begin_timeline();
+        let timeline = self.recorder.as_ref().map(|it| it.place().run.timeline);
+        timeline == Some(left.run.timeline)
+    }
+
+    /// Returns the id of a new timeline. All processes that begin at once choose the same, unless
+    /// the cluster has no origin, which tells it from another with the same flags.
+    fn next_timeline_id(&self, origin: u64) -> u64 {
+        let distinction = if origin == 0 { rand::random() } else { origin };
+        let mut hash = Context::new(&SHA256);
+        hash.update(self.destination.keys.text().as_bytes());
+        for number in self.timelines.iter().chain([&distinction]) {
+            hash.update(&number.to_le_bytes());
+        }
+        let digest = *hash
+            .finish()
+            .as_ref()
+            .first_chunk()
+            .expect("it has 32 bytes");
+        Timeline::id_after(self.timelines.last().copied(), u64::from_be_bytes(digest))
+    }
+
+    /// Opens the watch at the first revision that is not recorded.
+    async fn connect(&mut self, first: &Polled) -> Result<Source, End> {
+        let connection = self.client.connection(self.client.deadline()).await?;
+        let status = in_time(connection.clone().maintenance().status(StatusRequest {})).await?;
+        let is_quorate = status.metadata().contains_key(QUORATE);
+        let origin = status.metadata().get(ORIGIN);
+        let origin = origin.and_then(|id| u64::from_str_radix(id.to_str().ok()?, 16).ok());
+        let origin = origin.unwrap_or(0);
+        // Only Quorate makes revisions that change no key.
+        let mut may_skip_to = if is_quorate { i64::MAX } else { 0 };
+
+        let changes = if let Some(recorder) = &mut self.recorder {
+            let keys = &self.destination.keys;
+            let checked = check_timeline(&connection, recorder, first, origin, keys).await?;
+            if checked.is_in_doubt {
+                // Later restore points are then restored without the earlier objects.
+                self.destination.schedule.forget_snapshot();
+            }
+            recorder.origin = origin;
+            recorder.reconnect(first.time);
+            let last = recorder.place().last;
+            self.metrics()
+                .log(&format!("the backup continues after revision {last}"));
+            Changes::new(&self.client, checked.watch, last, is_quorate)
+        } else {
+            let watch = self.begin_timeline(&connection, first, origin).await?;
+            // The first snapshot has the keys, directories and TTLs up to the first poll.
+            may_skip_to = may_skip_to.max(first.poll.revision);
+            Changes::new(&self.client, watch, first.poll.revision, is_quorate)
+        };
+        Ok(Source {
+            connection,
+            changes,
+            may_skip_to,
+        })
+    }
+
+    async fn begin_timeline(
+        &mut self,
+        connection: &Connection,
+        first: &Polled,
+        origin: u64,
+    ) -> Result<RevisionWatch, End> {
+        // It begins early, so that the next connection has revisions to compare.
+        let after = (first.poll.revision - RECENT_REVISIONS)
+            .max(first.poll.compact_revision - 1)
+            .max(1);
+        let watch = in_time(RevisionWatch::open(connection, after + 1)).await?;
+        let keys = self.destination.keys.clone();
+        let id = self.next_timeline_id(origin);
+        let recorder = Recorder::begin(keys, first.cluster, id, after, first.time);
+        self.recorder.insert(recorder).origin = origin;
+        self.metrics().log(&format!(
+            "following cluster {:x} from revision {}",
+            first.cluster, first.poll.revision
+        ));
+        Ok(watch)
+    }
+
+    async fn seal(&mut self) -> Result<(), Error> {
+        match &mut self.recorder {
+            Some(recorder) => self.destination.seal(recorder).await,
+            None => Ok(()),
+        }
+    }
+}
+
+fn timeline_ids(catalog: &Catalog) -> BTreeSet<u64> {
+    catalog
+        .objects()
+        .map(|object| object.run.timeline)
+        .collect()
+}

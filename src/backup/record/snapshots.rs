@@ -1,0 +1,178 @@
+//! Decides when to download a snapshot, and downloads it.
+//!
+//! After a change of users, a snapshot is downloaded only for the hashes of their passwords, which
+//! no other request returns.
+
+use std::{io::Write, time::Duration};
+
+use quorate_client::{Connection, Error as RpcError, Status};
+use quorate_proto::etcdserverpb::SnapshotRequest;
+use quorate_state::etcd::Users;
+use tokio::time::{Instant, timeout};
+
+use crate::{
+    contents::{PublicKeys, Snapshot},
+    error::{Error, Result},
+    names::{Object, now},
+    store::{Upload, scratch_file},
+};
+
+/// By default, fewer bytes of changes cause no new snapshot.
+const CHANGE_BYTES_MIN: u64 = 256 << 20;
+/// The pause after a download is this many times as long as it took. A new timeline does not wait.
+const PAUSE_FACTOR: u32 = 10;
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(5);
+/// A server may read its whole database before the first bytes.
+const SILENCE_MAX: Duration = Duration::from_mins(10);
+
+pub(super) struct Schedule {
+    every: Duration,
+    after_bytes: Option<u64>,
+    /// The last snapshot of this run.
+    last: Option<Taken>,
+    /// The bytes of changes since then, before compression.
+    pub changed_bytes: u64,
+    /// The revision of the users, and that of their recorded passwords.
+    pub users_revision: u64,
+    passwords_revision: u64,
+    paused_until: Instant,
+    has_failed: bool,
+}
+
+#[derive(Clone, Copy)]
+struct Taken {
+    at: Instant,
+    bytes: u64,
+}
+
+/// What a download is for.
+#[derive(Clone, Copy)]
+pub(super) enum Need {
+    Upload,
+    PasswordsOnly,
+}
+
+pub(super) struct Downloaded {
+    pub upload: Option<Upload>,
+    pub users: Users,
+    began: Instant,
+}
+
+impl Schedule {
+    pub(super) fn new(every: Duration, after_bytes: Option<u64>) -> Self {
+        Self {
+            every,
+            after_bytes,
+            last: None,
+            changed_bytes: 0,
+            users_revision: 0,
+            passwords_revision: 0,
+            paused_until: Instant::now(),
+            has_failed: false,
+        }
+    }
+
+    pub(super) fn begin_timeline(&mut self) {
+        *self = Self::new(self.every, self.after_bytes);
+    }
+
+    pub(super) fn forget_snapshot(&mut self) {
+        self.last = None;
+    }
+
+    pub(super) fn has_snapshot(&self) -> bool {
+        self.last.is_some()
+    }
+
+    /// Returns what a download is due for, if anything. Before a stop, passwords do not wait.
+    pub(super) fn due(&self, can_upload: bool, is_stopping: bool) -> Option<Need> {
+        let lacks_passwords = self.users_revision != self.passwords_revision;
+        let is_urgent = is_stopping && lacks_passwords && !self.has_failed;
+        if Instant::now() < self.paused_until && !is_urgent {
+            None
+        } else if can_upload && self.needs_snapshot() {
+            Some(Need::Upload)
+        } else if lacks_passwords {
+            Some(Need::PasswordsOnly)
+        } else {
+            None
+        }
+    }
+
+    fn needs_snapshot(&self) -> bool {
+        let Some(last) = self.last else { return true };
+        let bytes_max = self.after_bytes.unwrap_or(last.bytes.max(CHANGE_BYTES_MIN));
+        last.at.elapsed() >= self.every || self.changed_bytes > bytes_max
+    }
+
+    pub(super) fn succeeded(&mut self, downloaded: &Downloaded) {
+        let Downloaded {
+            upload,
+            users,
+            began,
+        } = downloaded;
+        self.passwords_revision = users.revision;
+        self.paused_until = Instant::now() + began.elapsed() * PAUSE_FACTOR;
+        self.has_failed = false;
+        if let Some(upload) = upload {
+            self.last = Some(Taken {
+                at: *began,
+                bytes: upload.object.bytes,
+            });
+            self.changed_bytes = 0;
+        }
+    }
+
+    pub(super) fn failed(&mut self) {
+        self.paused_until = Instant::now() + PAUSE_AFTER_FAILURE;
+        self.has_failed = true;
+    }
+}
+
+/// Downloads a snapshot to a temporary file. `place` is the open segment.
+///
+/// The download never waits for the store, because the server cannot reuse its pages meanwhile.
+pub(super) async fn download(
+    connection: Connection,
+    need: Need,
+    place: Object,
+    keys: PublicKeys,
+) -> Result<Downloaded> {
+    let began = Instant::now();
+    let mut file = scratch_file()?;
+    let mut first_bytes_at = None;
+    let mut pieces = receive(connection.maintenance().snapshot(SnapshotRequest {}))
+        .await?
+        .into_inner();
+    while let Some(piece) = receive(pieces.message()).await? {
+        first_bytes_at.get_or_insert_with(now);
+        file.write_all(&piece.blob)?;
+    }
+
+    let pack = move || {
+        let (snapshot, users) = Snapshot::received(file)?;
+        let time = first_bytes_at.expect("a valid snapshot is not empty");
+        let upload = match need {
+            Need::Upload => Some(snapshot.pack(&place, time, &keys)?),
+            Need::PasswordsOnly => None,
+        };
+        Ok(Downloaded {
+            upload,
+            users,
+            began,
+        })
+    };
+    tokio::task::spawn_blocking(pack)
+        .await
+        .map_err(|error| Error::Received(error.to_string()))?
+}
+
+/// Awaits a message of the server, at most for [`SILENCE_MAX`].
+async fn receive<T>(message: impl Future<Output = Result<T, Status>>) -> Result<T, RpcError> {
+    match timeout(SILENCE_MAX, message).await {
+        Ok(received) => received.map_err(|status| RpcError::Status(Box::new(status))),
+        Err(_) => Err(RpcError::Other(format!(
+            "the server has sent nothing for {SILENCE_MAX:?}"
+        ))),
+    }
+}

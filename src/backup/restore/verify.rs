@@ -1,0 +1,283 @@
+//! Verifies all objects of a backup.
+//!
+//! The data is rebuilt from each snapshot up to the next one. It must have the hash of that next
+//! snapshot, and the hashes that the cluster has reported in between.
+
+use std::{
+    collections::{HashMap, HashSet},
+    pin::pin,
+};
+
+use futures_util::StreamExt;
+use quorate_state::etcd::{FileHash, hash_kv_of_file, hash_of_file};
+use quorate_storage::bbolt::Database;
+
+use super::{
+    reader::{Backup, MISSING},
+    replay::{Purpose, Replay},
+};
+use crate::{
+    catalog::{Catalog, RestorePoint},
+    contents::segment::Hash,
+    error::{Error, Result},
+    names::{CLOCK_SKEW_MILLIS_MAX, Object, Timeline, now},
+};
+
+/// The result of [`Backup::verify`].
+#[derive(Debug)]
+pub struct Verified {
+    pub objects: usize,
+    pub bytes: u64,
+    /// The cluster's hashes that are equal to those of the rebuilt data, and the highest revision
+    /// among them.
+    pub hashes: usize,
+    pub hashed_revision: i64,
+    /// The timeline with the newest restore point. One with times in the future is taken only if there is
+    /// no other.
+    pub newest: Timeline,
+    /// The further timelines that no other one continues.
+    pub ended: Vec<Timeline>,
+    pub problems: Vec<String>,
+}
+
+/// A verification in progress.
+struct Verifier<'b> {
+    backup: &'b Backup<'b>,
+    /// The segments that were read on the chain of a snapshot.
+    read: HashSet<ObjectId>,
+    /// The hash of each snapshot that was read.
+    snapshot_hashes: HashMap<ObjectId, Hash>,
+    verified: Verified,
+}
+
+/// The run, number and attempt of an object.
+type ObjectId = (u64, u64, u32);
+
+impl Backup<'_> {
+    /// Reads all objects, and compares the rebuilt data with the hashes of the cluster.
+    ///
+    /// # Errors
+    /// If the store fails, a key is wrong, or no object is complete. Other damage is part of the
+    /// result.
+    pub async fn verify(&self) -> Result<Verified> {
+        let mut ended = self.catalog.distinct_timelines();
+        // Timelines with times in the future move to the front. The others keep their order.
+        ended.sort_by_key(|timeline| timeline.times[1] <= now() + CLOCK_SKEW_MILLIS_MAX);
+        let newest = ended.pop().ok_or_else(|| self.nothing_complete())?;
+        let objects = self.catalog.objects().count();
+        let bytes = self.catalog.objects().map(|object| object.bytes).sum();
+        self.plan_downloads(bytes);
+
+        let verified = Verified {
+            objects,
+            bytes,
+            hashes: 0,
+            hashed_revision: 0,
+            newest,
+            ended,
+            problems: Vec::new(),
+        };
+        let mut verifier = Verifier {
+            backup: self,
+            read: HashSet::new(),
+            snapshot_hashes: HashMap::new(),
+            verified,
+        };
+        verifier.check_snapshots().await?;
+        verifier.check_other_segments().await?;
+        verifier.check_sizes();
+        verifier.check_last_points();
+
+        let mut verified = verifier.verified;
+        verified.problems.sort();
+        verified.problems.dedup();
+        Ok(verified)
+    }
+}
+
+impl Verifier<'_> {
+    /// Checks each snapshot with its chain. The newest comes first, so that the hash at the end of
+    /// a chain is known.
+    async fn check_snapshots(&mut self) -> Result<()> {
+        let Backup {
+            catalog,
+            store,
+            warn,
+            ..
+        } = self.backup;
+        for snapshot in catalog.snapshots.iter().rev() {
+            let checked = self.check_chain(snapshot).await;
+            if checked.is_err() && !Catalog::read(store).await?.snapshots.contains(snapshot) {
+                warn(format!("{snapshot} was pruned meanwhile"));
+                continue;
+            }
+            self.record_damage(checked)?;
+            self.verified
+                .problems
+                .extend(catalog.missing_segment(snapshot));
+        }
+        Ok(())
+    }
+
+    /// Rebuilds the data from a snapshot up to the next one, and compares its hashes.
+    async fn check_chain(&mut self, snapshot: &Object) -> Result<()> {
+        let backup = self.backup;
+        let contents = backup.snapshot(snapshot).await?;
+        let FileHash {
+            hash,
+            revision,
+            compact_revision,
+        } = hash_kv_of_file(&contents.database, 0).map_err(|error| snapshot.damaged(error))?;
+        self.snapshot_hashes.insert(
+            id(snapshot),
+            Hash {
+                revision,
+                compact_revision,
+                hash,
+            },
+        );
+
+        let mut replay = Replay::begin(*snapshot, contents, RestorePoint::Newest)?;
+        let mut segments = pin!(backup.segments(backup.catalog.chain(snapshot)));
+        let mut next_snapshot = None;
+        while let Some((segment, entries)) = segments.next().await {
+            self.read.insert(id(segment));
+            replay.apply(segment, entries?)?;
+            let is_next = |next: &&Object| {
+                next.position() == segment.position() && next.number > snapshot.number
+            };
+            next_snapshot = next_snapshot.or(backup.catalog.snapshots.iter().find(is_next));
+            if next_snapshot.is_some_and(|next| next.last <= segment.last) {
+                break;
+            }
+        }
+        if let Some(hash) = next_snapshot.and_then(|next| self.snapshot_hashes.get(&id(next))) {
+            replay.add_hash(*hash);
+        }
+        self.compare_hashes(snapshot, replay)
+    }
+
+    /// Compares the rebuilt state with the recorded hashes. A mismatch is added to
+    /// `self.verified.problems` and is not an error.
+    fn compare_hashes(&mut self, snapshot: &Object, replay: Replay) -> Result<()> {
+        let hashes = replay.hashes();
+        let rebuilt = replay.finish(Purpose::Verify, &drop)?;
+        let database = Database::open(rebuilt.file).map_err(|error| snapshot.damaged(error))?;
+        for &Hash {
+            revision,
+            compact_revision,
+            hash: expected,
+        } in hashes.values()
+        {
+            let hash = hash_of_file(&database, revision, compact_revision)
+                .map_err(|error| snapshot.damaged(error))?;
+            if hash == expected {
+                self.verified.hashes += 1;
+                self.verified.hashed_revision = self.verified.hashed_revision.max(revision);
+            } else {
+                let problem = format!(
+                    "revision {revision} after {snapshot} has the hash {hash}, but the cluster \
+                     had {expected}"
+                );
+                self.verified.problems.push(problem);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the segments that were on no chain. A killed prune leaves such segments too, so they
+    /// are no damage.
+    async fn check_other_segments(&mut self) -> Result<()> {
+        let backup = self.backup;
+        let others: Vec<_> = backup
+            .catalog
+            .segments
+            .iter()
+            .filter(|segment| !self.read.contains(&id(segment)))
+            .collect();
+        let is_repetition = |segment: &Object| {
+            backup.catalog.segment(segment.run.id, segment.number) != Some(segment)
+        };
+        // A timeline begins with the last revisions before its first snapshot.
+        let is_beginning = |segment: &Object| segment.number == 0;
+        let lost = others
+            .iter()
+            .filter(|segment| !is_beginning(segment))
+            .filter(|segment| segment.has_revisions() && !is_repetition(segment));
+        let first = lost.clone().map(|segment| segment.first).min();
+        let last = lost.map(|segment| segment.last).max();
+        if let Some(from) = first
+            && let Some(to) = last
+        {
+            (backup.warn)(format!(
+                "some segments with revisions between {from} and {to} follow no snapshot; \
+                 `backup list` shows the revisions that can be restored"
+            ));
+        }
+        let mut segments = pin!(backup.segments(others.into_iter()));
+        while let Some((_, entries)) = segments.next().await {
+            let checked = match entries {
+                Ok(mut entries) => entries.try_for_each(|entry| entry.map(drop)),
+                // A segment that was listed is missing now only if it was pruned.
+                Err(Error::Damaged { problem, .. }) if problem == MISSING => continue,
+                Err(error) => Err(error),
+            };
+            self.record_damage(checked)?;
+        }
+        Ok(())
+    }
+
+    /// Reports the objects of a wrong size. In a bucket, they may be unfinished uploads.
+    fn check_sizes(&mut self) {
+        for object in &self.backup.catalog.incomplete {
+            if self.backup.store.is_atomic() {
+                self.verified.problems.push(object.incomplete());
+            } else {
+                (self.backup.warn)(object.incomplete());
+            }
+        }
+    }
+
+    /// Checks that the last restore point of each timeline has its objects. Damage that is known already
+    /// explains the newest one.
+    fn check_last_points(&mut self) {
+        if self.verified.problems.is_empty() {
+            self.verified
+                .problems
+                .extend(self.last_point_problem(&self.verified.newest));
+        }
+        for timeline in &self.verified.ended {
+            if let Some(problem) = self.last_point_problem(timeline) {
+                let id = timeline.id;
+                self.verified.problems.push(format!(
+                    "in timeline {id:x}, {problem}; if it is not needed, `backup remove` deletes it"
+                ));
+            }
+        }
+    }
+
+    fn last_point_problem(&self, timeline: &Timeline) -> Option<String> {
+        let mut catalog = self.backup.catalog.clone();
+        catalog.keep_timeline(timeline.id);
+        let goal = catalog
+            .goal(RestorePoint::Newest)
+            .expect("a timeline has a complete object");
+        catalog
+            .plan(&goal)
+            .is_none()
+            .then(|| catalog.problem(&goal))
+    }
+
+    /// Records damage, and passes other errors on.
+    fn record_damage(&mut self, result: Result<()>) -> Result<()> {
+        match result {
+            Err(error @ Error::Damaged { .. }) => self.verified.problems.push(error.to_string()),
+            other => other?,
+        }
+        Ok(())
+    }
+}
+
+fn id(object: &Object) -> ObjectId {
+    (object.run.id, object.number, object.attempt)
+}

@@ -1,8 +1,0 @@
-//! Finds out which members a cluster has and what state they are in.
-//!
-//! [`status::StatusCollector`] asks each member for its status. The result is a [`view::View`].
-
-pub mod overview;
-mod probe;
-pub mod status;
-pub mod view;

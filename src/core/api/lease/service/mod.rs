@@ -1,0 +1,402 @@
+//! The methods of the Lease service.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use quorate_config::limits;
+use quorate_peer::{Detour, LeaderLink};
+use quorate_proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveResponse, LeaseLeasesRequest,
+    LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus,
+    LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
+};
+use quorate_security::{audit::Change, users::Caller};
+use quorate_server::{
+    ServerHandle, Unavailable,
+    api_error::{ApiError, unexpected_reply},
+    leases::renewals::{
+        count_renewable, has_many_keys, lease_time_left_here, read_lessor, renew_leases_here,
+    },
+};
+use quorate_state::{
+    apply::{Command, Reply},
+    auth::Author,
+    lease::Lessor,
+};
+use tonic::Status;
+
+use crate::grpc::{
+    audited,
+    blocking::run_blocking,
+    credentials::RequestCredentials,
+    reads::admit_long_read,
+    response_body::PlainResponse,
+    space_quota::{LEASE_COST_BYTES, check_space},
+};
+
+/// Leases that are listed while the lease table is locked.
+const LEASES_AT_A_TIME: usize = 10_000;
+/// Pause before the next attempt to find a leader that can respond.
+const LEADER_POLL: Duration = Duration::from_millis(50);
+/// How often a forwarded renewal is repeated while the leader has not answered it.
+const REPEATS_MAX: usize = 3;
+
+/// Serves `etcdserverpb.Lease`.
+#[derive(Clone)]
+pub struct LeaseService {
+    pub(super) server: ServerHandle,
+    /// Link to the leader, if that is another member.
+    link: Arc<dyn LeaderLink>,
+}
+
+impl LeaseService {
+    pub fn new(server: ServerHandle, link: Arc<dyn LeaderLink>) -> Self {
+        Self { server, link }
+    }
+
+    /// Serves `LeaseGrant`.
+    ///
+    /// # Errors
+    /// "No space", "too large lease TTL", "lease already exists", and [those of all
+    /// writes](crate::kv#errors).
+    pub async fn grant(
+        &self,
+        credentials: &RequestCredentials,
+        request: LeaseGrantRequest,
+    ) -> Result<LeaseGrantResponse, Status> {
+        let ttl = request.ttl.max(self.server.config.lease_ttl_secs_min());
+        let id = if request.id == 0 {
+            random_lease_id()
+        } else {
+            request.id
+        };
+        let command = Command::LeaseGrant(LeaseGrantRequest { ttl, id });
+        let change = || Change::of_command(&command);
+        let caller = audited::check(
+            &self.server,
+            credentials,
+            change,
+            self.check_grant(credentials, ttl),
+        )
+        .await?;
+        match audited::propose(&self.server, credentials, caller, command).await? {
+            Reply::LeaseGranted {
+                revision,
+                id,
+                ttl_secs,
+            } => {
+                let header = self.server.header_at(revision);
+                Ok(LeaseGrantResponse {
+                    header,
+                    id,
+                    ttl: ttl_secs,
+                    error: String::new(),
+                })
+            }
+            reply => Err(unexpected_reply(&reply)),
+        }
+    }
+
+    async fn check_grant(
+        &self,
+        credentials: &RequestCredentials,
+        ttl: i64,
+    ) -> Result<Caller, Status> {
+        check_space(&self.server, LEASE_COST_BYTES).await?;
+        let caller = credentials.require_user(&self.server).await?;
+        if ttl > limits::LEASE_TTL_SECS_MAX {
+            Err(ApiError::LeaseTtlTooLarge.into())
+        } else {
+            Ok(caller)
+        }
+    }
+
+    /// Serves `LeaseRevoke`.
+    ///
+    /// # Errors
+    /// "Lease not found", and [those of all writes](crate::kv#errors). The caller needs write
+    /// permission for all keys of the lease.
+    pub async fn revoke(
+        &self,
+        credentials: &RequestCredentials,
+        request: LeaseRevokeRequest,
+    ) -> Result<LeaseRevokeResponse, Status> {
+        let command = Command::LeaseRevoke(request);
+        let change = || Change::of_command(&command);
+        let caller = audited::check(
+            &self.server,
+            credentials,
+            change,
+            credentials.caller(&self.server),
+        )
+        .await?;
+        match audited::propose(&self.server, credentials, caller, command).await? {
+            Reply::LeaseRevoked { revision, .. } => Ok(LeaseRevokeResponse {
+                header: self.server.header_at(revision),
+            }),
+            reply => Err(unexpected_reply(&reply)),
+        }
+    }
+
+    /// Renews leases for a `LeaseKeepAlive` stream.
+    ///
+    /// `ids` contains at least one lease. If the caller may not renew one of them, only those
+    /// before it are renewed and returned.
+    ///
+    /// # Errors
+    /// "Invalid auth token", or "permission denied" for the first lease. "No leader" or "request
+    /// timed out" if no leader responds. An unknown lease is no error: its TTL is 0.
+    pub async fn keep_alive(
+        &self,
+        credentials: &RequestCredentials,
+        ids: &[i64],
+    ) -> Result<Vec<LeaseKeepAliveResponse>, Status> {
+        // As in etcd, the header shows the revision before the renewal.
+        let header = self.server.header_at(0);
+        let mut ttls = self.renew(credentials, ids).await?;
+        while ttls.len() < ids.len() {
+            // After an error, the caller gets it when it asks for the remaining leases.
+            let Ok(further) = self.renew(credentials, &ids[ttls.len()..]).await else {
+                break;
+            };
+            ttls.extend(further);
+        }
+        Ok(ids
+            .iter()
+            .zip(ttls)
+            .map(|(&id, ttl)| LeaseKeepAliveResponse { header, id, ttl })
+            .collect())
+    }
+
+    /// Serves `LeaseTimeToLive`.
+    ///
+    /// # Errors
+    /// "Invalid auth token", or "permission denied" if the caller asks for keys that it may not
+    /// read. "No leader" or "request timed out" if no leader responds. An unknown lease has the TTL
+    /// -1.
+    pub async fn time_to_live(
+        &self,
+        credentials: &RequestCredentials,
+        request: LeaseTimeToLiveRequest,
+    ) -> Result<LeaseTimeToLiveResponse, Status> {
+        let LeaseTimeToLiveRequest { id, keys } = request;
+        if keys {
+            // This member may not know yet that a permission was withdrawn.
+            self.server.linearizable().await?;
+        }
+        // The check below compares with this revision of users, not with that in the caller's
+        // token. Source: etcd 3.7, `server/etcdserver/v3_server.go`.
+        let auth_revision = self.server.state.auth.revision();
+        let caller = credentials.require_user(&self.server).await?;
+        if keys && self.server.state.auth.is_enabled() {
+            let auth = Arc::clone(&self.server.state.auth);
+            let author = caller.author.clone();
+            // Others lock in the opposite order. That is safe, because only apply writes the two,
+            // and never both at once.
+            let check = move |lessor: &Lessor| auth.read().check_lease_read(&author, id, lessor);
+            read_lessor(&self.server, None, check)
+                .await?
+                .map_err(ApiError::from)?;
+        }
+        let has_many_keys = keys
+            && read_lessor(&self.server, None, move |lessor| has_many_keys(lessor, id)).await?;
+        let _turn = if has_many_keys {
+            Some(admit_long_read(&self.server, credentials).await?)
+        } else {
+            None
+        };
+        let attempt = || {
+            let here = lease_time_left_here(&self.server, id, keys);
+            self.ask_leader(here, |leader| {
+                self.link.lease_time_to_live(leader, id, keys)
+            })
+        };
+        let reply = self.until_answered(attempt, false).await?;
+        if keys && self.server.state.auth.is_enabled() {
+            // The leader may return keys that were attached after the first check, or are not yet
+            // applied here.
+            let auth = self.server.state.auth.read();
+            auth.check_auth_revision(auth_revision)
+                .map_err(ApiError::from)?;
+            auth.check_attached_read(&caller.author, &reply.keys)
+                .map_err(ApiError::from)?;
+        }
+        Ok(LeaseTimeToLiveResponse {
+            header: self.server.header_at(0),
+            id,
+            ttl: reply.ttl_secs,
+            granted_ttl: reply.granted_ttl_secs,
+            keys: reply.keys,
+        })
+    }
+
+    /// Serves `LeaseLeases`. The caller must have read access to the keys of each lease.
+    pub async fn list(
+        &self,
+        credentials: &RequestCredentials,
+        _: LeaseLeasesRequest,
+    ) -> Result<LeaseLeasesResponse, Status> {
+        let caller = credentials.require_user(&self.server).await?;
+        // This is a long read, because there may be a million leases.
+        let _turn = admit_long_read(&self.server, credentials).await?;
+        let server = self.server.clone();
+        let leases = run_blocking(move || list_leases(&server, &caller.author)).await?;
+        Ok(LeaseLeasesResponse {
+            header: self.server.header_at(0),
+            leases,
+        })
+    }
+
+    /// Renews the first of the leases at the leader, and as many further ones as one call can.
+    /// Returns the TTL of each in seconds, or 0 if there is no such lease.
+    async fn renew(
+        &self,
+        credentials: &RequestCredentials,
+        ids: &[i64],
+    ) -> Result<Vec<i64>, Status> {
+        // The wait for a leader may be long, so each attempt checks the permission again.
+        let attempt = || async {
+            let author = credentials.require_user(&self.server).await?.author;
+            let permitted = count_renewable(&self.server, &author, ids).map_err(ApiError::from)?;
+            let ids = &ids[..permitted];
+            let here = renew_leases_here(&self.server, ids, Some(&author));
+            let there = |leader| Box::pin(self.forward_renewal(leader, ids, &author));
+            self.ask_leader(here, there).await
+        };
+        self.until_answered(attempt, credentials.moves_on()).await
+    }
+
+    /// Forwards renewals, and repeats the call after each half of an election timeout. The first
+    /// result counts. A call over a link that was just cut fails too late for a short lease.
+    async fn forward_renewal(
+        &self,
+        leader: u64,
+        ids: &[i64],
+        author: &Author,
+    ) -> Result<Vec<i64>, Status> {
+        let pause = self.server.config.election_timeout / 2;
+        let mut calls = FuturesUnordered::new();
+        loop {
+            calls.push(
+                self.link
+                    .lease_keep_alive(leader, ids.to_vec(), author.clone()),
+            );
+            let may_repeat = calls.len() <= REPEATS_MAX;
+            tokio::select! {
+                biased;
+                result = calls.select_next_some() => return result,
+                () = self.server.clock.sleep(pause), if may_repeat => {}
+            }
+        }
+    }
+
+    /// Asks the leader once: with `here` if it is this member, else with `there`. Returns `None` if
+    /// there is no leader, or if it has lost its leadership or its connection.
+    async fn ask_leader<T, F: Future<Output = Result<T, Status>>>(
+        &self,
+        here: impl Future<Output = Result<Option<T>, Unavailable>>,
+        there: impl FnOnce(u64) -> F,
+    ) -> Result<Option<T>, Status> {
+        match here.await {
+            Ok(None) | Err(Unavailable::NoLeader) => {}
+            answer => return Ok(answer?),
+        }
+        match self.server.call_leader(there).await {
+            Some(Err(status)) if status.code() == tonic::Code::Unavailable => Ok(None),
+            answer => answer.transpose(),
+        }
+    }
+
+    /// Repeats an attempt to ask the leader until that responds or the request times out. With
+    /// `fails_early`, a member that cannot reach any leader fails without waiting for the timeout.
+    async fn until_answered<T, F: Future<Output = Result<Option<T>, Status>>>(
+        &self,
+        attempt: impl Fn() -> F,
+        fails_early: bool,
+    ) -> Result<T, Status> {
+        let deadline = self.server.clock.now() + self.server.config.request_timeout();
+        loop {
+            if let Some(answer) = attempt().await? {
+                return Ok(answer);
+            }
+            self.server.clock.sleep(LEADER_POLL).await;
+
+            let status = self.server.node.status();
+            let is_cut_off = status.leader == 0 && status.is_cut_off;
+            if fails_early && (is_cut_off || self.connects_to_no_voter()) {
+                // After a text of etcd, Go's client would end some kinds of renewals.
+                return Err(Status::unavailable(
+                    "quorate: this member cannot reach the leader",
+                ));
+            }
+            if self.server.clock.now() >= deadline {
+                let error = if status.leader == 0 {
+                    ApiError::NoLeader
+                } else {
+                    ApiError::Timeout
+                };
+                return Err(error.into());
+            }
+        }
+    }
+
+    /// Whether this follower has only the connections that others have made, which carry no calls.
+    fn connects_to_no_voter(&self) -> bool {
+        let detours = self.server.transport.detours();
+        let is_one_way = |id| detours.contains(&Detour { to: id, via: id });
+        let own = self.server.identity.member_id;
+        let members = self.server.state.members.read();
+        let mut others = members.voters().filter(|voter| voter.id != own);
+        !detours.is_empty() && !self.server.is_leader() && others.all(|voter| is_one_way(voter.id))
+    }
+}
+
+impl PlainResponse for LeaseGrantResponse {}
+impl PlainResponse for LeaseRevokeResponse {}
+impl PlainResponse for LeaseTimeToLiveResponse {}
+impl PlainResponse for LeaseLeasesResponse {}
+
+/// Lists all leases. On the leader, those that expire first come first.
+fn list_leases(server: &ServerHandle, author: &Author) -> Result<Vec<LeaseStatus>, Status> {
+    let state = &server.state;
+    let mut ids: Vec<i64> = Vec::new();
+    // The leases are listed in slices, since no command can be applied while the table is locked.
+    loop {
+        let auth = state.auth.read();
+        let lessor = state.lessor.read();
+        let known = ids.len();
+        ids.extend(
+            lessor
+                .after(ids.last().copied())
+                .take(LEASES_AT_A_TIME)
+                .map(|(id, _)| id),
+        );
+        if known == ids.len() {
+            break;
+        }
+        if auth.is_enabled() {
+            ids[known..]
+                .iter()
+                .try_for_each(|id| auth.check_lease_read(author, *id, &lessor))
+                .map_err(ApiError::from)?;
+        }
+    }
+    if server.leases.is_leading() {
+        let now = server.clock.now();
+        ids.sort_by_cached_key(|id| server.leases.time_left(*id, now));
+    }
+    Ok(ids.into_iter().map(|id| LeaseStatus { id }).collect())
+}
+
+/// Chooses an id for a lease without one. This must happen before the command is proposed, so that
+/// all members use the same id.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "random values are chosen before the proposal, so that all members use the same"
+)]
+fn random_lease_id() -> i64 {
+    rand::random_range(1..=i64::MAX)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,42 @@
+//! The services that clients use, compatible with etcd 3.7.
+//!
+//! | module | service |
+//! |---|---|
+//! | [`kv`], [`watch`], [`lease`] | keys, watches and leases |
+//! | [`auth`], [`cluster`], [`maintenance`] | users, members, and operations on one member |
+//! | [`coordination`] | Lock and Election |
+//! | [`health`] | `/health`, `/livez`, `/readyz`, and the health service of gRPC |
+//! | [`reflection`] | describes the gRPC services to tools |
+//! | [`extensions`] | the service that etcd lacks: `Storage` |
+//! | [`json_gateway`] | the gRPC services as JSON |
+//! | [`v2`] | the HTTP keys API: keys as files and directories |
+//!
+//! [`grpc`] and [`http`] have the two routers and what their services share.
+//!
+//! A handler reads from top to bottom. [`kv::writes::put`] is an example of a write:
+//!
+//! 1. Validate the request, and check that there is space ([`grpc::space_quota`]).
+//! 2. Identify the caller ([`grpc::credentials`]).
+//! 3. Propose a command, and wait until it is applied.
+//! 4. Respond.
+//!
+//! A read, such as [`kv::range::range`], waits until this member is up to date, checks the
+//! permission, reads the store and responds. The audit log ([`grpc::audited`]) and the limits on
+//! memory ([`grpc::reads`]) wrap these steps.
+
+pub mod auth;
+pub mod cluster;
+pub mod coordination;
+pub mod extensions;
+pub mod grpc;
+pub mod health;
+pub mod http;
+pub mod json_gateway;
+pub mod kv;
+pub mod lease;
+pub mod maintenance;
+#[cfg(test)]
+mod port_tests;
+pub(crate) mod reflection;
+pub mod v2;
+pub mod watch;

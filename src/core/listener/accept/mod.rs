@@ -1,0 +1,217 @@
+//! Serves client connections: accepts them, does the TLS handshake, and runs HTTP/1 or HTTP/2.
+//!
+//! The first bytes of a connection decide between HTTP/1 and HTTP/2. Until they have arrived, the
+//! connection is *half open*. The number of half-open connections is limited by
+//! [`Handshakes`](quorate_net::tls::accept::Handshakes). With TLS, requests carry the
+//! client's certificate.
+//!
+//! Malformed bytes or a panic in a handler close only the connection concerned.
+//! The limits for clients are in [`limits`](super::limits).
+//!
+//! On stop, a listener accepts no more connections. When the member has ended its requests, their
+//! responses have [`STOP_GRACE`] to leave. Then the connections are closed.
+
+#[cfg(test)]
+mod tls_tests;
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use quorate_net::{
+    accept::{Accepted, Acceptor, Offer, remote_name},
+    tls::{Stream, accept::HandshakeError},
+};
+use quorate_runtime::background::all_ended;
+use quorate_security::users::Source;
+use quorate_server::metrics::Metrics;
+use tokio::{task::JoinSet, time::timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    bind::Listener,
+    body::ByteBody,
+    connection::{
+        calls::CallQueue,
+        info::{AfterUpgrade, ConnectionInfo},
+        serve::{ConnectionService, STOP_GRACE, handle_requests},
+        socket::{ClientStream, Protocol},
+    },
+    grpc::request_body::RequestBody,
+    http::handler::HttpHandler,
+    limits::connection_limits::ConnectionLimits,
+    requests::{RequestHandler, Serves},
+};
+
+/// What is needed to serve one connection.
+struct ConnectionServer<G, H> {
+    serves: Serves,
+    grpc: G,
+    http: H,
+    metrics: Arc<Metrics>,
+    limits: ConnectionLimits,
+    stop: CancellationToken,
+}
+
+/// Serves a listener until `stop` is triggered: gRPC requests by `grpc`, all others by `http`.
+///
+/// `grpc` must always be ready to be called. Returns after the stop, when all connections are
+/// closed.
+pub async fn serve<G, GB, H>(
+    listener: Listener,
+    serves: Serves,
+    grpc: G,
+    http: H,
+    metrics: Arc<Metrics>,
+    limits: ConnectionLimits,
+    stop: CancellationToken,
+) where
+    G: ConnectionService<RequestBody, GB>,
+    GB: ByteBody,
+    H: HttpHandler,
+{
+    let slots = Arc::clone(&limits.slots);
+    let requests_ended = limits.requests_ended.clone();
+    let stopped = stop.clone().cancelled_owned();
+    let task_for = move |accepted| {
+        let server = ConnectionServer {
+            serves,
+            grpc: grpc.clone(),
+            http: http.clone(),
+            metrics: Arc::clone(&metrics),
+            limits: limits.clone(),
+            // Each poll of a token takes its lock, so connections do not share one.
+            stop: stop.child_token(),
+        };
+        limits.assign_thread(server.serve_connection(accepted))
+    };
+    let acceptor = Acceptor::new(vec![listener.socket]);
+    let mut connections = JoinSet::new();
+    tokio::select! {
+        () = stopped => {}
+        never = acceptor.serve(&slots, &mut connections, task_for) => match never {},
+    }
+
+    if let Some(requests_ended) = requests_ended {
+        requests_ended
+            .run_until_cancelled(all_ended(&mut connections))
+            .await;
+    }
+    if timeout(STOP_GRACE, all_ended(&mut connections))
+        .await
+        .is_err()
+    {
+        tracing::debug!(
+            connections = connections.len(),
+            "closing connections with open requests"
+        );
+        connections.shutdown().await;
+    }
+}
+
+impl<G, H: HttpHandler> ConnectionServer<G, H> {
+    /// Serves a connection from the TLS handshake until it is closed.
+    async fn serve_connection<GB>(self, accepted: Accepted)
+    where
+        G: ConnectionService<RequestBody, GB>,
+        GB: ByteBody,
+    {
+        let Self {
+            serves,
+            grpc,
+            http,
+            metrics,
+            limits,
+            stop,
+        } = self;
+        let source = accepted
+            .remote
+            .map(|remote| Source::from(remote.ip()))
+            .unwrap_or_default();
+        let remote = remote_name(accepted.remote);
+        let accepted = match accepted.prepare() {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                tracing::debug!(remote, %error, "a connection closed immediately");
+                return;
+            }
+        };
+        let opened = tokio::select! {
+            () = stop.cancelled() => return,
+            opened = open(accepted, serves, &limits) => opened,
+        };
+        let (protocol, stream) = match opened {
+            Ok(opened) => opened,
+            Err(OpenError::Rejected(reason)) => {
+                limits.rejections.log(&remote, &reason);
+                return;
+            }
+            Err(OpenError::Disconnected) => return,
+        };
+        let (usage, close_requested) = limits.connections.add();
+        let handler = RequestHandler {
+            serves,
+            grpc: Mutex::new(grpc),
+            http: Mutex::new(http),
+            is_tls: matches!(stream.get_ref(), Stream::Tls(_)),
+            connection: Arc::new(ConnectionInfo {
+                address: remote.into(),
+                source,
+                usage,
+                after_upgrade: AfterUpgrade::default(),
+                calls: (protocol == Protocol::Http2).then(CallQueue::default),
+                input_ended: (protocol == Protocol::Http1).then(CancellationToken::new),
+                certificate: if limits.pass_certificate {
+                    stream.get_ref().peer_certificate()
+                } else {
+                    None
+                },
+                metrics,
+                limits,
+            }),
+        };
+        handle_requests(stream, handler, &stop, close_requested).await;
+    }
+}
+
+/// Why a connection ended before its first request.
+enum OpenError {
+    /// The client closed or reset the connection, as a port check does. This is not logged.
+    Disconnected,
+    Rejected(String),
+}
+
+impl From<HandshakeError> for OpenError {
+    fn from(error: HandshakeError) -> Self {
+        match error {
+            HandshakeError::Gone => Self::Disconnected,
+            error => Self::Rejected(error.to_string()),
+        }
+    }
+}
+
+/// Does the TLS handshake if the listener has TLS, and detects the protocol.
+async fn open(
+    accepted: Accepted,
+    serves: Serves,
+    limits: &ConnectionLimits,
+) -> Result<(Protocol, ClientStream<Stream>), OpenError> {
+    let offer = if serves == Serves::Grpc {
+        Offer::Http2
+    } else {
+        Offer::Both
+    };
+    let mut half_open = limits.handshakes.begin();
+    let stream = accepted
+        .handshake(&limits.handshakes, &mut half_open, offer)
+        .await?;
+
+    let Some(detected) = half_open.unless_evicted(ClientStream::open(stream)).await else {
+        return Err(HandshakeError::Evicted.into());
+    };
+    let (protocol, stream) = detected.map_err(|_| OpenError::Disconnected)?;
+    if protocol == Protocol::Http1 && serves == Serves::Grpc {
+        let reason = "only gRPC is served here, but the client uses HTTP/1";
+        return Err(OpenError::Rejected(reason.to_owned()));
+    }
+    Ok((protocol, stream))
+}

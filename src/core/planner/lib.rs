@@ -1,0 +1,19 @@
+//! Plans safe changes of a cluster's members. It is pure: it has no clock and no network.
+//!
+//! The command `quorate member` and the members with `--join` both follow these plans.
+//!
+//! | item | purpose |
+//! |---|---|
+//! | [`view::View`] | the members and their status at one time |
+//! | [`Goal`], [`Step`], [`Obstacle`] | what is wanted, what comes next, and what prevents it |
+//! | [`plan()`] | decides the next step |
+//! | [`view_after`] | predicts the cluster after a step |
+
+mod goal;
+mod plan;
+mod predict;
+pub mod view;
+
+pub use goal::{Goal, NewMember, Obstacle, Step, UNASSIGNED_ID};
+pub use plan::{plan, resume_replacement};
+pub use predict::view_after;

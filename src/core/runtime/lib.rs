@@ -1,0 +1,6 @@
+//! What all layers of a member need to run: the time, tasks and threads.
+
+pub mod background;
+pub mod clock;
+
+pub use background::set_memory_collector;

@@ -1,6 +1,0 @@
-//! What all layers of a member need to run: the time, tasks and threads.
-
-pub(crate) mod background;
-pub mod clock;
-
-pub use background::set_memory_collector;

@@ -1,0 +1,183 @@
+//! Reads the state on disk to send it to another member as a snapshot.
+//!
+//! A read transaction stays open until the transfer ends. Meanwhile the file grows with each write,
+//! so a slow transfer is stopped at the space quota.
+//!
+//! A snapshot is every row of one commit, with the nodes of the index. So the receiver is in the
+//! position of a sender that has restarted: the log brings the changes that were not flushed, and
+//! an unfinished sweep continues. The receiver checks the whole index before it accepts the file.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use prost::Message;
+use quorate_peer::{Block, OpenSnapshot, RowPosition, SnapshotReader, SnapshotSource};
+use quorate_proto::peer as wire;
+use quorate_storage::backend::{
+    Backend, BackendError, Durable, DurableRead, Row, Table, table::meta,
+};
+
+/// Above the space quota, the file may grow by this part of it (1/32) during one transfer.
+const GROWTH_PART: u64 = 32;
+/// The file may reach this multiple of the space quota because of transfers.
+const ABOVE_QUOTA_MAX: u64 = 4;
+
+/// Reads the state on disk to send it as a snapshot.
+pub struct BackendSnapshotSource {
+    pub backend: Arc<Backend>,
+    /// Largest size of the state file in bytes; negative for no limit.
+    pub quota_bytes: i64,
+}
+
+impl SnapshotSource for BackendSnapshotSource {
+    fn open(&self, mut message: wire::Message) -> Result<OpenSnapshot, String> {
+        let durable = Arc::clone(&self.backend.state().durable);
+        let disk = durable.read().map_err(|error| error.to_string())?;
+        let applied = disk
+            .get(Table::Meta, meta::APPLIED)
+            .map_err(|error| error.to_string())?;
+        let applied = applied.ok_or("nothing is flushed yet")?;
+        message.snapshot =
+            Some(wire::Snapshot::decode(applied).map_err(|error| error.to_string())?);
+        Ok(OpenSnapshot {
+            header: message,
+            reader: Box::new(DiskReader::new(disk)),
+        })
+    }
+
+    fn read(&self) -> Result<Box<dyn DurableRead>, String> {
+        self.backend
+            .state()
+            .durable
+            .read()
+            .map_err(|error| error.to_string())
+    }
+
+    fn may_stay_open(&self) -> Result<(), String> {
+        check_space_quota(&*self.backend.state().durable, self.quota_bytes)
+    }
+}
+
+/// Returns an error when the transfer must end because the file has become too large.
+///
+/// The file grows only when it has no unused pages left. So a transfer always succeeds if less
+/// is written meanwhile.
+fn check_space_quota(durable: &dyn Durable, quota_bytes: i64) -> Result<(), String> {
+    let Ok(quota) = u64::try_from(quota_bytes) else {
+        return Ok(());
+    };
+    let sizes = durable.sizes().map_err(|error| error.to_string())?;
+    // Pages in use that the space quota does not charge are left out.
+    let allocated = sizes
+        .allocated
+        .saturating_sub(sizes.in_use.saturating_sub(sizes.charged));
+    let grown = durable.grown_under_reader();
+    if grown == 0 || allocated <= quota {
+        return Ok(());
+    }
+    if allocated > quota.saturating_mul(ABOVE_QUOTA_MAX) {
+        return Err(format!(
+            "the state file has {allocated} bytes, far above its quota of {quota} bytes; \
+             defragment this member"
+        ));
+    }
+    if grown <= quota / GROWTH_PART {
+        return Ok(());
+    }
+    Err(format!(
+        "it takes too long: the state file has grown by {grown} bytes meanwhile and is above \
+         its quota of {quota} bytes"
+    ))
+}
+
+/// Reads the rows of all tables. Its read transaction stays open during the whole transfer.
+struct DiskReader {
+    disk: Box<dyn DurableRead>,
+    /// The remaining tables. The first one is being read.
+    tables: &'static [Table],
+    /// The last key returned; reading resumes after it. (That key with a zero byte appended could
+    /// exceed LMDB's limit.)
+    after: Vec<u8>,
+    /// Rows of its table up to the end of each block. A transfer may resume after any of them.
+    rows_until: BTreeMap<(Table, Vec<u8>), u64>,
+}
+
+impl DiskReader {
+    fn new(disk: Box<dyn DurableRead>) -> Self {
+        let rows_until = Table::ALL.map(|table| ((table, Vec::new()), 0)).into();
+        Self {
+            disk,
+            tables: &Table::ALL,
+            after: Vec::new(),
+            rows_until,
+        }
+    }
+
+    /// Fills a block with the next rows of one table. Returns that table, or `None` at the end.
+    fn fill(&mut self, block: &mut Block) -> Result<Option<Table>, BackendError> {
+        while let Some((&table, others)) = self.tables.split_first() {
+            fill_from(self.disk.scan(table, &self.after)?, &self.after, block)?;
+            // The count is unknown if the transfer has resumed in the middle of a block.
+            let rows = self
+                .rows_until
+                .get(&(table, self.after.clone()))
+                .map(|before| before + block.rows());
+            if let Some(last) = block.last_key() {
+                if let Some(rows) = rows {
+                    self.rows_until.insert((table, last.to_vec()), rows);
+                }
+                last.clone_into(&mut self.after);
+                return Ok(Some(table));
+            }
+
+            // The table has ended. A damaged page could have hidden rows from the scan.
+            if let Some(rows) = rows {
+                self.disk.check_row_count(table, rows)?;
+            }
+            self.tables = others;
+            self.after.clear();
+        }
+        Ok(None)
+    }
+}
+
+/// Adds rows to a block until it is full, except the row with the key `after`.
+fn fill_from<'a>(
+    mut rows: impl Iterator<Item = Result<Row<'a>, BackendError>>,
+    after: &[u8],
+    block: &mut Block,
+) -> Result<(), BackendError> {
+    while !block.is_full()
+        && let Some((key, value)) = rows.next().transpose()?
+    {
+        // No table has an empty key, so this skips nothing at the start of a table.
+        if key != after {
+            block.push(key, value);
+        }
+    }
+    Ok(())
+}
+
+impl SnapshotReader for DiskReader {
+    fn read(&mut self, block: &mut Block) -> Result<Option<String>, String> {
+        let table = self.fill(block).map_err(|error| error.to_string())?;
+        Ok(table.map(|table| table.name().to_owned()))
+    }
+
+    fn continue_after(&mut self, behind: Option<&RowPosition>) -> Result<(), String> {
+        let Some(RowPosition { table, key }) = behind else {
+            self.tables = &Table::ALL;
+            self.after = Vec::new();
+            return Ok(());
+        };
+        let at = Table::ALL
+            .iter()
+            .position(|known| known.name() == table)
+            .ok_or_else(|| format!("no table {table}"))?;
+        self.tables = &Table::ALL[at..];
+        self.after.clone_from(key);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;

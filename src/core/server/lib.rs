@@ -1,0 +1,97 @@
+//! The running member: its threads, the queues between them, and its background jobs.
+//!
+//! Consensus, the state machine and the watch hub are pure: they have no threads and no clock. This
+//! folder drives them.
+//!
+//! ```text
+//!  clients ─► ServerHandle ─ proposals, reads ─► raft ─ committed entries ─► apply ─► replies
+//!  members ─► PeerHandler ── messages ─────────►  │                           │ └─► watch ─► clients
+//!                                                 ▼                           ▼
+//!                                                wal                         flush ─► disk
+//! ```
+//!
+//! | folder | threads | content |
+//! |---|---|---|
+//! | [`admission`] | | limits on writes in progress and on the memory of clients |
+//! | [`consensus`] | `raft`, `wal` | Raft, its log, and the requests that wait for it |
+//! | [`apply`] | `apply` | applies committed entries to the state machine in memory |
+//! | [`disk`] | `flush` | writes applied changes to LMDB; compaction, defragmentation, snapshots, space |
+//! | [`watch`] | `watch` | sends revisions to watchers |
+//! | [`corruption`] | `hash`, `scrub` | compares hashes between members, and verifies checksums |
+//! | [`leases`], [`members`] | | expiry and renewal of leases; changes of membership |
+//! | [`join`] | | with `--join`: founding, joining, replacing and stopping without an operator |
+//! | [`metrics`] | | what `/metrics` reports |
+//!
+//! Requests of clients run on tokio's workers. They start at [`ServerHandle`], and [`login`]
+//! identifies their users. [`PeerHandler`] takes what other members send. [`Assembly`] connects all
+//! parts, for the server and for the simulator.
+//!
+//! Every queue has a limit:
+//! - Before `raft`, writes of clients wait for capacity ([`admission::write_queue`]).
+//! - If the mailbox of `raft` is full, proposals and reads are refused. Messages of other members
+//!   are dropped, and Raft sends them again.
+//! - If `apply` is behind, committed entries stay in the log.
+//! - If `watch` is behind, revisions are dropped, and watchers read them from history.
+
+pub(crate) mod admission;
+pub mod api_error;
+pub mod apply;
+mod assembly;
+mod background_jobs;
+pub mod commit_check;
+pub mod consensus;
+pub mod corruption;
+pub mod disk;
+mod handle;
+pub mod join;
+pub mod leases;
+pub mod login;
+pub mod members;
+pub mod metrics;
+mod peer_handler;
+#[cfg(test)]
+mod state_tests;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+mod unavailable;
+pub mod watch;
+
+pub use self::{
+    admission::{
+        memory::{Account, Charge, MemoryBudget, Phase, SMALL_BYTES},
+        pinned_records::{PinnedRecords, run_pin_expiry},
+        turns::{Turn, Work},
+        write_queue::{WriteAccount, Writer},
+    },
+    assembly::AssemblyError,
+    consensus::measured_log::MeasuredLog,
+    disk::{
+        auto_compaction::run_auto_compaction,
+        defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError},
+        flush_signal::FlushSignal,
+        space::{run_nospace_recovery, run_space_warnings, space_of_quorum},
+    },
+    members::{changes::ChangeError, publishing::agree_on_origin, removal::OnRemoved},
+    metrics::stages::{Stage, Stages},
+    peer_handler::PeerHandler,
+    unavailable::Unavailable,
+};
+pub use self::{
+    assembly::{Assembly, Parts, peers_of},
+    background_jobs::run_background_jobs,
+    consensus::{
+        pending_requests::first_proposal_id,
+        tasks::{ApplyTask, Progress},
+    },
+    disk::{
+        defragmentation::{Defragmentation, NewStateFile},
+        flush_signal::Wake,
+        flusher::{Flushing, OnDisk},
+        snapshot_source::BackendSnapshotSource,
+        state_files::BackendFiles,
+        sweep_progress::SweepProgress,
+    },
+    handle::{Identity, ServerHandle},
+    members::publishing::publish,
+    watch::history::StoreHistory,
+};

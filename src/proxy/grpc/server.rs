@@ -1,0 +1,166 @@
+//! A port of the proxy: TLS, HTTP, and the split between gRPC calls and pages.
+
+use std::{
+    convert::Infallible,
+    sync::{Arc, atomic::Ordering},
+};
+
+use futures_util::future::BoxFuture;
+use http::{Request, Response, Version, header::CONTENT_TYPE};
+use hyper::{body::Incoming, service::service_fn};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use quorate_listener::client_port::{ClientStream, Protocol};
+use quorate_net::{
+    accept::{Accepted, Offer, RejectionLog, protocol_violation, remote_name},
+    http_limits::{http1_server, http2_server},
+    tls::{
+        ServerTls, Stream,
+        accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
+    },
+};
+use tokio::{sync::Notify, time::timeout};
+use tonic::body::Body;
+
+use super::{calls, pages, proxy::Proxy, registry};
+use crate::listener::Listener;
+
+/// An open port, and its TLS configuration if it has one.
+pub struct Binding {
+    pub listener: Listener,
+    pub tls: Option<Arc<ServerTls>>,
+}
+
+impl Proxy {
+    /// Serves clients until the future is dropped. The port `metrics` serves only the HTTP pages.
+    pub async fn serve(self, clients: Binding, metrics: Option<Binding>) -> anyhow::Result<()> {
+        let proxy = Arc::new(self);
+        let metrics = async {
+            match metrics {
+                Some(metrics) => Port::run(&proxy, metrics, Services::Pages).await,
+                None => Ok(()),
+            }
+        };
+        let background = async {
+            let upstream = &proxy.upstream;
+            tokio::join!(
+                upstream
+                    .relay
+                    .supervise(|member| proxy.feeds.keep_only(member)),
+                upstream.follow_members(proxy.config.sync_interval),
+                registry::stay_registered(&proxy)
+            );
+            Ok(())
+        };
+        tokio::try_join!(
+            Port::run(&proxy, clients, Services::All),
+            metrics,
+            background
+        )?;
+        Ok(())
+    }
+}
+
+/// What a port serves.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Services {
+    All,
+    Pages,
+}
+
+struct Port {
+    proxy: Arc<Proxy>,
+    is_full: Arc<Notify>,
+    handshakes: Arc<Handshakes>,
+    rejections: RejectionLog,
+    services: Services,
+}
+
+impl Port {
+    async fn run(
+        proxy: &Arc<Proxy>,
+        Binding { listener, tls }: Binding,
+        services: Services,
+    ) -> anyhow::Result<()> {
+        let port = Arc::new(Self {
+            proxy: Arc::clone(proxy),
+            is_full: Arc::clone(&listener.is_full),
+            handshakes: Handshakes::new(HALF_OPEN_MAX, HANDSHAKE_TIMEOUT),
+            rejections: RejectionLog::default(),
+            services,
+        });
+        listener
+            .run_with_tls(tls, &|accepted| Box::pin(Arc::clone(&port).serve(accepted)))
+            .await
+    }
+
+    /// Serves one connection until it closes.
+    async fn serve(self: Arc<Self>, accepted: Accepted) -> anyhow::Result<()> {
+        let remote = remote_name(accepted.remote);
+        let (protocol, stream) = self.open(accepted).await?;
+        let config = &self.proxy.config;
+        let port = Arc::clone(&self);
+        let io = TokioIo::new(stream);
+        let service = service_fn(move |request| port.answer(request));
+        let ended = match protocol {
+            // Every page is answered within seconds, so a client that is gone need not be noticed.
+            Protocol::Http1 => {
+                let mut serving = std::pin::pin!(
+                    http1_server()
+                        .half_close(true)
+                        .serve_connection(io, service)
+                );
+                tokio::select! {
+                    biased;
+                    ended = &mut serving => ended,
+                    () = self.is_full.notified() => {
+                        serving.as_mut().graceful_shutdown();
+                        serving.await
+                    }
+                }
+            }
+            Protocol::Http2 => {
+                let streams_max = Some(config.max_concurrent_streams).filter(|limit| *limit > 0);
+                let http2 = http2_server(
+                    TokioExecutor::new(),
+                    streams_max,
+                    config.keepalive_interval,
+                    config.keepalive_timeout,
+                );
+                http2.serve_connection(io, service).await
+            }
+        };
+        if let Err(error) = &ended
+            && let Some(violation) = protocol_violation(error)
+        {
+            self.proxy.violations.fetch_add(1, Ordering::Relaxed);
+            self.rejections.log_closed(&remote, &violation);
+        }
+        Ok(ended?)
+    }
+
+    /// Does the TLS handshake if the port has TLS, and detects the protocol.
+    async fn open(&self, accepted: Accepted) -> anyhow::Result<(Protocol, ClientStream<Stream>)> {
+        let mut half_open = self.handshakes.begin();
+        let stream = accepted
+            .handshake(&self.handshakes, &mut half_open, Offer::Both)
+            .await?;
+        Ok(timeout(HANDSHAKE_TIMEOUT, ClientStream::open(stream)).await??)
+    }
+
+    fn answer(
+        &self,
+        request: Request<Incoming>,
+    ) -> BoxFuture<'static, Result<Response<Body>, Infallible>> {
+        let proxy = Arc::clone(&self.proxy);
+        let has_grpc_type = request
+            .headers()
+            .get(CONTENT_TYPE)
+            .is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
+        let is_grpc = has_grpc_type && request.version() == Version::HTTP_2;
+        if is_grpc && self.services == Services::All {
+            Box::pin(async move { Ok(calls::answer(proxy, request.map(Body::new)).await) })
+        } else {
+            Box::pin(async move { Ok(pages::answer(&proxy, &request.into_parts().0).await) })
+        }
+    }
+}

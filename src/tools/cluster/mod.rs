@@ -1,0 +1,9 @@
+//! Finds out which members a cluster has and what state they are in.
+//!
+//! [`status::StatusCollector`] asks each member for its status. The result is a [`view::View`].
+
+pub mod overview;
+mod probe;
+pub mod status;
+
+pub use quorate_planner::view;

@@ -1,0 +1,172 @@
+//! Asks one member for its status, and tests whether it serves reads.
+
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use quorate_client::{Client, Connection, Error, Retry, call};
+use quorate_planner::view::{Answer, MemberStatus};
+use quorate_proto::{
+    CANNOT_COMMIT,
+    etcdserverpb::{Member, RangeRequest, StatusRequest},
+    metadata::{DETOUR, ETCD_MODE, FULL_DISK, QUORATE, SLOW_DISK},
+};
+use tokio::time::{Instant, timeout_at};
+use tonic::{Code, Response};
+
+/// The expected role of a member. A learner does not serve linearizable reads.
+#[derive(Clone, Copy)]
+pub(super) enum Role {
+    Voter,
+    Learner,
+}
+
+/// The ids and the status of the member that answers at an address.
+pub(super) struct Probed {
+    pub cluster: u64,
+    pub member: u64,
+    pub status: MemberStatus,
+}
+
+/// Asks one member at all its client URLs. The first response of that member counts.
+pub(super) async fn probe_member(
+    client: &Client,
+    member: &Member,
+    cluster: u64,
+    deadline: Instant,
+) -> Answer {
+    if member.name.is_empty() {
+        return Answer::Unreachable("not started".to_owned());
+    }
+    if member.client_ur_ls.is_empty() {
+        return Answer::Unreachable("has no client URLs".to_owned());
+    }
+    let role = if member.is_learner {
+        Role::Learner
+    } else {
+        Role::Voter
+    };
+    let mut probes = FuturesUnordered::new();
+    for url in &member.client_ur_ls {
+        probes.push(probe_endpoint(client, url, role, deadline));
+    }
+
+    let mut reasons = Vec::new();
+    while let Some(answer) = probes.next().await {
+        match answer {
+            Ok(probed) if probed.cluster == cluster && probed.member == member.id => {
+                return Answer::Status(probed.status);
+            }
+            Ok(other) => reasons.push(format!(
+                "{}: another member answers there, {:x} of cluster {:x}",
+                other.status.endpoint, other.member, other.cluster
+            )),
+            Err(reason) => reasons.push(reason),
+        }
+    }
+    reasons.sort();
+    Answer::Unreachable(reasons.join("; "))
+}
+
+/// Asks one address once, on a new connection with the settings of `client`.
+pub(super) async fn probe_endpoint(
+    client: &Client,
+    url: &str,
+    role: Role,
+    deadline: Instant,
+) -> Result<Probed, String> {
+    let client = client
+        .for_endpoint(url)
+        .map_err(|error| error.to_string())?;
+    let Ok(Some(_)) = timeout_at(deadline, client.connect_once()).await else {
+        return Err(client
+            .last_error()
+            .unwrap_or_else(|| format!("{url}: no answer in time")));
+    };
+
+    let rpc = async |connection: Connection, request| {
+        // The client unwraps the outer response. The inner one keeps the metadata.
+        Ok(Response::new(
+            connection.maintenance().status(request).await?,
+        ))
+    };
+    let response = client
+        .call_until(Some(deadline), Retry::AtMostOnce, StatusRequest {}, rpc)
+        .await
+        .map_err(|error| format!("{url}: {}", reason(&error)))?;
+    let is_quorate = response.metadata().contains_key(QUORATE);
+    let is_etcd_mode = response.metadata().contains_key(ETCD_MODE);
+    let has_slow_disk = response.metadata().contains_key(SLOW_DISK);
+    let has_full_disk = response.metadata().contains_key(FULL_DISK);
+    let detours = response.metadata().get_all(DETOUR).into_iter();
+    let detours = detours
+        .filter_map(|text| parse_detour(text.to_str().ok()?))
+        .collect();
+    let status = response.into_inner();
+    let header = status.header.unwrap_or_default();
+
+    let read_error = match role {
+        Role::Voter if status.errors.iter().any(|error| error == CANNOT_COMMIT) => {
+            let failed_read = check_read(&client, deadline).await;
+            failed_read.or_else(|| Some(CANNOT_COMMIT.to_owned()))
+        }
+        Role::Voter => check_read(&client, deadline).await,
+        Role::Learner => None,
+    };
+    Ok(Probed {
+        cluster: header.cluster_id,
+        member: header.member_id,
+        status: MemberStatus {
+            endpoint: url.to_owned(),
+            leader: status.leader,
+            term: status.raft_term,
+            committed: status.raft_index,
+            applied: status.raft_applied_index,
+            version: status.version,
+            db_size: status.db_size,
+            db_size_in_use: status.db_size_in_use,
+            quota: status.db_size_quota,
+            revision: header.revision,
+            errors: status.errors,
+            is_quorate,
+            etcd_mode: is_etcd_mode.then_some(status.storage_version),
+            read_error,
+            detours,
+            has_slow_disk,
+            has_full_disk,
+        },
+    })
+}
+
+/// Reads a value of [`DETOUR`].
+fn parse_detour(text: &str) -> Option<(u64, u64)> {
+    let (to, via) = text.split_once(" via ")?;
+    let id = |text| u64::from_str_radix(text, 16).ok();
+    id(to).zip(id(via))
+}
+
+/// Tries a linearizable read of any key. Returns the reason of a failure.
+async fn check_read(client: &Client, deadline: Instant) -> Option<String> {
+    let request = RangeRequest {
+        key: "health".into(),
+        ..Default::default()
+    };
+    let read = call!(
+        client,
+        UnlessLeaderless,
+        kv.range(request),
+        until = Some(deadline)
+    )
+    .await;
+    match read {
+        // A refusal for lack of permission also needs the quorum.
+        Err(error) if error.code() != Code::PermissionDenied => {
+            Some(format!("does not serve: {}", reason(&error)))
+        }
+        _ => None,
+    }
+}
+
+fn reason(error: &Error) -> String {
+    match error {
+        Error::Deadline { .. } => "no answer in time".to_owned(),
+        _ => error.to_string(),
+    }
+}

@@ -1,0 +1,279 @@
+//! The checks of a single member. Times are in seconds. `docs/doctor.md` lists the thresholds.
+
+use quorate_client::gotext::human_bytes;
+use quorate_net::tls::check::relative_time;
+
+use super::{
+    facts::{Certificate, Facts, flag_value},
+    finding::{Finding, Verdict, millis},
+    links,
+    metrics::Metrics,
+};
+
+const SYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
+const DAY: f64 = 86_400.0;
+/// With fewer usable bytes on its disk, a member counts as refusing writes.
+const USABLE_BYTES_MIN: f64 = 10e6;
+/// A smaller file is not worth a defragmentation.
+const DEFRAG_BYTES_MIN: f64 = 100e6;
+const SYNC_WARNING: f64 = 0.025;
+const SYNC_CRITICAL: f64 = 0.5;
+/// A longer round trip to a peer causes a note.
+const ROUND_TRIP_NOTE: f64 = 0.05;
+/// A commit that takes this much longer than its round trips causes a warning.
+const COMMIT_DELAY_WARNING: f64 = 0.5;
+const DEFAULT_HEARTBEAT: f64 = 0.1;
+const DEFAULT_ELECTION: f64 = 1.0;
+
+/// A check of one member. It returns `None` if a measurement is missing.
+type Check = fn(&Facts) -> Option<Verdict>;
+
+const CHECKS: [(&str, Check); 6] = [
+    ("space", space),
+    ("disk", disk),
+    ("network", network),
+    ("timeouts", timeouts),
+    ("certificates", certificates),
+    ("files", files),
+];
+
+pub(crate) fn run(members: &[Facts]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let remedy = "Run again when the member is healthy and serves HTTP on its client port.";
+    for (name, check) in CHECKS {
+        for member in members {
+            let verdict = check(member)
+                .unwrap_or_else(|| Verdict::unknown("the measurement is missing", remedy));
+            findings.push(verdict.of(name, Some(&member.name)));
+        }
+    }
+    for member in members.iter().filter(|member| !member.failures.is_empty()) {
+        findings.push(
+            Verdict::unknown(&member.failures.join("; "), remedy).of("access", Some(&member.name)),
+        );
+    }
+    findings
+}
+
+/// Rates the size of the data against the quota and the free disk space.
+fn space(member: &Facts) -> Option<Verdict> {
+    let Facts {
+        status, metrics, ..
+    } = member;
+    let bytes = |bytes: f64| human_bytes(bytes as u64);
+    let size = status.db_size as f64;
+    let in_use = status.db_size_in_use as f64;
+    let quota = if status.quota == 0 {
+        metrics.value("etcd_server_quota_backend_bytes")?
+    } else {
+        status.quota as f64
+    };
+    // Quorate reuses free pages and does not count them. etcd counts its whole file.
+    let is_quorate = metrics
+        .value("quorate_heartbeat_interval_seconds")
+        .is_some();
+    let (counted, shrink) = if is_quorate {
+        // It charges less than its pages if the data would be smaller in etcd.
+        let charged = metrics
+            .value("quorate_quota_used_percent")
+            .map_or(in_use, |percent| percent / 100.0 * quota);
+        (
+            charged,
+            "Delete keys (see `quorate du`) and run `quorate compaction REVISION`, or raise \
+             --quota-backend-bytes.",
+        )
+    } else {
+        (
+            size,
+            "Run `quorate compaction REVISION` and `quorate defrag`, or raise \
+             --quota-backend-bytes.",
+        )
+    };
+    let (share, limit) = if quota > 0.0 {
+        (counted / quota, bytes(quota))
+    } else {
+        (0.0, "no limit".to_owned())
+    };
+    let free = metrics
+        .value("quorate_state_disk_available_bytes")
+        .or_else(|| metrics.value("quorate_disk_available_bytes"));
+    let free = free.filter(|free| *free >= 0.0);
+    let usable = metrics.value("quorate_disk_usable_bytes");
+    let disk = free
+        .map(|free| format!(", {} free", bytes(free)))
+        .unwrap_or_default();
+    let verdict = Verdict::ok(format!(
+        "{} of {limit}, {} in use{disk}",
+        bytes(size),
+        bytes(in_use)
+    ))
+    .critical_if(
+        usable.is_some_and(|usable| usable < USABLE_BYTES_MIN),
+        "Free space or inodes on the disk now, and check that the data directory exists. The \
+         member refuses writes, or will stop.",
+    )
+    .critical_if(share >= 0.95, shrink)
+    .warning_if(
+        free.is_some_and(|free| free < in_use),
+        "Free space on the disk: a snapshot from the leader would not fit.",
+    )
+    .warning_if(share >= 0.8, shrink)
+    .note_if(
+        size > DEFRAG_BYTES_MIN && in_use < size / 2.0,
+        "Run `quorate defrag` to give the unused space back.",
+    );
+    Some(verdict)
+}
+
+/// Rates the time of a sync of the log.
+fn disk(member: &Facts) -> Option<Verdict> {
+    let (sync, when) = sync_time(member)?;
+    let count = member.metrics.value(&format!("{SYNC}_count"))?;
+    let stalls = count
+        - member
+            .metrics
+            .value(&format!("{SYNC}_bucket{{le=\"0.128\"}}"))
+            .unwrap_or(count);
+    let remedy = "Put the data directory or --wal-dir on an SSD that no other busy program uses.";
+    // A sync that has not ended is in no metric yet.
+    let is_slow_now = member.status.has_slow_disk;
+    let state = if is_slow_now {
+        "slow or stalled now; "
+    } else {
+        ""
+    };
+    let verdict = Verdict::ok(format!(
+        "{state}sync {} {when}; {stalls} of {count} took over 128 ms",
+        millis(sync)
+    ))
+    // The count covers all the time since the start, so its cause may be long gone.
+    .note_if(stalls >= 5.0 && stalls > count / 100.0, remedy)
+    .warning_if(is_slow_now || sync > SYNC_WARNING, remedy)
+    .critical_if(sync > SYNC_CRITICAL, remedy);
+    Some(verdict)
+}
+
+/// Checks round-trip and commit times. Returns `None` if no round trip from here was measured.
+fn network(member: &Facts) -> Option<Verdict> {
+    let from_here = median(&member.round_trips)?;
+    let mut parts = vec![format!("from here {}", millis(from_here))];
+    let peer = links::slowest(member);
+    let commit = median(&member.commits);
+    parts.extend(peer.map(|(_, time)| format!("peers {}", millis(time))));
+    parts.extend(commit.map(|time| format!("commit {}", millis(time))));
+    let (slowest, time) = peer.unwrap_or_default();
+    // A write through a follower needs a round trip to the leader, and one from there to a quorum.
+    let travel = from_here + 2.0 * time;
+    let verdict = Verdict::ok(parts.join(", "))
+        .note_if(
+            time > ROUND_TRIP_NOTE,
+            &format!("Writes are faster if member {slowest:x} is closer, or has a better link."),
+        )
+        .warning_if(
+            commit.is_some_and(|time| time > travel + COMMIT_DELAY_WARNING),
+            "Writes are slow. Check the leader's load, disk and network.",
+        );
+    Some(verdict)
+}
+
+/// Rates the heartbeat and the election timeout against the latencies of network and disk.
+fn timeouts(member: &Facts) -> Option<Verdict> {
+    let setting = |metric, flag| {
+        member.metrics.value(metric).or_else(|| {
+            Some(
+                flag_value(&member.command_line, flag)?
+                    .parse::<f64>()
+                    .ok()?
+                    / 1000.0,
+            )
+        })
+    };
+    let heartbeat = setting("quorate_heartbeat_interval_seconds", "heartbeat-interval");
+    let election = setting("quorate_election_timeout_seconds", "election-timeout");
+    // etcd does not show settings from a file or from the environment.
+    let assumed = if heartbeat.is_some() && election.is_some() {
+        ""
+    } else {
+        " (defaults assumed)"
+    };
+    let heartbeat = heartbeat.unwrap_or(DEFAULT_HEARTBEAT);
+    let election = election.unwrap_or(DEFAULT_ELECTION);
+    let (sync, _) = sync_time(member)?;
+    let (_, round_trip) = links::slowest(member).unwrap_or_default();
+    let latency = round_trip.max(sync);
+    // etcd's round trips are old, and up to twice as long as the real ones.
+    let certain = if member.is_quorate() { latency } else { sync };
+    // The advice is a heartbeat of one latency and an election timeout of ten.
+    let tolerated = heartbeat.min(election / 10.0);
+    // This is 1.5 latencies in milliseconds, rounded up to a multiple of 100.
+    let advised = (latency * 15.0).ceil() * 100.0;
+    let remedy =
+        format!("Set --heartbeat-interval={advised} --election-timeout={advised}0 on all members.");
+    let evidence = format!(
+        "heartbeat {}, election {}{assumed}; latency {}",
+        millis(heartbeat),
+        millis(election),
+        millis(latency)
+    );
+    Some(
+        Verdict::ok(evidence)
+            .note_if(latency > tolerated, &remedy)
+            .warning_if(certain > 2.0 * tolerated || latency > election, &remedy)
+            .critical_if(election < 2.0 * certain, &remedy),
+    )
+}
+
+/// Checks the certificate that expires first: under 30 days is a warning, under 7 is critical.
+/// Returns `None` if no certificate is known, unless the endpoint is `http:` or `unix:`.
+fn certificates(member: &Facts) -> Option<Verdict> {
+    let Some(Certificate { file, time_left }) = member
+        .certificates
+        .iter()
+        .min_by(|a, b| a.time_left.total_cmp(&b.time_left))
+    else {
+        let is_plain = ["http:", "unix:"]
+            .iter()
+            .any(|scheme| member.status.endpoint.starts_with(scheme));
+        return is_plain.then(|| Verdict::ok("the client port does not use TLS"));
+    };
+    let days = time_left / DAY;
+    let evidence = if days < 0.0 {
+        format!("{file} has expired")
+    } else {
+        format!("{file} expires {}", relative_time(*time_left as i64))
+    };
+    let remedy = "Replace the file with a renewed one. `quorate cert check` tests it.";
+    Some(
+        Verdict::ok(evidence)
+            .warning_if(days < 30.0, remedy)
+            .critical_if(days < 7.0, remedy),
+    )
+}
+
+fn files(member: &Facts) -> Option<Verdict> {
+    let open = member.metrics.value("process_open_fds")?;
+    let limit = member.metrics.value("process_max_fds")?;
+    let remedy = "Raise the limit of open files, with systemd by LimitNOFILE=65536.";
+    let verdict = Verdict::ok(format!("{open} of {limit} open"));
+    Some(
+        verdict
+            .note_if(limit <= 1024.0, remedy)
+            .warning_if(open >= 0.8 * limit, remedy)
+            .critical_if(open >= 0.95 * limit, remedy),
+    )
+}
+
+/// Returns the mean time of a sync during the measurement, or since the start if there was none.
+fn sync_time(member: &Facts) -> Option<(f64, &'static str)> {
+    if let Some(time) = member.metrics.mean_since(&member.earlier_metrics, SYNC, "") {
+        return Some((time, "now"));
+    }
+    let time = member.metrics.mean_since(&Metrics::default(), SYNC, "")?;
+    Some((time, "since the start"))
+}
+
+fn median(times: &[f64]) -> Option<f64> {
+    let mut times = times.to_vec();
+    times.sort_by(f64::total_cmp);
+    times.get(times.len() / 2).copied()
+}

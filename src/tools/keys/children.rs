@@ -1,0 +1,100 @@
+//! One level of the tree that `/` forms in the names of keys.
+
+use bytes::Bytes;
+use quorate_client::{
+    Client, Error,
+    gotext::quote,
+    keys::{range::prefix_end, requests, scan::Scan},
+};
+use quorate_proto::etcdserverpb::RangeRequest;
+
+/// A key, or a directory: the common beginning of keys, up to a `/`.
+pub struct Child {
+    pub path: Bytes,
+    pub is_directory: bool,
+    /// The number of keys at all levels below a directory; 1 for a key.
+    pub keys: i64,
+}
+
+/// The children of a prefix, in order. The keys in large directories are counted by the server.
+pub struct Children<'c> {
+    client: &'c Client,
+    pub prefix: Bytes,
+    pub scan: Scan<'c>,
+}
+
+impl<'c> Children<'c> {
+    /// Opens a prefix at a revision, or the newest for 0.
+    pub async fn of(client: &'c Client, prefix: Bytes, revision: i64) -> Result<Self, Error> {
+        let request = RangeRequest {
+            keys_only: true,
+            ..requests::with_prefix(&prefix, revision)
+        };
+        let scan = Scan::start(client, request).await?;
+        Ok(Self {
+            client,
+            prefix,
+            scan,
+        })
+    }
+
+    /// Opens a directory that the user has named. Only the root may be empty.
+    pub async fn of_directory(
+        client: &'c Client,
+        name: &[u8],
+        revision: i64,
+    ) -> Result<Self, Error> {
+        let children = Self::of(client, directory(name), revision).await?;
+        if children.scan.count == 0 && !name.is_empty() {
+            return Err(Error::Other(format!(
+                "there are no keys below {}",
+                quote(&children.prefix)
+            )));
+        }
+        Ok(children)
+    }
+
+    /// Returns the next child. The keys in a directory are counted and skipped.
+    pub async fn next(&mut self) -> Result<Option<Child>, Error> {
+        let Some(kv) = self.scan.next().await? else {
+            return Ok(None);
+        };
+        let Some(slash) = kv
+            .key
+            .iter()
+            .skip(self.prefix.len())
+            .position(|byte| *byte == b'/')
+        else {
+            return Ok(Some(Child {
+                path: kv.key,
+                is_directory: false,
+                keys: 1,
+            }));
+        };
+        let path = Bytes::copy_from_slice(&kv.key[..=self.prefix.len() + slash]);
+        let keys = match self.scan.skip_to(prefix_end(&path)) {
+            Some(others) => others as i64 + 1,
+            None => {
+                let count = RangeRequest {
+                    count_only: true,
+                    ..requests::with_prefix(&path, self.scan.revision())
+                };
+                requests::range(self.client, count).await?.count
+            }
+        };
+        Ok(Some(Child {
+            path,
+            is_directory: true,
+            keys,
+        }))
+    }
+}
+
+/// The prefix of the keys in a directory: its name with a final `/`. The root has no name.
+pub fn directory(name: &[u8]) -> Bytes {
+    if name.is_empty() || name.ends_with(b"/") {
+        Bytes::copy_from_slice(name)
+    } else {
+        [name, b"/"].concat().into()
+    }
+}

@@ -1,0 +1,269 @@
+//! Copies or renames keys.
+//!
+//! A first pass checks that no target exists, so that a refusal usually changes nothing. The second
+//! pass writes, and each of its transactions checks again.
+//!
+//! A copy expires when its original would. [`copy_tree`](super::copy_tree) plans the directories
+//! and TTLs for that.
+
+use bytes::Bytes;
+use quorate_client::{
+    Client, Error,
+    gotext::quote,
+    keys::{
+        requests::{self, BATCH_BYTES_MAX, BATCH_KEYS_MAX},
+        scan::Scan,
+    },
+};
+use quorate_proto::{
+    etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, request_op::Request},
+    mvccpb::KeyValue,
+};
+
+use super::{
+    copy_tree::{Names, TreeCopy},
+    parts::Parts,
+    tree::{self, Tree},
+};
+
+/// Whether the originals stay.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    Copy,
+    Move,
+}
+
+/// Keys with their new names.
+pub type Batch = Vec<(KeyValue, Bytes)>;
+
+/// What to copy. Source and target must not overlap.
+pub struct CopyJob<'c> {
+    pub client: &'c Client,
+    /// A key, or a directory with its final slash.
+    pub source: Bytes,
+    /// The new name of the source.
+    pub target: Bytes,
+    /// Whether source and target are directories.
+    pub is_recursive: bool,
+    pub mode: Mode,
+    /// Whether keys that exist are replaced.
+    pub overwrite: bool,
+    /// Whether the TTLs of the HTTP keys API are dropped.
+    pub permanent: bool,
+}
+
+/// The first pass, which changes nothing.
+pub struct Check<'j> {
+    job: &'j CopyJob<'j>,
+    names: Scan<'j>,
+    tree: TreeCopy,
+}
+
+impl CopyJob<'_> {
+    /// Whether the source and the target have keys in common.
+    pub fn overlaps(&self) -> bool {
+        if self.is_recursive {
+            self.source.starts_with(&self.target) || self.target.starts_with(&self.source)
+        } else {
+            self.source == self.target
+        }
+    }
+
+    /// Returns the new name of a key or directory of the source.
+    pub fn renamed(&self, key: &[u8]) -> Bytes {
+        let rest = &key[self.source.len()..];
+        [&self.target[..], rest].concat().into()
+    }
+
+    /// Begins the first pass.
+    pub async fn check(&self) -> Result<Check<'_>, Error> {
+        let request = RangeRequest {
+            keys_only: true,
+            ..self.range()
+        };
+        let names = Scan::start(self.client, request).await?;
+        let tree = self.plan_tree(names.revision()).await?;
+        Ok(Check {
+            job: self,
+            names,
+            tree,
+        })
+    }
+
+    /// Runs the second pass, and returns the number of directories. `on_written` gets the number
+    /// of keys in each transaction.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if another client interferes. Earlier transactions stay in effect.
+    pub async fn write(&self, on_written: &mut (dyn FnMut(u64) + Send)) -> Result<u64, Error> {
+        let mut scan = Scan::start(self.client, self.range()).await?;
+        let tree = self.plan_tree(scan.revision()).await?;
+        tree::write_entries(self.client, &tree.targets).await?;
+
+        while let Some(batch) = self.next_batch(&mut scan).await? {
+            let mut parts = Parts::new(&batch, BATCH_KEYS_MAX);
+            while let Some(part) = parts.current() {
+                let written = self.write_batch(part.to_vec(), &tree).await;
+                if parts.record(written)?.is_some() {
+                    on_written(part.len() as u64);
+                }
+            }
+        }
+
+        if self.mode == Mode::Move && self.is_recursive {
+            self.check_source_is_empty().await?;
+            tree.remove_sources(self.client, &self.source).await?;
+        }
+        Ok(tree.targets.len() as u64)
+    }
+
+    /// Returns the request for all keys of the source, at the newest revision.
+    fn range(&self) -> RangeRequest {
+        if self.is_recursive {
+            requests::with_prefix(&self.source, 0)
+        } else {
+            requests::with_key(&self.source)
+        }
+    }
+
+    /// Plans the directories and TTLs of one revision of the source.
+    async fn plan_tree(&self, revision: i64) -> Result<TreeCopy, Error> {
+        let tree = if self.is_recursive {
+            Tree::of_prefix(self.client, &self.source, revision).await?
+        } else {
+            Tree::of_keys(self.client, vec![self.source.clone()], revision).await?
+        };
+        let names = Names {
+            source: &self.source,
+            target: &self.target,
+            is_recursive: self.is_recursive,
+        };
+        TreeCopy::plan(self.client, tree, names, self.permanent).await
+    }
+
+    /// Takes the keys for one transaction from a scan.
+    async fn next_batch(&self, scan: &mut Scan<'_>) -> Result<Option<Batch>, Error> {
+        let mut batch = Batch::new();
+        let mut bytes = 0;
+        while let Some(kv) = scan.peek().await? {
+            let target = self.renamed(&kv.key);
+            // Each name may appear in a compare and in an operation.
+            bytes += 2 * (kv.key.len() + target.len()) + kv.value.len();
+            let is_full = batch.len() == BATCH_KEYS_MAX || bytes > BATCH_BYTES_MAX;
+            if is_full && !batch.is_empty() {
+                break;
+            }
+            let kv = scan.next().await?.expect("the key was peeked");
+            batch.push((kv, target));
+        }
+        Ok(if batch.is_empty() { None } else { Some(batch) })
+    }
+
+    /// Checks in one transaction that no target exists. If one does, it finds out which.
+    async fn check_targets(&self, batch: &[(KeyValue, Bytes)]) -> Result<(), Error> {
+        let absent = batch
+            .iter()
+            .map(|(_, target)| requests::modified_at(target, 0))
+            .collect();
+        let check = requests::run_if(self.client, absent, Vec::new()).await?;
+        if check.succeeded {
+            return Ok(());
+        }
+        for (_, target) in batch {
+            if self.client.get(target.clone()).await?.is_some() {
+                return Err(Error::TargetExists(target.clone()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Copies or moves a batch in one transaction. Fails with `Conflict` if a key to move has
+    /// changed, or if a target exists and `overwrite` is off.
+    async fn write_batch(&self, batch: Batch, tree: &TreeCopy) -> Result<(), Error> {
+        let mut compares = Vec::new();
+        let mut writes = Vec::new();
+        let entries = tree.entries_for(&batch)?;
+        for (kv, target) in batch {
+            if !self.overwrite {
+                compares.push(requests::modified_at(&target, 0));
+            }
+            writes.push(Request::RequestPut(PutRequest {
+                key: target,
+                value: kv.value,
+                lease: kv.lease,
+                ..Default::default()
+            }));
+            if self.mode == Mode::Move {
+                compares.push(requests::modified_at(&kv.key, kv.mod_revision));
+                writes.push(Request::RequestDeleteRange(DeleteRangeRequest {
+                    key: kv.key,
+                    ..Default::default()
+                }));
+            }
+        }
+
+        let reply = tree::run_if(self.client, compares, writes, entries).await?;
+        if !reply.succeeded {
+            return Err(Error::Conflict(
+                "another client has changed one of the keys".to_owned(),
+            ));
+        }
+        Ok(())
+    }
+
+    async fn check_source_is_empty(&self) -> Result<(), Error> {
+        let request = RangeRequest {
+            count_only: true,
+            ..self.range()
+        };
+        let keys = match requests::range(self.client, request).await?.count {
+            0 => return Ok(()),
+            1 => "1 key".to_owned(),
+            count => format!("{count} keys"),
+        };
+        Err(Error::Conflict(format!(
+            "another client has created {keys} below {}",
+            quote(&self.source)
+        )))
+    }
+}
+
+impl Check<'_> {
+    /// Returns the number of keys in the source.
+    pub fn key_count(&self) -> u64 {
+        self.names.count
+    }
+
+    /// Returns the directories of the source, each before those in it.
+    pub fn directories(&self) -> &[Bytes] {
+        &self.tree.sources
+    }
+
+    /// Whether the new name of a directory is no path, so that only its keys are copied.
+    pub fn loses_directories(&self) -> bool {
+        self.tree.loses_directories
+    }
+
+    /// Returns a directory of the source whose TTL the copies inherit.
+    pub fn inherited_from(&self) -> Option<&Bytes> {
+        self.tree.inherited_from.as_ref()
+    }
+
+    /// Checks the next keys, and returns them without their values.
+    ///
+    /// # Errors
+    /// [`Error::TargetExists`] or [`Error::TtlNeedsPath`].
+    pub async fn next_batch(&mut self) -> Result<Option<Batch>, Error> {
+        let Some(batch) = self.job.next_batch(&mut self.names).await? else {
+            return Ok(None);
+        };
+        if !self.job.overwrite {
+            let mut parts = Parts::new(&batch, BATCH_KEYS_MAX);
+            while let Some(part) = parts.current() {
+                parts.record(self.job.check_targets(part).await)?;
+            }
+        }
+        self.tree.entries_for(&batch)?;
+        Ok(Some(batch))
+    }
+}

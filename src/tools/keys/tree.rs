@@ -1,0 +1,319 @@
+//! Reads and writes the directories and TTLs of the HTTP keys API, together with keys.
+//!
+//! Both are [`TreeEntry`]s. The key of a directory ends with a slash, and a TTL is a fixed time in
+//! milliseconds since 1970. etcd has neither, and a cluster in etcd mode behaves like etcd.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+
+use bytes::Bytes;
+use quorate_client::{
+    Client, Error, call,
+    gotext::quote,
+    keys::requests::{self, BATCH_KEYS_MAX},
+    rpc_error::REQUIRED_COMPACTED,
+};
+use quorate_net::clock;
+use quorate_proto::{
+    etcdserverpb::{Compare, RangeRequest, TxnResponse, request_op::Request},
+    mvccpb::KeyValue,
+    storage::{
+        ReadTreeRequest, TreeChangesRequest, TreeChangesResponse, TreeEntry, TreeRevision,
+        WriteTreeRequest, tree_entry::Action,
+    },
+    tree_path::is_entry_key,
+};
+use tonic::Code;
+
+use super::parts::Parts;
+
+/// The directories and TTLs of some keys at one revision. It also has the directories above them
+/// that have a TTL.
+#[derive(Default)]
+pub struct Tree {
+    /// The TTL of each directory. A directory comes before those in it.
+    pub directories: BTreeMap<Bytes, Option<u64>>,
+    /// The entries of the files, by their keys.
+    pub files: HashMap<Bytes, TreeEntry>,
+    /// Whether the cluster is etcd or in etcd mode.
+    pub is_unsupported: bool,
+}
+
+impl Tree {
+    /// Reads the entries below a prefix at a revision, or the newest for 0.
+    pub async fn of_prefix(client: &Client, prefix: &Bytes, revision: i64) -> Result<Self, Error> {
+        let request = ReadTreeRequest {
+            prefix: prefix.clone(),
+            revision,
+            ..Default::default()
+        };
+        Self::read(client, request).await
+    }
+
+    /// Reads the entries with exactly these keys at a revision, or the newest for 0.
+    pub async fn of_keys(client: &Client, keys: Vec<Bytes>, revision: i64) -> Result<Self, Error> {
+        if keys.is_empty() {
+            return Ok(Self::default());
+        }
+        let request = ReadTreeRequest {
+            keys,
+            revision,
+            ..Default::default()
+        };
+        Self::read(client, request).await
+    }
+
+    /// Sorts entries into directories and files.
+    pub fn add(&mut self, entries: Vec<TreeEntry>) {
+        for entry in entries {
+            if is_directory(&entry.key) {
+                self.directories.insert(entry.key, entry.expires_millis);
+            } else {
+                self.files.insert(entry.key.clone(), entry);
+            }
+        }
+    }
+
+    /// Returns the TTL of a version of a key.
+    pub fn ttl(&self, kv: &KeyValue) -> Option<u64> {
+        self.files
+            .get(&kv.key)
+            .filter(|file| file.revision == kv.mod_revision)?
+            .expires_millis
+    }
+
+    /// Reads all pages at one revision. If the server does not support the call, returns an empty
+    /// tree with `is_unsupported` set.
+    async fn read(client: &Client, mut request: ReadTreeRequest) -> Result<Self, Error> {
+        let mut tree = Self::default();
+        loop {
+            let reply = call!(client, Idempotent, storage.read_tree(request.clone())).await;
+            let page = match reply {
+                Err(error) if is_unsupported(&error) && request.page.is_empty() => {
+                    return Ok(Self {
+                        is_unsupported: true,
+                        ..tree
+                    });
+                }
+                Err(error) if is_forgotten(&error) => {
+                    return Err(Error::TreeForgotten);
+                }
+                page => page?,
+            };
+            tree.add(page.entries);
+            if page.next_page.is_empty() {
+                return Ok(tree);
+            }
+            request.revision = page.revision;
+            request.page = page.next_page;
+        }
+    }
+}
+
+/// The directories with a TTL that a command writes keys into. No such key may become permanent.
+#[derive(Default)]
+pub struct ExpiringDirectories {
+    /// The target has these directories with their TTLs.
+    copied: HashMap<Bytes, u64>,
+    /// The target does not get these TTLs, so each copied node in the directory inherits it.
+    inherited: HashMap<Bytes, u64>,
+}
+
+impl ExpiringDirectories {
+    /// Records a directory that the target has with this TTL.
+    pub fn add_copied(&mut self, directory: &Bytes, ttl: Option<u64>) {
+        if let Some(ttl) = ttl {
+            self.copied.insert(directory.clone(), ttl);
+        }
+    }
+
+    /// Records a directory whose TTL each node in it must get instead.
+    pub fn add_inherited(&mut self, directory: &Bytes, ttl: Option<u64>) {
+        if let Some(ttl) = ttl {
+            self.inherited.insert(directory.clone(), ttl);
+        }
+    }
+
+    /// Returns the TTL for the copy of a node that has the TTL `own`.
+    pub fn ttl(&self, key: &Bytes, own: Option<u64>) -> Option<u64> {
+        above(&self.inherited, key)
+            .map(|(_, ttl)| ttl)
+            .chain(own)
+            .min()
+    }
+
+    /// Whether a node with the TTL `own`, or a directory above it, has expired by this machine's
+    /// clock.
+    pub fn has_expired(&self, key: &Bytes, own: Option<u64>) -> bool {
+        above(&self.copied, key)
+            .map(|(_, ttl)| ttl)
+            .chain(self.ttl(key, own))
+            .any(has_passed)
+    }
+
+    /// Returns the entries to write together with these nodes. If a copied directory has expired
+    /// meanwhile, they create it again, so that it takes the nodes with it.
+    pub fn guards<'k>(&self, keys: impl Iterator<Item = &'k Bytes>) -> Vec<TreeEntry> {
+        let directories: BTreeMap<_, _> = keys.flat_map(|key| above(&self.copied, key)).collect();
+        directories
+            .into_iter()
+            .map(|(key, ttl)| entry(Action::Keep, key, Some(ttl)))
+            .collect()
+    }
+}
+
+/// The changes of directories and TTLs, for a command that follows a watch.
+pub struct TreeChanges {
+    /// Its `after` is the last revision whose changes have arrived.
+    request: TreeChangesRequest,
+    /// At most one response.
+    queue: VecDeque<TreeRevision>,
+}
+
+impl TreeChanges {
+    /// Follows the changes after `request.after`.
+    pub fn new(request: TreeChangesRequest) -> Self {
+        Self {
+            request,
+            queue: VecDeque::new(),
+        }
+    }
+
+    /// Returns the request that must be answered before [`Self::pop`] is called for this revision
+    /// of the watch.
+    pub fn request(&self, seen: i64) -> Option<TreeChangesRequest> {
+        let is_behind = self.queue.is_empty() && self.request.after < seen;
+        is_behind.then(|| TreeChangesRequest {
+            seen,
+            ..self.request.clone()
+        })
+    }
+
+    /// Queues the response to [`Self::request`].
+    pub fn add(&mut self, response: TreeChangesResponse) {
+        self.request.after = self.request.after.max(response.revision);
+        self.queue.extend(response.revisions);
+    }
+
+    /// Returns the next revision with changes, unless it is after `last`.
+    pub fn pop(&mut self, last: i64) -> Option<TreeRevision> {
+        self.queue.pop_front_if(|changed| changed.revision <= last)
+    }
+}
+
+/// Returns an entry to write. `expires_millis` counts from 1970.
+pub fn entry(action: Action, key: Bytes, expires_millis: Option<u64>) -> TreeEntry {
+    TreeEntry {
+        key,
+        expires_millis,
+        action: action.into(),
+        ..TreeEntry::default()
+    }
+}
+
+/// Returns the entry that gives a file a TTL, if it is to have one.
+pub fn file_entry(key: &Bytes, ttl: Option<u64>) -> Option<TreeEntry> {
+    ttl.map(|_| entry(Action::Set, key.clone(), ttl))
+}
+
+/// Whether the key of an entry names a directory.
+pub fn is_directory(key: &[u8]) -> bool {
+    key.ends_with(b"/")
+}
+
+/// Whether this key can have a TTL as a file.
+pub fn is_path(key: &[u8]) -> bool {
+    !is_directory(key) && is_entry_key(key)
+}
+
+/// Whether a TTL has ended by this machine's clock.
+pub fn has_passed(ttl: u64) -> bool {
+    ttl <= clock::unix_millis()
+}
+
+/// Whether the server has no directories and TTLs.
+pub fn is_unsupported(error: &Error) -> bool {
+    error.code() == Code::Unimplemented
+}
+
+/// Whether the cluster no longer has the directories and TTLs of a revision.
+pub fn is_forgotten(error: &Error) -> bool {
+    error.to_string() == REQUIRED_COMPACTED
+}
+
+/// The error for a TTL that the cluster cannot keep.
+pub fn unsupported(key: &[u8]) -> Error {
+    let text = format!(
+        "{} has a TTL of the HTTP keys API, which etcd and a cluster in etcd mode cannot keep",
+        quote(key)
+    );
+    Error::Unsupported(text)
+}
+
+/// Whether a directory has a key. Then it exists, even without an entry.
+pub async fn has_keys(client: &Client, directory: &Bytes) -> Result<bool, Error> {
+    let request = RangeRequest {
+        count_only: true,
+        ..requests::with_prefix(directory, 0)
+    };
+    Ok(requests::range(client, request).await?.count > 0)
+}
+
+/// Runs the operations and writes the entries in one revision, if all compares hold. It is sent at
+/// most once.
+pub async fn run_if(
+    client: &Client,
+    compare: Vec<Compare>,
+    operations: Vec<Request>,
+    entries: Vec<TreeEntry>,
+) -> Result<TxnResponse, Error> {
+    let txn = requests::conditional(compare, operations);
+    if entries.is_empty() {
+        return Box::pin(call!(client, AtMostOnce, kv.txn(txn))).await;
+    }
+    let request = WriteTreeRequest {
+        txn: Some(txn),
+        entries,
+    };
+    Box::pin(call!(client, AtMostOnce, storage.write_tree(request))).await
+}
+
+/// Writes entries in their order, in as many transactions as the server needs.
+pub async fn write_entries(client: &Client, entries: &[TreeEntry]) -> Result<(), Error> {
+    let mut parts = Parts::new(entries, BATCH_KEYS_MAX);
+    while let Some(part) = parts.current() {
+        parts.record(run_if(client, Vec::new(), Vec::new(), part.to_vec()).await)?;
+    }
+    Ok(())
+}
+
+/// Writes a value if the compare holds. A key that exists keeps its lease and its TTL.
+pub async fn set_value_if(
+    client: &Client,
+    compare: Compare,
+    key: &Bytes,
+    value: Bytes,
+    exists: bool,
+) -> Result<TxnResponse, Error> {
+    let write = |entries| {
+        run_if(
+            client,
+            vec![compare.clone()],
+            vec![requests::set_value(key, value.clone(), exists)],
+            entries,
+        )
+    };
+    if exists && !is_directory(key) {
+        match write(vec![entry(Action::Keep, key.clone(), None)]).await {
+            Err(error) if is_unsupported(&error) => {}
+            reply => return reply,
+        }
+    }
+    write(Vec::new()).await
+}
+
+/// Returns those of `directories` that contain a key, or have that key.
+fn above(directories: &HashMap<Bytes, u64>, key: &Bytes) -> impl Iterator<Item = (Bytes, u64)> {
+    let ends = (0..key.len()).filter(|at| key[*at] == b'/');
+    ends.filter_map(|at| directories.get_key_value(&key[..=at]))
+        .map(|(directory, ttl)| (directory.clone(), *ttl))
+}

@@ -1,0 +1,22 @@
+//! Changes the members of a cluster in safe steps. It uses only etcd's public API.
+//!
+//! ```text
+//!  ┌─► StatusCollector ──► View ──► plan ──► Step ──► execute ──┐
+//!  └────────────────────── until Step::Done ────────────────────┘
+//! ```
+//!
+//! | item | purpose |
+//! |---|---|
+//! | [`Goal`], [`Step`], [`Obstacle`] | what is wanted, what comes next, and what prevents it |
+//! | [`plan()`] | decides the next step |
+//! | [`view_after`] | predicts the cluster after a step |
+//! | [`describe`] | steps as text, and the whole plan of a dry run |
+//! | [`execute()`] | sends the request of a step; nothing else here uses the network or a clock |
+//! | [`failure`] | whether to continue after a failed request |
+
+pub mod describe;
+mod execute;
+pub mod failure;
+
+pub use execute::{Changed, execute};
+pub use quorate_planner::{Goal, NewMember, Obstacle, Step, plan, resume_replacement, view_after};

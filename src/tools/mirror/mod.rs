@@ -1,0 +1,294 @@
+//! Copies the keys of a prefix, and then their changes.
+//!
+//! A watch does not show directories and TTLs of the HTTP keys API. Their changes are read for each
+//! revision that the watch reports, and written together with its keys.
+
+mod destination;
+
+use std::{
+    collections::{HashMap, HashSet},
+    convert::Infallible,
+    num::NonZeroUsize,
+    sync::atomic::{AtomicBool, AtomicUsize, Ordering},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use destination::Destination;
+use prost::Message;
+use quorate_client::{
+    Client, Error, call,
+    keys::{
+        requests::{BATCH_KEYS_MAX, with_prefix},
+        scan,
+    },
+    watcher::{self, Watch, Watcher},
+};
+use quorate_proto::{
+    etcdserverpb::{RangeRequest, RangeResponse, WatchResponse},
+    mvccpb::{Event, KeyValue, event::EventType},
+    storage::{TreeChangesRequest, TreeChangesResponse, TreeRevision, tree_entry::Action},
+};
+use tonic::Code;
+
+use crate::keys::{
+    parts::Parts,
+    tree::{self, Tree, TreeChanges},
+};
+
+/// Keys that the first copy reads at a time.
+const PAGE_KEYS: i64 = 1000;
+/// Size of a transaction of the first copy, well below a server's limit. A larger key is sent
+/// alone.
+const BATCH_BYTES: usize = 256 * 1024;
+/// After this time without events, the mirror asks for revisions that have changed only
+/// directories.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
+
+/// What a mirror copies, and under which names.
+pub struct MirrorOptions {
+    /// Only keys with this prefix are copied.
+    pub prefix: Bytes,
+    /// Replaces the prefix at the destination.
+    pub new_prefix: Bytes,
+    /// Most operations in a transaction at the destination.
+    pub operations_max: Option<NonZeroUsize>,
+}
+
+/// Copies keys from one cluster to another. Leases and revisions are not copied.
+pub struct Mirror {
+    source: Client,
+    prefix: Bytes,
+    destination: Destination,
+}
+
+impl Mirror {
+    /// Creates a mirror. [`Mirror::run`] starts it.
+    pub fn new(source: Client, destination: Client, options: MirrorOptions) -> Self {
+        Self {
+            source,
+            prefix: options.prefix.clone(),
+            destination: Destination {
+                client: destination,
+                prefix: options.prefix,
+                new_prefix: options.new_prefix,
+                operations_max: options.operations_max.map_or(usize::MAX, NonZeroUsize::get),
+                copied: AtomicUsize::new(0),
+                has_warned: AtomicBool::new(false),
+            },
+        }
+    }
+
+    /// Copies the present keys, and then every change until an error occurs. With a start
+    /// revision, it copies only the changes from there on.
+    pub async fn run(&self, start_revision: Option<i64>) -> Result<Infallible, Error> {
+        // A wrong destination is an error at the start. Later, the mirror waits for it.
+        let destination = &self.destination.client;
+        destination.connection(destination.deadline()).await?;
+
+        let start_revision = match start_revision {
+            Some(revision) => revision,
+            None => self.copy_keys(&self.prefix, 0).await? + 1,
+        };
+        Box::pin(self.follow(start_revision)).await
+    }
+
+    /// Returns the number of puts and deletes that were copied so far.
+    pub fn copied(&self) -> usize {
+        self.destination.copied.load(Ordering::Relaxed)
+    }
+
+    /// Copies the keys with a prefix as of one revision, or the newest for 0. Returns that
+    /// revision.
+    async fn copy_keys(&self, prefix: &Bytes, revision: i64) -> Result<i64, Error> {
+        let mut request = RangeRequest {
+            limit: PAGE_KEYS,
+            ..with_prefix(prefix, revision)
+        };
+        let mut page = self.read_page(request.clone()).await?;
+        if request.revision == 0 {
+            request.revision = page.header.unwrap_or_default().revision;
+        }
+
+        let tree = Tree::of_prefix(&self.source, prefix, request.revision).await?;
+        let directories: Vec<_> = tree
+            .directories
+            .iter()
+            .map(|(key, ttl)| tree::entry(Action::Set, key.clone(), *ttl))
+            .collect();
+        let mut parts = Parts::new(&directories, BATCH_KEYS_MAX);
+        while let Some(part) = parts.current() {
+            parts.record(self.destination.write(Vec::new(), part).await)?;
+        }
+
+        loop {
+            self.copy_page(&page.kvs, &tree).await?;
+            match page.kvs.last() {
+                Some(last) if page.more => request.key = scan::after(&last.key),
+                _ => return Ok(request.revision),
+            }
+            page = self.read_page(request.clone()).await?;
+        }
+    }
+
+    async fn read_page(&self, request: RangeRequest) -> Result<RangeResponse, Error> {
+        call!(self.source, Idempotent, kv.range(request), until = None).await
+    }
+
+    /// Writes keys with their TTLs, in batches of at most [`BATCH_BYTES`].
+    async fn copy_page(&self, page: &[KeyValue], tree: &Tree) -> Result<(), Error> {
+        let largest = page.iter().map(Message::encoded_len).max().unwrap_or(1);
+        let batch_keys = BATCH_BYTES / (largest + self.destination.new_prefix.len());
+        for batch in page.chunks(batch_keys.max(1)) {
+            let writes = batch
+                .iter()
+                .map(|kv| self.destination.copy_of(EventType::Put, kv, tree.ttl(kv)))
+                .collect();
+            self.destination.write(writes, &[]).await?;
+        }
+        Ok(())
+    }
+
+    /// Copies changes until an error occurs.
+    async fn follow(&self, start_revision: i64) -> Result<Infallible, Error> {
+        let mut watcher = Watcher::new(&self.source);
+        watcher.add(Watch {
+            start_revision,
+            progress_notify: true,
+            ..Watch::prefix(self.prefix.clone())
+        });
+        let request = TreeChangesRequest {
+            prefix: self.prefix.clone(),
+            after: start_revision - 1,
+            ..Default::default()
+        };
+        let mut changes = TreeChanges::new(request.clone());
+        // etcd is not asked for its progress: some versions report it before they have sent all
+        // events.
+        let is_quorate = self.read_changes(request).await?.is_some();
+        watcher.progress_after = is_quorate.then_some(PROGRESS_INTERVAL);
+
+        loop {
+            let (_, reply) = watcher.next().await;
+            if reply.canceled {
+                return Err(Error::Other(watcher::reason(&reply).to_owned()));
+            }
+            self.copy_reply(&reply, &mut changes, &mut watcher).await?;
+        }
+    }
+
+    /// Copies the revisions that a reply of the watch covers, in order. Each may have events,
+    /// changes of directories and TTLs, or both.
+    async fn copy_reply(
+        &self,
+        reply: &WatchResponse,
+        changes: &mut TreeChanges,
+        watcher: &mut Watcher,
+    ) -> Result<(), Error> {
+        let last = watcher::last_revision(reply);
+        let mut remaining = &reply.events[..];
+        loop {
+            while let Some(request) = changes.request(last) {
+                let response = self.read_changes(request).await?;
+                // The source may have been migrated from or to etcd meanwhile.
+                watcher.progress_after = response.is_some().then_some(PROGRESS_INTERVAL);
+                changes.add(response.unwrap_or(TreeChangesResponse {
+                    revision: last,
+                    ..Default::default()
+                }));
+            }
+
+            let next_with_events = remaining.first().map(revision_of);
+            let changed = if let Some(changed) = changes.pop(next_with_events.unwrap_or(last)) {
+                changed
+            } else if let Some(revision) = next_with_events {
+                TreeRevision {
+                    revision,
+                    ..Default::default()
+                }
+            } else {
+                return Ok(());
+            };
+
+            let revision = changed.revision;
+            let count = remaining.partition_point(|event| revision_of(event) <= revision);
+            if let Err(cause) = self.copy_revision(&remaining[..count], changed).await {
+                return Err(Error::MirrorStopped {
+                    revision,
+                    cause: Box::new(cause),
+                });
+            }
+            remaining = &remaining[count..];
+        }
+    }
+
+    /// Returns `None` if the source is etcd. Like the watch, it waits for a source that is away.
+    async fn read_changes(
+        &self,
+        request: TreeChangesRequest,
+    ) -> Result<Option<TreeChangesResponse>, Error> {
+        loop {
+            let request = request.clone();
+            match call!(self.source, Idempotent, storage.read_tree_changes(request)).await {
+                Err(error) if tree::is_unsupported(&error) => return Ok(None),
+                Err(error)
+                    if matches!(error.code(), Code::DeadlineExceeded | Code::Unavailable) =>
+                {
+                    self.source
+                        .warn(&format!("Waiting for the source: {error}"));
+                    self.source.connection_without_deadline().await;
+                }
+                response => return Ok(Some(response?)),
+            }
+        }
+    }
+
+    /// Copies one revision, in one transaction if it fits.
+    async fn copy_revision(&self, events: &[Event], changed: TreeRevision) -> Result<(), Error> {
+        let (directories, files): (Vec<_>, Vec<_>) = changed
+            .entries
+            .into_iter()
+            .partition(|entry| tree::is_directory(&entry.key));
+        let ttls: HashMap<_, _> = files
+            .into_iter()
+            .filter_map(|file| Some((file.key, file.expires_millis?)))
+            .collect();
+        let writes = last_changes(events)
+            .into_iter()
+            .map(|(kind, pair)| {
+                self.destination
+                    .copy_of(kind, pair, ttls.get(&pair.key).copied())
+            })
+            .collect();
+        self.destination.write(writes, &directories).await?;
+
+        // If a refresh comes too late, the destination has deleted the directory's contents.
+        for directory in &directories {
+            let had_expired = directory.replaced_millis.is_some_and(tree::has_passed);
+            let was_revived =
+                had_expired && !directory.expires_millis.is_some_and(tree::has_passed);
+            if was_revived && directory.key.starts_with(&self.prefix) {
+                self.copy_keys(&directory.key, changed.revision).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the last change of each key, in the order of the events. One revision can put and delete
+/// a key, but a server refuses a transaction that names it twice.
+fn last_changes(events: &[Event]) -> Vec<(EventType, &KeyValue)> {
+    let mut seen = HashSet::new();
+    let mut changes: Vec<_> = events
+        .iter()
+        .rev()
+        .filter_map(|event| Some((event.r#type(), event.kv.as_ref()?)))
+        .filter(|(_, pair)| seen.insert(&pair.key))
+        .collect();
+    changes.reverse();
+    changes
+}
+
+fn revision_of(event: &Event) -> i64 {
+    event.kv.as_ref().map_or(0, |kv| kv.mod_revision)
+}
