@@ -3,7 +3,7 @@
 //! A program or a test can run a member inside its own process:
 //!
 //! ```
-//! use crate::embed::Member;
+//! use quorate_core::embed::Member;
 //!
 //! #[tokio::main]
 //! async fn main() -> Result<(), Box<dyn std::error::Error>> {
