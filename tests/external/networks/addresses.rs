@@ -99,6 +99,8 @@ pub fn changed_addresses(network: &TestNetwork) {
                 .step(&format!("m{} has moved", i + 1), &[0, 1, 2])
                 .await;
             update_urls(&scenario, i, moves).await;
+            // If the next member moved before it has this change, neither would find the other.
+            scenario.step("all know the new URL", &[0, 1, 2]).await;
         }
         scenario.finish().await;
     });

@@ -8,9 +8,8 @@
 
 use std::io::{self, Write};
 
-use comfy_table::{
-    Attribute, Cell as Text, CellAlignment, Color, ColumnConstraint, Table, Width, presets,
-};
+use comfy_table::{Attribute, CellAlignment, Color, ColumnConstraint, Table, Width, presets};
+use console::measure_text_width;
 use serde_json::Value;
 
 use super::{
@@ -22,18 +21,28 @@ use super::{
 const GAP: u16 = 2;
 /// Least width to which a column is wrapped.
 const WRAPPED_WIDTH_MIN: usize = 28;
-/// Without a terminal, all columns but the last are wrapped at this width. One long value would
-/// otherwise enlarge all lines.
+/// In a pipe, a row with a wider cell is not aligned. One long value would otherwise enlarge all
+/// lines.
 const PIPED_WIDTH_MAX: usize = 300;
-/// A longer line of a cell is broken. The library measures widths in 16 bits, and needs quadratic
-/// time to wrap a word.
-const LINE_CHARS_MAX: usize = 16_000;
+/// The library needs quadratic time to wrap a word, so it gets this many lines of one at a time.
+const WRAPPED_LINES_MAX: usize = 8;
 
 /// A table that is being written.
 #[derive(Default)]
 pub(crate) struct PagedTable {
     /// Widths of the longest texts so far. Later pages can only widen a column.
     widths: Vec<usize>,
+}
+
+/// The text of a cell, and how it is shown.
+#[derive(Clone)]
+struct Text {
+    text: String,
+    /// The width of its longest line.
+    width: usize,
+    alignment: CellAlignment,
+    colour: Option<Color>,
+    is_bold: bool,
 }
 
 impl PagedTable {
@@ -46,45 +55,41 @@ impl PagedTable {
         screen: Option<usize>,
     ) -> io::Result<()> {
         let is_first = self.widths.is_empty();
-        let titles = rows[0].iter().map(|(name, cell)| title_text(name, cell));
-        let titles: Vec<_> = titles.collect();
-        let mut table = Table::new();
-        if is_first {
-            table.add_row(titles.clone());
-        }
+        let titles = rows[0].iter().map(|(name, cell)| Text::title(name, cell));
+        let mut texts = vec![titles.collect::<Vec<_>>()];
         for row in rows {
-            table.add_row(row.iter().map(|(_, cell)| cell_text(cell, decode)));
+            texts.push(row.iter().map(|(_, cell)| Text::of(cell, decode)).collect());
         }
-        self.widths.resize(titles.len(), 0);
-        for (width, needed) in self
-            .widths
-            .iter_mut()
-            .zip(table.column_max_content_widths())
-        {
-            *width = usize::from(needed).max(*width);
+        let is_aligned =
+            |row: &[Text]| screen.is_some() || row.iter().all(|it| it.width <= PIPED_WIDTH_MAX);
+        self.widths.resize(texts[0].len(), 0);
+        for row in texts.iter().filter(|row| is_aligned(row)) {
+            for (width, text) in self.widths.iter_mut().zip(row) {
+                *width = text.width.max(*width);
+            }
         }
 
-        let Some(screen) = screen else {
-            return draw(out, table, &self.widths_in_pipe());
-        };
-        if let Some(widths) = self.widths_that_fit(screen) {
-            return draw(out, table, &widths);
-        }
-        for (at, row) in rows.iter().enumerate() {
-            if at > 0 || !is_first {
-                writeln!(out)?;
+        let screen = screen.unwrap_or(usize::MAX);
+        let Some(widths) = self.widths_that_fit(screen) else {
+            for (at, row) in texts[1..].iter().enumerate() {
+                if at > 0 || !is_first {
+                    writeln!(out)?;
+                }
+                draw_block(out, &texts[0], row, screen)?;
             }
-            draw_block(out, row, decode, screen)?;
+            return Ok(());
+        };
+        let shown = &texts[usize::from(!is_first)..];
+        for run in shown.chunk_by(|one, next| is_aligned(one) && is_aligned(next)) {
+            if is_aligned(&run[0]) {
+                draw(out, run, &widths)?;
+            } else {
+                // Programs such as `grep` need the row in one line.
+                let cells: Vec<_> = run[0].iter().map(|cell| cell.text.as_str()).collect();
+                writeln!(out, "{}", cells.join("  ").trim_end())?;
+            }
         }
         Ok(())
-    }
-
-    fn widths_in_pipe(&self) -> Vec<usize> {
-        let mut widths = self.widths.clone();
-        for width in widths.iter_mut().rev().skip(1) {
-            *width = PIPED_WIDTH_MAX.min(*width);
-        }
-        widths
     }
 
     /// Returns widths that fit the screen, or `None` if wrapping the widest column is not enough.
@@ -102,13 +107,70 @@ impl PagedTable {
     }
 }
 
+impl Text {
+    fn new(text: String, cell: &Cell) -> Self {
+        let is_number = matches!(cell, Cell::Size(_) | Cell::Data(Value::Number(_)));
+        Self {
+            width: text.lines().map(measure_text_width).max().unwrap_or(0),
+            text,
+            alignment: if is_number {
+                CellAlignment::Right
+            } else {
+                CellAlignment::Left
+            },
+            colour: None,
+            is_bold: false,
+        }
+    }
+
+    fn title(name: &str, cell: &Cell) -> Self {
+        Self {
+            is_bold: true,
+            ..Self::new(title(name), cell)
+        }
+    }
+
+    fn of(cell: &Cell, decode: Decode) -> Self {
+        let colour = match cell {
+            Cell::Coloured(colour, _) => Some(terminal_colour(*colour)),
+            Cell::Key(_) => Some(Color::DarkCyan),
+            _ => None,
+        };
+        Self {
+            colour,
+            ..Self::new(cell.display(decode).replace('\t', "    "), cell)
+        }
+    }
+
+    /// Returns the library's cell, for a column of this width.
+    fn to_cell(&self, width: usize) -> comfy_table::Cell {
+        let text = with_short_words(&self.text, width.max(1) * WRAPPED_LINES_MAX);
+        let mut cell = comfy_table::Cell::new(text).set_alignment(self.alignment);
+        if let Some(colour) = self.colour {
+            cell = cell.fg(colour);
+        }
+        if self.is_bold {
+            cell = cell.add_attribute(Attribute::Bold);
+        }
+        cell
+    }
+}
+
 /// Converts `db_size` to `DB SIZE`.
 pub(super) fn title(name: &str) -> String {
     name.to_uppercase().replace('_', " ")
 }
 
 /// Writes a table whose columns have these widths.
-fn draw(out: &mut dyn Write, mut table: Table, widths: &[usize]) -> io::Result<()> {
+fn draw(out: &mut dyn Write, rows: &[Vec<Text>], widths: &[usize]) -> io::Result<()> {
+    let mut table = Table::new();
+    for row in rows {
+        table.add_row(
+            row.iter()
+                .zip(widths)
+                .map(|(text, width)| text.to_cell(*width)),
+        );
+    }
     table.load_preset(presets::NOTHING);
     if console::colors_enabled() {
         table.enforce_styling().style_text_only();
@@ -127,41 +189,24 @@ fn draw(out: &mut dyn Write, mut table: Table, widths: &[usize]) -> io::Result<(
 }
 
 /// Writes one row with a line for each cell that is not empty: its title, then its text.
-fn draw_block(out: &mut dyn Write, row: &Row<'_>, decode: Decode, screen: usize) -> io::Result<()> {
-    let mut table = Table::new();
-    for (name, cell) in row {
-        let line = [title_text(name, cell), cell_text(cell, decode)];
-        if !line[1].content().is_empty() {
-            table.add_row(line.map(|text| text.set_alignment(CellAlignment::Left)));
-        }
-    }
-    let title_width = row.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
+fn draw_block(out: &mut dyn Write, titles: &[Text], row: &[Text], screen: usize) -> io::Result<()> {
+    let on_the_left = |text: &Text| Text {
+        alignment: CellAlignment::Left,
+        ..text.clone()
+    };
+    let lines: Vec<_> = titles
+        .iter()
+        .zip(row)
+        .filter(|(_, cell)| !cell.text.is_empty())
+        .map(|(title, cell)| vec![on_the_left(title), on_the_left(cell)])
+        .collect();
+    let title_width = titles.iter().map(|title| title.width).max().unwrap_or(0);
     let remaining = screen.saturating_sub(title_width + usize::from(GAP));
-    draw(out, table, &[title_width, remaining.max(WRAPPED_WIDTH_MIN)])
-}
-
-fn title_text(name: &str, cell: &Cell) -> Text {
-    Text::new(title(name))
-        .add_attribute(Attribute::Bold)
-        .set_alignment(alignment(cell))
-}
-
-fn cell_text(cell: &Cell, decode: Decode) -> Text {
-    let shown = cell.display(decode).replace('\t', "    ");
-    let text = Text::new(with_short_lines(&shown)).set_alignment(alignment(cell));
-    match cell {
-        Cell::Coloured(colour, _) => text.fg(terminal_colour(*colour)),
-        Cell::Key(_) => text.fg(Color::DarkCyan),
-        _ => text,
-    }
-}
-
-fn alignment(cell: &Cell) -> CellAlignment {
-    if matches!(cell, Cell::Size(_) | Cell::Data(Value::Number(_))) {
-        CellAlignment::Right
-    } else {
-        CellAlignment::Left
-    }
+    draw(
+        out,
+        &lines,
+        &[title_width, remaining.max(WRAPPED_WIDTH_MIN)],
+    )
 }
 
 /// Converts the colours that commands use. The library's names without "dark" are the bright ones.
@@ -177,17 +222,23 @@ fn terminal_colour(colour: console::Color) -> Color {
     }
 }
 
-/// Breaks lines after [`LINE_CHARS_MAX`] characters, and drops a line break at the end.
-fn with_short_lines(text: &str) -> String {
-    let mut parts = Vec::new();
-    for mut rest in text.lines() {
-        while let Some((end, _)) = rest.char_indices().nth(LINE_CHARS_MAX) {
-            parts.push(&rest[..end]);
-            rest = &rest[end..];
+/// Breaks each word after this many characters, and drops a line break at the end of the text.
+fn with_short_words(text: &str, chars_max: usize) -> String {
+    let mut broken = String::with_capacity(text.len());
+    let mut word_chars = 0;
+    for c in text.strip_suffix('\n').unwrap_or(text).chars() {
+        word_chars = if matches!(c, ' ' | '\n') {
+            0
+        } else {
+            word_chars + 1
+        };
+        if word_chars > chars_max {
+            broken.push('\n');
+            word_chars = 1;
         }
-        parts.push(rest);
+        broken.push(c);
     }
-    parts.join("\n")
+    broken
 }
 
 #[cfg(test)]
@@ -215,13 +266,23 @@ mod tests {
     }
 
     #[test]
+    fn long_row_stays_one_line_in_a_pipe_and_widens_no_other() {
+        let long = "x".repeat(1000);
+        let rows = [
+            row!["a" => "b", "c" => "d"],
+            row!["a" => long.as_str(), "c" => "d"],
+        ];
+        assert_eq!(written(&rows, None), format!("A  C\nb  d\n{long}  d\n"));
+    }
+
+    #[test]
     fn no_text_is_lost_or_wider_than_the_screen() {
         for text in ["x".repeat(100_000), "\u{754c}x ".repeat(500)] {
             for screen in [Some(80), Some(40), None] {
                 let row = row!["name" => "n".repeat(20), "value" => text.as_str()];
                 let output = written(&[row], screen);
                 assert_eq!(output.matches('x').count(), text.matches('x').count());
-                let widest = output.lines().map(console::measure_text_width).max();
+                let widest = output.lines().map(measure_text_width).max();
                 assert!(screen.is_none() || widest <= screen, "{widest:?}");
             }
         }
