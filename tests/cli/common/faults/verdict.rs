@@ -156,6 +156,7 @@ pub fn check(history: &History, quiet: Quiet, has_etcd: bool, event_log: &EventL
         quiet: Some(quiet),
         headers_report_progress: !has_etcd,
         may_lack_prev_kv: has_etcd,
+        may_report_overdue_leases: has_etcd,
         ..Options::default()
     };
     let report = check_all(history, &options);

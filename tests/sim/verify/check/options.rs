@@ -23,6 +23,9 @@ pub struct Options {
     /// Whether an event may lack its previous value without a compaction. etcd 3.5 has sent the
     /// first event of a watcher so.
     pub may_lack_prev_kv: bool,
+    /// Whether a lease may have a negative remaining time. etcd reports that while its revocation
+    /// is overdue.
+    pub may_report_overdue_leases: bool,
 }
 
 impl Default for Options {
@@ -34,6 +37,7 @@ impl Default for Options {
             register_steps_max: 200_000,
             headers_report_progress: true,
             may_lack_prev_kv: false,
+            may_report_overdue_leases: false,
         }
     }
 }

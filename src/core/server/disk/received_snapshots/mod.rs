@@ -164,6 +164,14 @@ impl IncomingSnapshot {
         let members = read_cluster(
             &database,
             &EtcdLog {
+                // The message stands in for a log, so any of its voters may be the owner.
+                member_id: applied
+                    .configuration
+                    .voters
+                    .iter()
+                    .copied()
+                    .next()
+                    .unwrap_or_default(),
                 snapshot: applied.point(),
                 ..EtcdLog::default()
             },

@@ -367,7 +367,8 @@ impl Checker<'_> {
             }
             (Call::LeaseTimeToLive(request), Some(Answer::LeaseTimeToLive(answer))) => {
                 // A new leader extends leases, so the remaining time can exceed the granted TTL.
-                let alive = answer.ttl >= 0 && self.granted(leases, request.id, answer.granted_ttl);
+                let is_plausible = answer.ttl >= 0 || self.options.may_report_overdue_leases;
+                let alive = is_plausible && self.granted(leases, request.id, answer.granted_ttl);
                 let missing = answer.ttl == -1 && answer.granted_ttl == 0 && answer.keys.is_empty();
                 answer.id == request.id && (alive || missing)
             }
