@@ -112,7 +112,7 @@ async fn tables_fit_the_width_and_lose_no_text() {
         );
         assert_eq!(text.matches('#').count(), 300);
         assert_eq!(text.contains("\nROLE "), columns == 80, "{text}");
-        assert!(terminal.has_shown("\x1b[32mleader"));
+        assert!(terminal.has_shown("\x1b[38;5;2mleader"));
     }
 }
 

@@ -53,7 +53,7 @@ pub(super) async fn is_comparable(server: &ServerHandle, revision: i64) -> Resul
     if server.possible_etcd_members().is_empty() || server.state.store.compact_revision() <= 0 {
         return Ok(true);
     }
-    let read = move |store: &MvccStore| store.read_at(revision, View::has_older_keys);
+    let read = move |store: &MvccStore| store.read_at(revision, View::has_surviving_keys);
     Ok(matches!(read_blocking(server, read).await?, Ok((true, _))))
 }
 

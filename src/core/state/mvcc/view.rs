@@ -40,15 +40,23 @@ impl View {
             .is_some())
     }
 
-    /// Whether any key exists that was created before the view's revision.
-    pub fn has_older_keys(&self) -> Result<bool> {
+    /// Whether any key exists that the view's revision has certainly not deleted and created again.
+    pub fn has_surviving_keys(&self) -> Result<bool> {
+        let main = self.upper().main;
+        let mut has_new_keys = false;
         let mut scan = self.scan(&KeyRange::From(Bytes::new()))?;
         while let Some((_, found)) = scan.next_key()? {
-            if found.version.create < self.upper().main {
+            if found.version.create < main {
                 return Ok(true);
             }
+            has_new_keys = true;
         }
-        Ok(false)
+        let mut has_deletes = false;
+        self.stored_records(Revision::new(main, 0), |_, is_tombstone, _| {
+            has_deletes = is_tombstone;
+            Ok(!has_deletes)
+        })?;
+        Ok(has_new_keys && !has_deletes)
     }
 
     /// Creates a view of all changes up to main revision `main`, inclusive.

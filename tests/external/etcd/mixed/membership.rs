@@ -330,7 +330,7 @@ async fn converted_member_keeps_learners_that_a_newer_etcd_has_allowed() {
     ))
     .await;
     let report = String::from_utf8(status.stdout).unwrap();
-    assert!(report.contains("the voters have the same list"), "{report}");
+    assert!(report.contains("3 voters have the same users"), "{report}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
