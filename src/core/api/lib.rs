@@ -24,6 +24,11 @@
 //! permission, reads the store and responds. The audit log ([`grpc::audited`]) and the limits on
 //! memory ([`grpc::reads`]) wrap these steps.
 
+#![cfg_attr(
+    test,
+    expect(clippy::disallowed_methods, reason = "tests wait with deadlines")
+)]
+
 pub mod auth;
 pub mod cluster;
 pub mod coordination;

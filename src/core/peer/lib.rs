@@ -33,6 +33,11 @@
 //! - Peer URLs with `https` or `unixs` use TLS. `net/tls` decides which certificates are
 //!   accepted.
 
+#![cfg_attr(
+    test,
+    expect(clippy::disallowed_methods, reason = "tests wait with deadlines")
+)]
+
 pub(crate) mod snapshot;
 
 mod accept;

@@ -33,6 +33,11 @@
 //! - If `apply` is behind, committed entries stay in the log.
 //! - If `watch` is behind, revisions are dropped, and watchers read them from history.
 
+#![cfg_attr(
+    test,
+    expect(clippy::disallowed_methods, reason = "tests wait with deadlines")
+)]
+
 pub(crate) mod admission;
 pub mod api_error;
 pub mod apply;

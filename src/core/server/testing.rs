@@ -1,5 +1,7 @@
 //! A member without threads, for unit tests.
 
+#![expect(clippy::unwrap_used, reason = "tests may panic")]
+
 use std::{sync::Arc, time::Duration};
 
 use quorate_config::ServerConfig;

@@ -1,5 +1,7 @@
 //! A history in memory and an outlet that stores responses, for tests of the hub and its callers.
 
+#![expect(clippy::unwrap_used, reason = "tests may panic")]
+
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,

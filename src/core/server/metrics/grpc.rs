@@ -147,7 +147,7 @@ impl GrpcMetrics {
     /// Returns the metrics of the method with this path.
     #[cfg(any(test, feature = "testing"))]
     pub fn of(&self, path: &str) -> &MethodMetrics {
-        &self.methods[self.find(path).unwrap()]
+        &self.methods[self.find(path).expect("the test names a method")]
     }
 
     /// Returns the number of the method with this path, such as `/etcdserverpb.KV/Put`.

@@ -104,7 +104,7 @@ fn member_with(
 
     let (handle, raft) = NodeLoop::new(options, log, AppliedState::default(), wiring).unwrap();
     let raft = raft.run(handle.clone(), Box::new(|_| false), move |text| {
-        faults_in.send(text).unwrap()
+        faults_in.send(text).unwrap();
     });
     let raft = thread::spawn(|| {
         tokio::runtime::Builder::new_current_thread()
