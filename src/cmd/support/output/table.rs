@@ -246,7 +246,7 @@ mod tests {
     use super::*;
     use crate::cmd::support::output::row;
 
-    /// Writes each row as a page of its own.
+    /// Writes each row as a separate page.
     fn written(rows: &[Row<'_>], screen: Option<usize>) -> String {
         let mut table = PagedTable::default();
         let mut out = Vec::new();
