@@ -61,6 +61,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "src/core/state/",
         &[
+            "sync",
             "key_range",
             "mvcc",
             "refusal",
@@ -156,7 +157,6 @@ const USERS: &[(&str, &[&str])] = &[
     (
         "prometheus",
         &[
-            "src/core/platform/",
             "src/core/server/metrics/",
             "src/core/listener/grpc/call_metrics.rs",
         ],

@@ -47,3 +47,17 @@ jobs:
         run: rustup toolchain install
       - name: Search for ten minutes on each target
         run: fuzz/run all 600
+
+  threads-and-memory:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Install the toolchain of rust-toolchain.toml, and a nightly one
+        run: rustup toolchain install && rustup toolchain install nightly --profile minimal
+      - name: Run threads in many orders
+        run: .ci/interleavings
+      - name: Run the disk tests and the fuzz targets with AddressSanitizer
+        run: .ci/sanitize 120

@@ -28,7 +28,10 @@ pub fn decode_txn(body: Bytes) -> Result<TxnRequest, DecodeError> {
     TxnRequest::decode(body.clone()).or_else(|_| decode_deep_txn(body, TXN_LEVELS_MAX))
 }
 
-/// Like [`decode_txn`], for the response.
+/// Decodes the response to a transaction.
+///
+/// # Errors
+/// If it is malformed, or far deeper than [`TXN_LEVELS_MAX`].
 pub fn decode_txn_response(body: Bytes) -> Result<TxnResponse, DecodeError> {
     TxnResponse::decode(body.clone()).or_else(|_| decode_deep_response(body, TXN_LEVELS_MAX))
 }

@@ -84,6 +84,9 @@ impl Writes<'_> {
 }
 
 /// Reads the resident memory of the server at `url` from its metrics.
+///
+/// # Errors
+/// If `/metrics` cannot be fetched within `time_limit`, or lacks the process's memory or CPU time.
 pub async fn resident_bytes(
     url: &str,
     tls: Option<&Arc<ClientTls>>,

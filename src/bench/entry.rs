@@ -15,7 +15,8 @@ use crate::{
 
 /// Runs a load once. After an interrupt, the report covers the requests so far.
 ///
-/// Fails if a setting is out of range, or if connecting or preparing the load fails.
+/// # Errors
+/// If a setting is out of range, or if connecting or preparing the load fails.
 #[inline(never)]
 pub fn run(load: &Load, settings: Settings) -> Result<Report, Error> {
     block_on(Box::pin(load.round(settings)))
@@ -23,7 +24,8 @@ pub fn run(load: &Load, settings: Settings) -> Result<Report, Error> {
 
 /// Runs a load on the sides `a` and `b` in alternating rounds.
 ///
-/// Fails like [`run`], or after an interrupt before both sides had a complete round.
+/// # Errors
+/// Those of [`run`]. Also after an interrupt before both sides had a complete round.
 #[inline(never)]
 pub fn compare(
     load: &Load,
@@ -36,7 +38,9 @@ pub fn compare(
 
 /// Starts two clusters and compares them under each load of `plan`.
 ///
-/// Fails if no load is complete. A later failure is noted in [`Suite::incomplete`].
+/// # Errors
+/// If the suite fails or is interrupted before the first load is complete. A later failure is noted
+/// in [`Suite::incomplete`].
 #[inline(never)]
 pub fn run_suite(plan: &SuitePlan) -> Result<Suite, Error> {
     block_on(Box::pin(run_loads(plan)))

@@ -28,6 +28,10 @@ pub struct Lease {
 
 impl Client {
     /// Grants a lease with a time to live in seconds, and keeps it alive.
+    ///
+    /// # Errors
+    /// [`Error::Deadline`] if no response arrives in time, [`Error::Status`] if the server refuses
+    /// the grant, or [`Error::Login`] if it refuses the login.
     pub async fn lease(&self, ttl_secs: i64) -> Result<Lease, Error> {
         let request = LeaseGrantRequest {
             ttl: ttl_secs,
@@ -80,6 +84,10 @@ impl Lease {
     }
 
     /// Revokes the lease, which deletes the keys attached to it. A lost lease is no error.
+    ///
+    /// # Errors
+    /// [`Error::Deadline`], [`Error::Status`] or [`Error::Login`] if the request fails. The lease
+    /// is no longer renewed, so it then expires after its TTL.
     pub async fn revoke(self) -> Result<(), Error> {
         // Another client may hold the lock by now, so the caller must not be delayed.
         if self.is_lost() {

@@ -24,6 +24,10 @@ use crate::{
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Renews the lease once, on a separate stream.
+///
+/// # Errors
+/// `NotFound` if the lease does not exist or has expired, `Unavailable` if the stream ends without
+/// a response, or the status with which the call fails.
 pub async fn renew_once(
     connection: Connection,
     request: Request<LeaseKeepAliveRequest>,

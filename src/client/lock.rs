@@ -48,6 +48,9 @@ impl Lock {
     }
 
     /// Releases the lock, or resigns the leadership.
+    ///
+    /// # Errors
+    /// Those of [`Lease::revoke`]. The lock is then released when its lease expires.
     pub async fn release(self) -> Result<(), Error> {
         self.lease.revoke().await
     }
@@ -63,8 +66,10 @@ impl Client {
         self.lock_or_cancel(name, ttl_secs, pending()).await
     }
 
-    /// Like [`Client::lock`]. When `cancel` completes, it leaves the queue and fails with
-    /// [`Error::Canceled`].
+    /// Like [`Client::lock`], but leaves the queue when `cancel` completes.
+    ///
+    /// # Errors
+    /// [`Error::Canceled`] when `cancel` completes, and those of [`Client::lock`].
     pub async fn lock_or_cancel(
         &self,
         name: impl Into<Bytes>,
@@ -77,6 +82,10 @@ impl Client {
 
     /// Waits until this client leads an election, and publishes `value` to its observers. The rest
     /// is as in [`Client::lock_or_cancel`].
+    ///
+    /// # Errors
+    /// [`Error::Canceled`] when `cancel` completes, [`Error::LeaseLost`] if the lease expires
+    /// during the wait, or the error of a failed request.
     pub async fn campaign(
         &self,
         name: impl Into<Bytes>,

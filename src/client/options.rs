@@ -93,7 +93,10 @@ impl Options {
         self
     }
 
-    /// Returns whether an endpoint uses TLS. Fails if one is malformed.
+    /// Returns whether any endpoint uses TLS.
+    ///
+    /// # Errors
+    /// [`Error::BadEndpoint`] if an endpoint is malformed.
     pub fn needs_tls(&self) -> Result<bool, Error> {
         let mut needs_tls = false;
         for endpoint in &self.endpoints {

@@ -70,7 +70,9 @@ pub struct Member {
 
 impl Relay {
     /// Creates a relay that begins with the first endpoint. The dial timeout must not be zero.
-    /// Fails like [`Client::new`].
+    ///
+    /// # Errors
+    /// Those of [`Client::new`], and [`Error::Other`] if no connector can be made for an endpoint.
     pub fn new(options: Options) -> Result<Self, Error> {
         let client = Client::new(options)?;
         let mut members = Vec::new();
@@ -98,6 +100,10 @@ impl Relay {
     /// Starts a call, and returns its member and responses. After a lost connection, the call is
     /// repeated as `retry` allows, until the request timeout. `requests` is called for each
     /// attempt.
+    ///
+    /// # Errors
+    /// The status with which the member refuses the call. Or the last connection error, if `retry`
+    /// allows no further attempt or the request timeout has passed.
     pub async fn open(
         &self,
         retry: Retry,
@@ -164,6 +170,10 @@ impl Relay {
     }
 
     /// Replaces the endpoints by the client URLs of the cluster's voters.
+    ///
+    /// # Errors
+    /// If the member in use does not return the member list within the request timeout, no voter
+    /// has a client URL, or a URL cannot be used.
     pub async fn update_members(&self) -> anyhow::Result<()> {
         let mut cluster = self.current().connection.clone().cluster();
         let listing = cluster.member_list(MemberListRequest::default());
@@ -209,6 +219,10 @@ impl Member {
     }
 
     /// Starts a call of the method `/package.Service/Method`, with one attempt.
+    ///
+    /// # Errors
+    /// `Unimplemented` if `path` is malformed. Otherwise the connection error, or the status with
+    /// which the member refuses the call.
     pub async fn open(
         &self,
         path: &str,

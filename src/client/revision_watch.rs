@@ -55,6 +55,10 @@ pub struct RevisionWatch {
 
 impl RevisionWatch {
     /// Watches from a revision on. A member without a leader ends the watch.
+    ///
+    /// # Errors
+    /// If the connection fails or the member refuses the stream. A watch that the server cancels is
+    /// reported by [`Self::next`].
     pub async fn open(connection: &Connection, start_revision: i64) -> Result<Self, Status> {
         let (requests, receiver) = mpsc::channel(1);
         let all = WatchCreateRequest {
@@ -94,6 +98,10 @@ impl RevisionWatch {
     }
 
     /// Waits for the next update, without a time limit. Cancel-safe.
+    ///
+    /// # Errors
+    /// `Aborted` if the server cancels the watch, `Unavailable` if the stream ends, or the status
+    /// with which the stream fails. A compaction is no error, but [`Update::Compacted`].
     pub async fn next(&mut self) -> Result<Update, Status> {
         loop {
             if let Some(update) = self.ready.pop_front() {
@@ -119,6 +127,10 @@ impl RevisionWatch {
 
     /// Returns the next update, unless it is an event after the revision `last`. The server must
     /// have that revision.
+    ///
+    /// # Errors
+    /// Those of [`Self::next`], and `Unavailable` if the server has sent nothing for
+    /// [`SILENCE_MAX`].
     pub async fn next_up_to(&mut self, last: i64) -> Result<Option<Update>, Status> {
         while self.last_reply.elapsed() < SILENCE_MAX {
             match timeout(PROGRESS_INTERVAL, self.next()).await {

@@ -74,6 +74,10 @@ impl Watch {
 
 impl Client {
     /// Starts a watch. It delivers every change after this call, or from its start revision on.
+    ///
+    /// # Errors
+    /// Those of [`requests::range`], if the watch has no start revision and the current one cannot
+    /// be read. [`Watcher::events`] reports a watch that the server refuses.
     pub async fn watch(&self, mut watch: Watch) -> Result<Watcher, Error> {
         // The stream opens only when the watcher is polled. So the start is fixed here.
         if watch.start_revision == 0 {

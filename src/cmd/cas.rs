@@ -7,7 +7,7 @@ use quorate_proto::etcdserverpb::{
     Compare,
     compare::{CompareTarget, TargetUnion},
 };
-use quorate_tools::keys::tree;
+use quorate_tools::keys::write::set_value_if;
 
 use super::support::{context::Session, error::CliError, key, output::row};
 
@@ -72,7 +72,7 @@ impl Args {
         let reply = if self.dry_run {
             requests::run_if(client, vec![compare], Vec::new()).await?
         } else {
-            tree::set_value_if(client, compare, &key, value, exists).await?
+            set_value_if(client, compare, &key, value, exists).await?
         };
         if !reply.succeeded {
             return Err(requests::conflict(client, &key).await.into());

@@ -5,7 +5,7 @@ use std::{env, ffi::OsString, fs, path::Path};
 use bytes::Bytes;
 use quorate_client::{Client, gotext::quote, keys::requests};
 use quorate_proto::mvccpb::KeyValue;
-use quorate_tools::keys::tree;
+use quorate_tools::keys::write::set_value_if;
 
 use super::support::{
     context::Session,
@@ -128,7 +128,7 @@ async fn save(
     endpoints: &[String],
 ) -> Result<i64, CliError> {
     let unchanged = requests::modified_at(&old.key, old.mod_revision);
-    let reply = tree::set_value_if(client, unchanged, &old.key, new, old.mod_revision != 0).await?;
+    let reply = set_value_if(client, unchanged, &old.key, new, old.mod_revision != 0).await?;
     if reply.succeeded {
         return Ok(reply.header.unwrap_or_default().revision);
     }

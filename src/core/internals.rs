@@ -7,7 +7,6 @@ pub use quorate_api::{
     cluster::ClusterService,
     coordination::{Claim, LocalClient, Won},
     grpc::credentials::RequestCredentials,
-    json_gateway::object_scanner::ObjectScanner,
     kv::{
         local::{delete_range, local_range, local_txn, put},
         writes::compact,
@@ -15,6 +14,7 @@ pub use quorate_api::{
     lease::LeaseService,
     watch::{message::WatchMessage, spec},
 };
+pub use quorate_http::json_gateway::object_scanner::ObjectScanner;
 pub use quorate_offline::recovery::force_new_cluster;
 pub use quorate_peer::{
     Detour, EtcdCluster, Inbound, LeaderFuture, LeaderLink, Routes, SnapshotReceiver,

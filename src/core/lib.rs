@@ -37,8 +37,9 @@
 //! ```text
 //! startup     from the configuration to a running member: data directory, joining, ports
 //! offline     work on data directories while no server runs: recovery, restore, import, export
-//! api         gRPC services, JSON gateway, checks of requests, error texts
-//! listener    the client port: connections, their limits, HTTP endpoints
+//! http        JSON gateway, HTTP keys API, pages for metrics and health
+//! api         gRPC services, checks of requests
+//! listener    the client port: connections and their limits
 //! server      the running member: threads, queues, leases, snapshots, metrics
 //! peer        links between members, snapshot transfer
 //! logging     the server's log: formats, outputs, rotation
@@ -59,8 +60,8 @@
 pub mod embed;
 pub mod internals;
 
-pub use quorate_api::json_gateway::openapi::document as openapi_document;
 pub use quorate_config as config;
+pub use quorate_http::json_gateway::openapi::document as openapi_document;
 pub use quorate_offline as offline;
 pub use quorate_runtime as runtime;
 pub use quorate_security as security;

@@ -37,7 +37,11 @@ pub enum Trust {
     Certified { ca: Option<PathBuf> },
 }
 
-/// Returns the trusted members that DNS names. Fails if the domain has no records.
+/// Returns the trusted members that DNS names.
+///
+/// # Errors
+/// If the DNS lookup fails or the domain has no SRV records. An untrusted member is only left out,
+/// so the list may be empty.
 pub async fn discover(from: &SrvDiscovery, trust: Trust) -> anyhow::Result<Vec<MemberAddress>> {
     let mut members = Vec::new();
     for (url, record) in discovery::client_records(from).await? {
@@ -56,7 +60,10 @@ pub async fn discover(from: &SrvDiscovery, trust: Trust) -> anyhow::Result<Vec<M
     Ok(members)
 }
 
-/// Fails if the address of a member leads to `own`, the address of the proxy.
+/// Checks that the proxy, which listens on `own`, would not forward to itself.
+///
+/// # Errors
+/// If the address of a member resolves to `own`. A name that does not resolve is accepted.
 pub async fn refuse_loops(members: &[MemberAddress], own: SocketAddr) -> anyhow::Result<()> {
     let is_own = |to: SocketAddr| {
         let reaches_wildcard = own.ip().is_unspecified() && to.ip().is_loopback();

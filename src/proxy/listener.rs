@@ -36,6 +36,10 @@ pub struct Listener {
 
 impl Listener {
     /// Opens `host:port`, or `:port` on all interfaces.
+    ///
+    /// # Errors
+    /// If the address is malformed or does not resolve, or the port cannot be bound, for example
+    /// because it is in use.
     pub async fn bind(address: &str) -> anyhow::Result<Self> {
         let complete = if address.starts_with(':') {
             format!("0.0.0.0{address}")
@@ -58,6 +62,9 @@ impl Listener {
     }
 
     /// Serves each connection in a separate task.
+    ///
+    /// # Errors
+    /// None at present: it never returns. A failed connection is only logged.
     pub async fn run(self, serve: &dyn Fn(Socket) -> Serving) -> anyhow::Result<()> {
         self.run_with_tls(None, &|accepted| serve(accepted.socket))
             .await

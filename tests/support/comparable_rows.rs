@@ -6,6 +6,9 @@ use quorate_storage::backend::{DurableRead, Result, Table, index::AllVersions, t
 type TableRow = (Table, Vec<u8>, Vec<u8>);
 
 /// Returns all rows in order, with one row for each version instead of the nodes of the index.
+///
+/// # Errors
+/// If the store cannot be read, or a row in it is damaged.
 pub fn comparable_rows(disk: &dyn DurableRead) -> Result<Vec<TableRow>> {
     let mut rows = Vec::new();
     let compact = meta::revision(disk, meta::COMPACT_REVISION)?.unwrap_or(-1);

@@ -26,6 +26,10 @@ pub struct Catalog {
 
 impl Catalog {
     /// Lists the store. Other files in it are ignored.
+    ///
+    /// # Errors
+    /// [`Error::Store`] if the store cannot be listed, or [`Error::NewerFormat`] if it has an
+    /// object that a newer Quorate wrote.
     pub async fn read(store: &Store) -> Result<Self> {
         let first = Self::list(store).await?;
         if !store.is_atomic() {

@@ -38,14 +38,21 @@ impl Cutoffs {
 }
 
 impl Store {
-    /// Keeps all restore points from the `cutoff` of their timeline on, and the last restore point of each timeline
-    /// that no other one continues.
-    /// Returns the number of deleted objects.
+    /// Deletes the objects that are no longer needed, and returns their number.
+    ///
+    /// Keeps all restore points from the `cutoff` of their timeline on. Also keeps the last restore
+    /// point of each timeline that no other one continues.
+    ///
+    /// # Errors
+    /// `Error::Store` if an object cannot be deleted. Other objects may already be deleted then.
     pub async fn prune(&self, catalog: &Catalog, cutoff: impl Fn(u64) -> Millis) -> Result<usize> {
         self.delete_all(catalog.unneeded(cutoff)).await
     }
 
     /// Deletes all objects of a timeline, and returns their number.
+    ///
+    /// # Errors
+    /// `Error::Store` if an object cannot be deleted. Other objects may already be deleted then.
     pub async fn remove_timeline(&self, catalog: &Catalog, timeline: u64) -> Result<usize> {
         self.delete_all(
             catalog
@@ -58,6 +65,9 @@ impl Store {
 
     /// Deletes the snapshots of these [dead ends](Catalog::dead_ends), and returns their number.
     /// Prunes then delete the rest.
+    ///
+    /// # Errors
+    /// `Error::Store` if an object cannot be deleted. Other objects may already be deleted then.
     pub async fn remove_dead_ends(&self, catalog: &Catalog, ends: &[&Object]) -> Result<usize> {
         self.delete_all(
             catalog

@@ -23,6 +23,9 @@ pub struct PublicKeys(BTreeMap<String, Arc<dyn Recipient + Send + Sync>>);
 
 impl PublicKeys {
     /// Parses keys of the form `age1…`.
+    ///
+    /// # Errors
+    /// [`Error::Key`] if a text is not a public key, or age refuses this combination of keys.
     pub fn parse(texts: &[String]) -> Result<Self> {
         let mut keys = Self::default();
         for text in texts {
@@ -97,6 +100,9 @@ pub struct SecretKeys(Vec<Box<dyn Identity + Send + Sync>>);
 
 impl SecretKeys {
     /// Reads files as `age-keygen` writes them.
+    ///
+    /// # Errors
+    /// [`Error::Key`] if a file cannot be read or is not such a file.
     pub fn read(files: &[PathBuf]) -> Result<Self> {
         let mut keys = Vec::new();
         for path in files {

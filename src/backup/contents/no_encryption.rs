@@ -24,7 +24,10 @@ use crate::{
 pub struct PublicKeys(());
 
 impl PublicKeys {
-    /// Fails unless the list is empty.
+    /// Accepts only an empty list of public keys, because this build has no encryption.
+    ///
+    /// # Errors
+    /// [`Error::MissingFeature`] unless the list is empty.
     pub fn parse(keys: &[String]) -> Result<Self> {
         if keys.is_empty() {
             Ok(Self::default())
@@ -75,7 +78,10 @@ impl<W: Write> Write for Encrypting<W> {
 pub struct SecretKeys(());
 
 impl SecretKeys {
-    /// Fails unless the list is empty.
+    /// Accepts only an empty list of key files, because this build has no encryption.
+    ///
+    /// # Errors
+    /// [`Error::MissingFeature`] unless the list is empty.
     pub fn read(files: &[PathBuf]) -> Result<Self> {
         if files.is_empty() {
             Ok(Self::default())

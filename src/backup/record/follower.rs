@@ -141,6 +141,9 @@ impl Follower {
     }
 
     /// Uploads what is left, without a time limit.
+    ///
+    /// # Errors
+    /// [`Error::Scratch`] if the last segment cannot be written to its temporary file.
     pub async fn finish(&mut self) -> Result<(), Error> {
         self.seal().await?;
         self.destination.uploads.until_empty().await;

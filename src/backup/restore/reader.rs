@@ -53,7 +53,7 @@ pub struct Backup<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimelineChoice {
     Id(u64),
-    /// The timeline with the latest time.
+    /// The timeline that began last. It is refused if another one seems to end later.
     Newest,
 }
 

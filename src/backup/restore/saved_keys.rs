@@ -32,6 +32,9 @@ struct Entry {
 
 impl SavedKeys {
     /// Creates an empty set, with a temporary file.
+    ///
+    /// # Errors
+    /// [`Error::Scratch`] if the temporary file cannot be created.
     pub fn new() -> Result<Self> {
         Ok(Self {
             index: BTreeMap::new(),
@@ -52,6 +55,9 @@ impl SavedKeys {
     }
 
     /// Returns a key with its value, lease and create revision.
+    ///
+    /// # Errors
+    /// [`Error::Scratch`] if the value cannot be read from the temporary file.
     pub fn get(&self, key: &Bytes) -> Result<Option<KeyValue>> {
         let Some(&Entry {
             offset,
@@ -74,6 +80,10 @@ impl SavedKeys {
     }
 
     /// Removes and returns the first key.
+    ///
+    /// # Errors
+    /// [`Error::Scratch`] if the value cannot be read from the temporary file. The key is removed
+    /// nevertheless.
     pub fn pop(&mut self) -> Result<Option<KeyValue>> {
         let first = self.names().next().map_or(Ok(None), |key| self.get(key));
         self.index.pop_first();
@@ -81,6 +91,10 @@ impl SavedKeys {
     }
 
     /// Applies the next record of the snapshot. Keys that `is_wanted` refuses are left out.
+    ///
+    /// # Errors
+    /// [`Error::Record`] if the record is malformed, or [`Error::Scratch`] if the value cannot be
+    /// written to the temporary file.
     pub fn add(&mut self, record: &[u8], is_wanted: &dyn Fn(&[u8]) -> bool) -> Result<()> {
         let kv = KeyValue::decode(record).map_err(Error::Record)?;
         // The record of a deletion has only the key.

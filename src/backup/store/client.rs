@@ -183,6 +183,10 @@ impl Store {
     }
 
     /// Uploads all of `contents` as the object `name`.
+    ///
+    /// # Errors
+    /// [`Error::Store`] if the store fails or does not answer in time, or [`Error::Scratch`] if
+    /// `contents` cannot be read.
     pub async fn put(&self, name: &str, contents: &mut (impl Read + Seek + Send)) -> Result<()> {
         let path = self.path(name);
         let bytes = contents.seek(io::SeekFrom::End(0))?;
@@ -229,6 +233,10 @@ impl Store {
 
     /// Downloads the object `name` to `to`, and returns whether it exists. `progress` is called
     /// with the size of each piece, and ends the download by returning `false`.
+    ///
+    /// # Errors
+    /// [`Error::Store`] if the store fails or is silent for 30 seconds, or [`Error::Scratch`] if
+    /// writing to `to` fails.
     pub async fn get(
         &self,
         name: &str,

@@ -22,6 +22,9 @@ pub(crate) fn spool() -> Spool {
 }
 
 /// Creates a temporary file without a name, in `TMPDIR`. Nothing remains of it after a kill.
+///
+/// # Errors
+/// `Error::Scratch` if the folder does not exist, is not writable or is full.
 pub fn scratch_file() -> Result<File> {
     Ok(tempfile::tempfile()?)
 }

@@ -146,6 +146,11 @@ impl<'a> Comparison<'a> {
     }
 
     /// Adds the next differing key to the plan, and returns it. Keys come in ascending order.
+    ///
+    /// # Errors
+    /// [`Error::Cluster`] if the present keys cannot be read, or [`Error::Scratch`] if a saved
+    /// value cannot be read. [`Error::OutsideRoot`] if a Kubernetes object outside the Kubernetes
+    /// prefix would be deleted.
     pub async fn next_difference(&mut self) -> Result<Option<Difference>> {
         loop {
             let next_present = self.undo.selection.next_key(&mut self.present).await?;

@@ -16,7 +16,10 @@ use quorate_proto::{
     mvccpb::KeyValue,
     storage::{TreeEntry, tree_entry::Action},
 };
-use quorate_tools::keys::tree::{self, ExpiringDirectories, Tree};
+use quorate_tools::keys::{
+    tree::{self, ExpiringDirectories, TreeEntries},
+    write::write_directories,
+};
 
 use crate::{
     error::{Error, Result},
@@ -26,8 +29,8 @@ use crate::{
 /// The directories and TTLs of the restore point and of the cluster. The default changes nothing.
 #[derive(Default)]
 pub(super) struct TreeUndo {
-    saved: Tree,
-    present: Tree,
+    saved: TreeEntries,
+    present: TreeEntries,
     expiring: ExpiringDirectories,
     /// The directories to write before the keys.
     changes: Vec<TreeEntry>,
@@ -47,9 +50,9 @@ impl TreeUndo {
         prefix: &Bytes,
         deletes_added: bool,
     ) -> Result<Self> {
-        let mut saved = Tree::default();
+        let mut saved = TreeEntries::default();
         saved.add(rebuilt.tree(prefix)?);
-        let present = Tree::of_prefix(client, prefix, 0).await?;
+        let present = TreeEntries::of_prefix(client, prefix, 0).await?;
         let mut plan = Self {
             saved,
             present,
@@ -119,21 +122,22 @@ impl TreeUndo {
         has_ttl != self.own_ttl(&now.key).is_some() && has_ttl != self.ttl(&now.key).is_some()
     }
 
-    /// Returns the entries to write together with keys of the restore point.
-    pub(super) fn entries_for(&self, keys: &[Bytes]) -> Vec<TreeEntry> {
-        let files = keys
-            .iter()
-            .filter(|key| tree::is_path(key))
-            .filter_map(|key| tree::file_entry(key, self.ttl(key)));
-        files.chain(self.expiring.guards(keys.iter())).collect()
+    /// Returns the TTL to write with a key of the restore point.
+    pub(super) fn ttl_to_restore(&self, key: &Bytes) -> Option<u64> {
+        self.ttl(key).filter(|_| tree::is_path(key))
+    }
+
+    /// Returns the directories with a TTL that keys are restored into.
+    pub(super) fn expiring(&self) -> &ExpiringDirectories {
+        &self.expiring
     }
 
     pub(super) async fn write_directories(&self, client: &Client) -> Result<()> {
-        write(client, &self.changes).await
+        Ok(write_directories(client, &self.changes).await?)
     }
 
     pub(super) async fn remove_directories(&self, client: &Client) -> Result<()> {
-        write(client, &self.removals).await
+        Ok(write_directories(client, &self.removals).await?)
     }
 
     /// Whether a directory of the restore point is missing, or differs in having a TTL.
@@ -211,9 +215,4 @@ impl TreeUndo {
     fn ttl(&self, key: &Bytes) -> Option<u64> {
         self.expiring.ttl(key, self.own_ttl(key))
     }
-}
-
-async fn write(client: &Client, entries: &[TreeEntry]) -> Result<()> {
-    tree::write_entries(client, entries).await?;
-    Ok(())
 }

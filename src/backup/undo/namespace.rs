@@ -38,6 +38,10 @@ pub struct Namespace {
 }
 
 /// Accepts a name that Kubernetes allows: a label of RFC 1123.
+///
+/// # Errors
+/// If the name is empty or too long, or has characters other than lower-case letters, digits and
+/// hyphens.
 pub fn parse_name(name: &str) -> Result<String, String> {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {

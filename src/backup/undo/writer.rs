@@ -13,10 +13,9 @@ use quorate_client::{
     keys::requests::{BATCH_BYTES_MAX, BATCH_KEYS_MAX, modified_at},
 };
 use quorate_proto::etcdserverpb::{
-    DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest, RequestOp,
-    TxnRequest, TxnResponse, request_op::Request, response_op::Response,
+    LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest, ResponseOp, response_op::Response,
 };
-use quorate_tools::keys::{parts::Parts, tree::run_if};
+use quorate_tools::keys::write::{KeyWriter, Write};
 
 use super::{
     change::{Change, Stage},
@@ -37,8 +36,9 @@ pub struct Writer<'c> {
     plan: &'c Plan,
     /// For each lease of the restore point, the one to use now.
     leases: HashMap<i64, i64>,
-    /// The operations that are not sent yet, and their size.
-    batch: Vec<Operation>,
+    /// The writes that are not sent yet, their keys, and their size.
+    batch: Vec<Write>,
+    batch_keys: Vec<WrittenKey>,
     batch_bytes: usize,
     /// The keys whose condition has failed.
     changed: HashSet<Bytes>,
@@ -48,11 +48,9 @@ pub struct Writer<'c> {
     pub conflicts: u64,
 }
 
-/// A request for one key, with its condition.
-struct Operation {
+/// The key of a put or a delete.
+struct WrittenKey {
     key: Bytes,
-    revision: i64,
-    request: Request,
     /// Whether it is the last operation for its key.
     completes: bool,
 }
@@ -65,6 +63,7 @@ impl<'c> Writer<'c> {
             plan,
             leases: HashMap::new(),
             batch: Vec::new(),
+            batch_keys: Vec::new(),
             batch_bytes: 0,
             changed: HashSet::new(),
             done: 0,
@@ -74,6 +73,10 @@ impl<'c> Writer<'c> {
 
     /// Makes all deletions, the last change first. Then it makes the writes in their order.
     /// `progress` is called with the number of complete changes.
+    ///
+    /// # Errors
+    /// `Error::Cluster` if a request fails, or `Error::Scratch` if a saved value cannot be read.
+    /// The changes made until then remain.
     pub async fn write(&mut self, progress: &dyn Fn(u64)) -> Result<()> {
         let changes = &self.plan.changes;
         self.plan.tree.write_directories(self.client).await?;
@@ -115,16 +118,15 @@ impl<'c> Writer<'c> {
     }
 
     async fn delete(&mut self, change: &Change) -> Result<()> {
-        let request = Request::RequestDeleteRange(DeleteRangeRequest {
+        let is_unchanged = modified_at(&change.key, change.revision);
+        let written = WrittenKey {
             key: change.key.clone(),
-            ..Default::default()
-        });
-        self.add(Operation {
-            key: change.key.clone(),
-            revision: change.revision,
-            request,
             completes: !change.writes,
-        })
+        };
+        self.add(
+            Write::delete(change.key.clone()).only_if(is_unchanged),
+            written,
+        )
         .await
     }
 
@@ -135,59 +137,56 @@ impl<'c> Writer<'c> {
             .get(&change.key)?
             .expect("a key is written only if the restore point has it");
         let lease = self.lease(saved.lease).await?;
-        let request = Request::RequestPut(PutRequest {
+        let ttl = self.plan.tree.ttl_to_restore(&change.key);
+        let put = PutRequest {
             key: saved.key,
             value: saved.value,
             lease,
             ..PutRequest::default()
-        });
+        };
         let revision = if change.deletes { 0 } else { change.revision };
-        self.add(Operation {
+        let is_unchanged = modified_at(&change.key, revision);
+        let written = WrittenKey {
             key: change.key.clone(),
-            revision,
-            request,
             completes: true,
-        })
-        .await
+        };
+        self.add(Write::put(put, ttl).only_if(is_unchanged), written)
+            .await
     }
 
-    /// Adds an operation to the batch. A full batch is sent first.
-    async fn add(&mut self, operation: Operation) -> Result<()> {
-        let bytes = operation.key.len() + operation.request.encoded_len();
+    /// Adds a write to the batch. A full batch is sent first.
+    async fn add(&mut self, write: Write, key: WrittenKey) -> Result<()> {
+        // A conflict must not stop the writes of other keys.
+        let write = write.independent();
+        let bytes = write.bytes();
         if self.batch.len() == BATCH_KEYS_MAX || self.batch_bytes + bytes > BATCH_BYTES_MAX {
             self.send().await?;
         }
-        self.batch.push(operation);
+        self.batch.push(write);
+        self.batch_keys.push(key);
         self.batch_bytes += bytes;
         Ok(())
     }
 
-    /// Sends one transaction for each operation of the batch, nested in one request if they fit.
     async fn send(&mut self) -> Result<()> {
         let batch = std::mem::take(&mut self.batch);
+        let mut keys = std::mem::take(&mut self.batch_keys).into_iter();
         self.batch_bytes = 0;
-        let mut parts = Parts::new(&batch, BATCH_KEYS_MAX);
-        while let Some(part) = parts.current() {
-            let put_keys: Vec<_> = part
-                .iter()
-                .filter(|operation| matches!(operation.request, Request::RequestPut(_)))
-                .map(|operation| operation.key.clone())
-                .collect();
-            let entries = self.plan.tree.entries_for(&put_keys);
-            let transactions = part.iter().map(Operation::transaction).collect();
-            let result = run_if(self.client, Vec::new(), transactions, entries).await;
-            if let Some(reply) = parts.record(result)? {
-                self.count(part, reply);
-            }
+        let mut writer = KeyWriter::new(self.client, &batch).below(self.plan.tree.expiring());
+        while let Some(sent) = writer.send_next().await? {
+            self.count(
+                keys.by_ref().take(sent.count).collect(),
+                sent.response.responses,
+            );
         }
         Ok(())
     }
 
     /// Counts the complete changes and the conflicts of one request.
-    fn count(&mut self, operations: &[Operation], reply: TxnResponse) {
-        for (operation, answer) in operations.iter().zip(reply.responses) {
+    fn count(&mut self, keys: Vec<WrittenKey>, answers: Vec<ResponseOp>) {
+        for (written, answer) in keys.into_iter().zip(answers) {
             if matches!(answer.response, Some(Response::ResponseTxn(txn)) if txn.succeeded) {
-                if operation.completes {
+                if written.completes {
                     self.done += 1;
                 }
                 continue;
@@ -195,9 +194,9 @@ impl<'c> Writer<'c> {
             self.conflicts += 1;
             if self.conflicts <= NAMED_CONFLICTS_MAX {
                 self.client
-                    .warn(&format!("{} has changed meanwhile", quote(&operation.key)));
+                    .warn(&format!("{} has changed meanwhile", quote(&written.key)));
             }
-            self.changed.insert(operation.key.clone());
+            self.changed.insert(written.key);
         }
     }
 
@@ -227,18 +226,5 @@ impl<'c> Writer<'c> {
 async fn pause_unless_first(place: usize) {
     if place > 0 {
         tokio::time::sleep(STAGE_PAUSE).await;
-    }
-}
-
-impl Operation {
-    fn transaction(&self) -> Request {
-        let success = vec![RequestOp {
-            request: Some(self.request.clone()),
-        }];
-        Request::RequestTxn(TxnRequest {
-            compare: vec![modified_at(&self.key, self.revision)],
-            success,
-            failure: Vec::new(),
-        })
     }
 }

@@ -55,7 +55,11 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Refuses a number that is out of range. Each run begins with this check.
+    /// Checks the numbers in the settings. Each run begins with this check.
+    ///
+    /// # Errors
+    /// If the number of connections or clients or the rate is out of range, or if the timeout, the
+    /// duration or the total is zero.
     pub fn check(&self) -> Result<(), Error> {
         check_count("--connections", self.connections, CONNECTIONS_MAX)?;
         check_count("--clients", self.clients, CLIENTS_MAX)?;

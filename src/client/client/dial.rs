@@ -138,6 +138,9 @@ impl Client {
     }
 
     /// Returns a connector to an endpoint, with this client's TLS settings.
+    ///
+    /// # Errors
+    /// If the endpoint is malformed, or needs TLS and this client has no TLS settings.
     pub fn connector(&self, endpoint: &str) -> Result<Connector, String> {
         let address =
             address(endpoint, self.options.tls_by_default).map_err(|error| error.to_string())?;

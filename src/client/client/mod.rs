@@ -134,6 +134,9 @@ impl Client {
     }
 
     /// Creates a separate client with the same settings and other endpoints.
+    ///
+    /// # Errors
+    /// Those of [`Self::new`], for example [`Error::BadEndpoint`] if the list is empty.
     pub fn with_endpoints(&self, endpoints: Vec<String>) -> Result<Self, Error> {
         Self::new(Options {
             endpoints,
@@ -142,6 +145,9 @@ impl Client {
     }
 
     /// Creates a separate client with the same settings, for the member at one endpoint.
+    ///
+    /// # Errors
+    /// Those of [`Self::new`], for example [`Error::BadEndpoint`] if the endpoint is malformed.
     pub fn for_endpoint(&self, endpoint: &str) -> Result<Self, Error> {
         self.with_endpoints(vec![endpoint.to_owned()])
     }
@@ -162,6 +168,10 @@ impl Client {
     }
 
     /// Sends a request and waits for its response, at most for the request timeout.
+    ///
+    /// # Errors
+    /// [`Error::Deadline`] without a response in time, [`Error::Status`] if the server refuses the
+    /// request or the connection is lost, and [`Error::Login`] if it refuses the credentials.
     pub async fn call<Q, A, F, Fut>(&self, retry: Retry, message: Q, rpc: F) -> Result<A, Error>
     where
         Q: Clone + Sync,
@@ -175,6 +185,9 @@ impl Client {
 
     /// Sends a request and waits for its response until `deadline`. Without a deadline, only
     /// connecting is limited, by the request timeout.
+    ///
+    /// # Errors
+    /// Those of [`Self::call`].
     pub async fn call_until<Q, A, F, Fut>(
         &self,
         deadline: Option<Instant>,

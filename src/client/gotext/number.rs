@@ -17,6 +17,9 @@ const SYNTAX: &str = "invalid syntax";
 const RANGE: &str = "value out of range";
 
 /// Parses the value of an integer flag. A prefix such as `0x` chooses the base.
+///
+/// # Errors
+/// [`NumberError`] if the text is malformed or the value does not fit into 64 bits.
 pub fn flag_int(text: &str) -> Result<i64, NumberError> {
     parse_int(text, 0)
 }

@@ -11,6 +11,10 @@ use crate::{call, client::Client, error::Error};
 
 impl Client {
     /// Reads a key. The read is linearizable.
+    ///
+    /// # Errors
+    /// [`Error::Deadline`] if no response arrives in time, [`Error::Status`] if the server refuses
+    /// the read, or [`Error::Login`] if it refuses the login.
     pub async fn get(&self, key: impl Into<Bytes>) -> Result<Option<KeyValue>, Error> {
         let (found, _) = requests::get(self, &key.into(), 0).await?;
         Ok(found)
@@ -18,6 +22,10 @@ impl Client {
 
     /// Reads all keys with a prefix, in order and at one revision. [`Scan`] does that without
     /// holding them all in memory.
+    ///
+    /// # Errors
+    /// Those of [`Scan::peek`], for example [`Error::ScanOvertaken`] if the revision is compacted
+    /// between two pages.
     pub async fn get_prefix(&self, prefix: impl Into<Bytes>) -> Result<Vec<KeyValue>, Error> {
         let mut scan = Scan::start(self, requests::with_prefix(&prefix.into(), 0)).await?;
         let mut found = Vec::new();
@@ -28,11 +36,19 @@ impl Client {
     }
 
     /// Writes a key, and returns the revision of the write.
+    ///
+    /// # Errors
+    /// [`Error::Status`] if the server refuses the request or the connection is lost,
+    /// [`Error::Login`] if it refuses the login, or [`Error::Deadline`]. After a timeout or a lost
+    /// connection, the write may have been applied.
     pub async fn put(&self, key: impl Into<Bytes>, value: impl Into<Bytes>) -> Result<i64, Error> {
         self.put_with_lease(key, value, 0).await
     }
 
     /// Like [`Client::put`]. The key is deleted when the lease with this id ends; 0 means no lease.
+    ///
+    /// # Errors
+    /// Those of [`Client::put`]. The server refuses the write if the lease does not exist.
     pub async fn put_with_lease(
         &self,
         key: impl Into<Bytes>,
@@ -50,6 +66,9 @@ impl Client {
     }
 
     /// Deletes a key, and returns whether it existed.
+    ///
+    /// # Errors
+    /// Those of [`Client::put`]. A missing key is no error.
     pub async fn delete(&self, key: impl Into<Bytes>) -> Result<bool, Error> {
         let request = DeleteRangeRequest {
             key: key.into(),
@@ -60,6 +79,9 @@ impl Client {
     }
 
     /// Runs a transaction at most once. [`requests`] has functions that build its parts.
+    ///
+    /// # Errors
+    /// Those of [`Client::put`]. A compare that does not hold is no error.
     pub async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, Error> {
         requests::txn(self, request).await
     }

@@ -19,11 +19,18 @@ pub const BATCH_KEYS_MAX: usize = 64;
 pub const BATCH_BYTES_MAX: usize = 1_000_000;
 
 /// Reads a range in one response.
+///
+/// # Errors
+/// [`Error::Deadline`] if no response arrives in time, [`Error::Status`] if the server refuses the
+/// read, or [`Error::Login`] if it refuses the login.
 pub async fn range(client: &Client, request: RangeRequest) -> Result<RangeResponse, Error> {
     Box::pin(call!(client, Idempotent, kv.range(request))).await
 }
 
 /// Reads a key at a revision, or the newest for 0. Also returns the store's current revision.
+///
+/// # Errors
+/// Those of [`range`]. The server refuses a compacted or future revision.
 pub async fn get(
     client: &Client,
     key: &Bytes,
@@ -38,11 +45,19 @@ pub async fn get(
 }
 
 /// Sends a transaction at most once.
+///
+/// # Errors
+/// [`Error::Status`] if the server refuses the request or the connection is lost, [`Error::Login`]
+/// if it refuses the login, or [`Error::Deadline`]. After a timeout or a lost connection, the write
+/// may have been applied.
 pub async fn txn(client: &Client, request: TxnRequest) -> Result<TxnResponse, Error> {
     Box::pin(call!(client, AtMostOnce, kv.txn(request))).await
 }
 
 /// Runs the operations if all compares hold.
+///
+/// # Errors
+/// Those of [`txn`]. A compare that does not hold is no error: `succeeded` is false then.
 pub async fn run_if(
     client: &Client,
     compare: Vec<Compare>,

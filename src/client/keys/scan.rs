@@ -31,6 +31,8 @@ const PAGE_GROWTH_FACTOR: i64 = 8;
 /// A position in a range.
 pub struct Scan<'c> {
     client: &'c Client,
+    /// Whether each page must arrive within the client's request timeout.
+    has_deadline: bool,
     /// The request for the next page.
     request: RangeRequest,
     /// Keys that may still be requested; 0 at the end of the range.
@@ -44,7 +46,30 @@ pub struct Scan<'c> {
 
 impl<'c> Scan<'c> {
     /// Reads the first page. The request must not have a sort order.
+    ///
+    /// # Errors
+    /// [`Error::Deadline`] if no response arrives in time, [`Error::Status`] if the server refuses
+    /// the read, or [`Error::Login`] if it refuses the login.
     pub async fn start(client: &'c Client, request: RangeRequest) -> Result<Self, Error> {
+        Self::start_with(client, request, true).await
+    }
+
+    /// Like [`Self::start`], but each page may take any time. Only connecting has a deadline.
+    ///
+    /// # Errors
+    /// Those of [`Self::start`], but [`Error::Deadline`] only if no connection is made in time.
+    pub async fn start_without_deadline(
+        client: &'c Client,
+        request: RangeRequest,
+    ) -> Result<Self, Error> {
+        Self::start_with(client, request, false).await
+    }
+
+    async fn start_with(
+        client: &'c Client,
+        request: RangeRequest,
+        has_deadline: bool,
+    ) -> Result<Self, Error> {
         let remaining = if request.limit > 0 {
             request.limit
         } else {
@@ -56,6 +81,7 @@ impl<'c> Scan<'c> {
         };
         let mut scan = Self {
             client,
+            has_deadline,
             request,
             remaining,
             buffer: VecDeque::new(),
@@ -72,6 +98,11 @@ impl<'c> Scan<'c> {
     }
 
     /// Returns the next key without consuming it.
+    ///
+    /// # Errors
+    /// Those of [`Self::start`], if the next page has to be read. Also [`Error::ScanOvertaken`] if
+    /// the scan's revision has been compacted, and [`Error::ClusterChanged`] if another cluster
+    /// answers.
     pub async fn peek(&mut self) -> Result<Option<&KeyValue>, Error> {
         while self.needs_request() {
             Box::pin(self.fetch()).await?;
@@ -80,12 +111,18 @@ impl<'c> Scan<'c> {
     }
 
     /// Returns the next key, or `None` at the end of the range.
+    ///
+    /// # Errors
+    /// Those of [`Self::peek`].
     pub async fn next(&mut self) -> Result<Option<KeyValue>, Error> {
         self.peek().await?;
         Ok(self.buffer.pop_front())
     }
 
-    /// Returns the next keys, at least one.
+    /// Returns the next keys, at least one, or `None` at the end of the range.
+    ///
+    /// # Errors
+    /// Those of [`Self::peek`].
     pub async fn page(&mut self) -> Result<Option<Vec<KeyValue>>, Error> {
         let has_keys = self.peek().await?.is_some();
         Ok(has_keys.then(|| self.buffer.drain(..).collect()))
@@ -114,9 +151,10 @@ impl<'c> Scan<'c> {
             limit,
             ..self.request.clone()
         };
+        let deadline = self.has_deadline.then(|| self.client.deadline());
         let reply = match self
             .client
-            .call(Retry::Idempotent, request, read_page)
+            .call_until(deadline, Retry::Idempotent, request, read_page)
             .await
         {
             Err(error) if limit > 1 && is_too_large(&error) => {

@@ -20,7 +20,7 @@ pub(crate) struct Source {
     #[arg(long, value_name = "FILE")]
     pub identity: Vec<PathBuf>,
 
-    /// Read only this timeline of `backup list`, or "newest" for the one with the latest time
+    /// Read only this timeline of `backup list`, or "newest" for the one that began last
     #[arg(long, alias = "history", value_name = "ID", value_parser = parse_timeline)]
     pub timeline: Option<TimelineChoice>,
 }

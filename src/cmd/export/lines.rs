@@ -2,13 +2,13 @@
 
 use quorate_client::gotext::Hex16;
 use quorate_proto::mvccpb::KeyValue;
-use quorate_tools::keys::tree::Tree;
+use quorate_tools::keys::tree::TreeEntries;
 use serde_json::{Value, json};
 
 use crate::cmd::support::output::lossless;
 
 /// Formats the directories. Those above `prefix` are partial: the export lacks some of their keys.
-pub(super) fn directory_lines(tree: &Tree, prefix: &[u8]) -> String {
+pub(super) fn directory_lines(tree: &TreeEntries, prefix: &[u8]) -> String {
     let mut text = String::new();
     for (key, ttl) in &tree.directories {
         let mut line = json!({"directory": lossless(key)});
@@ -21,7 +21,7 @@ pub(super) fn directory_lines(tree: &Tree, prefix: &[u8]) -> String {
 }
 
 /// Formats keys with their values, leases and TTLs.
-pub(super) fn lines(kvs: &[KeyValue], tree: &Tree) -> String {
+pub(super) fn lines(kvs: &[KeyValue], tree: &TreeEntries) -> String {
     let mut text = String::new();
     for kv in kvs {
         let mut line = json!({"key": lossless(&kv.key), "value": lossless(&kv.value)});

@@ -28,7 +28,7 @@ use quorate_client::{
     rpc_error::REQUIRED_COMPACTED,
 };
 use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
-use quorate_tools::keys::tree::Tree;
+use quorate_tools::keys::tree::TreeEntries;
 use resume::{Checkpoint, open_partial};
 
 use super::support::{
@@ -78,7 +78,7 @@ impl Args {
         let prefix = key::bytes(self.prefix.clone().unwrap_or_default());
         let Some(path) = &self.file else {
             let mut scan = Scan::start(client, with_prefix(&prefix, self.rev)).await?;
-            let tree = Tree::of_prefix(client, &prefix, scan.revision()).await?;
+            let tree = TreeEntries::of_prefix(client, &prefix, scan.revision()).await?;
             io::stdout().write_all(directory_lines(&tree, &prefix).as_bytes())?;
             return self
                 .copy(&mut scan, &mut |kvs| {
@@ -137,7 +137,7 @@ impl Args {
         state.cluster_id = scan.cluster_id;
         state.revision = scan.revision();
 
-        let tree = Tree::of_prefix(client, prefix, state.revision).await?;
+        let tree = TreeEntries::of_prefix(client, prefix, state.revision).await?;
         let mut file = open_partial(&partial, state.bytes).map_err(CliError::of_file(&partial))?;
         if state.bytes == 0 {
             let text = directory_lines(&tree, prefix);

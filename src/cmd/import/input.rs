@@ -5,7 +5,7 @@ use std::path::Path;
 use bytes::Bytes;
 use quorate_client::{gotext::parse_int, keys::requests::BATCH_BYTES_MAX};
 use quorate_proto::etcdserverpb::PutRequest;
-use quorate_tools::keys::tree;
+use quorate_tools::keys::{import::Line, tree};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
@@ -16,18 +16,6 @@ use crate::cmd::support::{
 
 /// A line may have this many times `--max-request-bytes`. JSON needs up to 6 bytes for one.
 const LINE_BYTES_PER_BYTE: u64 = 8;
-
-/// A key or a directory.
-pub(super) struct Line {
-    /// For a directory, only the key is set. It ends with a slash.
-    pub put: PutRequest,
-    pub is_directory: bool,
-    /// Whether it is a directory above the exported prefix, so that the input lacks some of its
-    /// nodes.
-    pub is_partial: bool,
-    /// When it expires, in milliseconds since 1970.
-    pub ttl: Option<u64>,
-}
 
 pub(super) struct Input<'p> {
     path: &'p Path,

@@ -1,17 +1,15 @@
-//! The services that clients use, compatible with etcd 3.7.
+//! The gRPC services that clients use, compatible with etcd 3.7.
 //!
 //! | module | service |
 //! |---|---|
 //! | [`kv`], [`watch`], [`lease`] | keys, watches and leases |
 //! | [`auth`], [`cluster`], [`maintenance`] | users, members, and operations on one member |
 //! | [`coordination`] | Lock and Election |
-//! | [`health`] | `/health`, `/livez`, `/readyz`, and the health service of gRPC |
+//! | [`health`] | the health service of gRPC |
 //! | [`reflection`] | describes the gRPC services to tools |
 //! | [`extensions`] | the service that etcd lacks: `Storage` |
-//! | [`json_gateway`] | the gRPC services as JSON |
-//! | [`v2`] | the HTTP keys API: keys as files and directories |
 //!
-//! [`grpc`] and [`http`] have the two routers and what their services share.
+//! [`grpc`] has the router and what the services share. The crate `quorate-http` serves them as JSON.
 //!
 //! A handler reads from top to bottom. [`kv::writes::put`] is an example of a write:
 //!
@@ -35,13 +33,8 @@ pub mod coordination;
 pub mod extensions;
 pub mod grpc;
 pub mod health;
-pub mod http;
-pub mod json_gateway;
 pub mod kv;
 pub mod lease;
 pub mod maintenance;
-#[cfg(test)]
-mod port_tests;
 pub(crate) mod reflection;
-pub mod v2;
 pub mod watch;

@@ -65,6 +65,11 @@ impl Listener {
     ///
     /// Errors name the flag that the URLs came from (`flag`) and the TLS flags, which begin with
     /// `prefix`. URLs with and without TLS may share an address.
+    ///
+    /// # Errors
+    /// [`ListenError::NoCertificate`] if a URL needs TLS and `tls` is `None`,
+    /// [`ListenError::MixedSocket`] if two URLs name the same unix socket, and those of
+    /// [`Self::bind`].
     pub fn bind_all(
         urls: &[ListenUrl],
         flag: &'static str,
@@ -107,6 +112,11 @@ impl Listener {
     }
 
     /// Binds one address without TLS.
+    ///
+    /// # Errors
+    /// [`ListenError::InUse`] if another process listens there, [`ListenError::NotASocket`] if
+    /// another kind of file has the socket's path, or [`ListenError::Failed`] for any other I/O
+    /// error.
     pub fn bind(
         url: &ListenUrl,
         flag: &'static str,

@@ -5,8 +5,8 @@
 //! accept        wait for a slot, accept, do the TLS handshake
 //! connection/   run HTTP/1 or HTTP/2
 //! requests      count each request and its response
-//!   ├─ grpc/    count and report the call, then api::grpc::router
-//!   └─ http/    check the host name, then api::http::router
+//!   ├─ grpc/    count and report the call, then the router of quorate-api
+//!   └─ http/    check the host name, then the router of quorate-http
 //! ```
 //!
 //! - [`limits`] protects the other clients from one that asks for too much.

@@ -1,7 +1,6 @@
 //! Passes each request of a connection to gRPC or HTTP, and counts its response until it is read.
 
 use std::{
-    convert::Infallible,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
@@ -21,15 +20,16 @@ use parking_lot::Mutex;
 use quorate_runtime::clock;
 use quorate_server::{Charge, Phase, Unavailable};
 use tonic::Status;
-use tower_service::Service;
 
 use super::{
-    body::{BoxError, ByteBody, CallBody, Incoming},
+    body::{BoxError, CallBody, Incoming},
     connection::info::{ConnectionInfo, add_connection},
     counter::Counted,
     grpc::{
         call_metrics::{Call, ResponseBody},
+        handler::GrpcHandler,
         request_body::RequestBody,
+        response_body::GrpcBody,
     },
     http::handler::{Body as HttpBody, HttpHandler, failure},
     limits::connections::{ConnectionUsage, UnreadData},
@@ -51,20 +51,15 @@ pub enum Serves {
 ///
 /// All requests use the same gRPC services, behind a lock. That is cheaper than cloning them for
 /// each request, since a call only creates the future.
-pub(crate) struct RequestHandler<G, H> {
+pub(crate) struct RequestHandler {
     pub serves: Serves,
-    pub grpc: Mutex<G>,
-    pub http: Mutex<H>,
+    pub grpc: Mutex<Box<dyn GrpcHandler>>,
+    pub http: Arc<dyn HttpHandler>,
     pub is_tls: bool,
     pub connection: Arc<ConnectionInfo>,
 }
 
-impl<G, GB, H> RequestHandler<G, H>
-where
-    G: Service<Request<RequestBody>, Response = Response<GB>, Error = Infallible, Future: Unpin>,
-    GB: ByteBody,
-    H: HttpHandler,
-{
+impl RequestHandler {
     /// Passes a request to the gRPC services or the HTTP endpoints.
     ///
     /// This is no async function, because its future would keep a copy of the request. The future
@@ -73,7 +68,7 @@ where
         &self,
         request: Request<Incoming>,
         short_call: Option<Counted>,
-    ) -> impl Future<Output = Response<CountedBody<GB>>> + Unpin + use<G, GB, H> {
+    ) -> impl Future<Output = Response<CountedBody>> + Unpin + use<> {
         let usage = Arc::clone(&self.connection.usage);
         let call = usage.begin_call(request.headers()).ok();
         let to_grpc = match self.serves {
@@ -82,9 +77,13 @@ where
             Serves::Http => false,
         };
         let response = if call.is_some() && to_grpc {
-            call_grpc(&self.grpc, &self.connection, request.map(Either::Left))
-                .map(|response| response.map(Either::Left))
-                .left_future()
+            call_grpc(
+                &mut **self.grpc.lock(),
+                &self.connection,
+                request.map(Either::Left),
+            )
+            .map(|response| response.map(Either::Left))
+            .left_future()
         } else {
             self.call_http(request, call.as_ref())
                 .map(|response| response.map(Either::Right))
@@ -126,7 +125,7 @@ where
         );
         let response = match refused {
             Some(refused) => future::ready(refused).left_future(),
-            None => self.http.lock().clone().handle(request).right_future(),
+            None => self.http.handle(request).right_future(),
         };
         response
             .map(move |response| {
@@ -181,18 +180,15 @@ fn for_http2(mut response: Response<HttpBody>) -> Response<HttpBody> {
 }
 
 /// Passes a call to the gRPC services, counts it, and limits the time for its request to arrive.
-pub fn call_grpc<G, GB>(
-    grpc: &Mutex<G>,
+pub fn call_grpc(
+    grpc: &mut dyn GrpcHandler,
     connection: &Arc<ConnectionInfo>,
     request: Request<CallBody>,
-) -> impl Future<Output = Response<ResponseBody<GB>>> + Unpin + use<G, GB>
-where
-    G: Service<Request<RequestBody>, Response = Response<GB>, Error = Infallible, Future: Unpin>,
-{
+) -> impl Future<Output = Response<ResponseBody<GrpcBody>>> + Unpin + use<> {
     let mut counted = Call::begin(connection, &request);
     let (parts, body) = request.into_parts();
     let body = RequestBody::new(body, &parts.headers, counted.as_deref(), connection);
-    let mut response = grpc.lock().call(Request::from_parts(parts, body));
+    let mut response = grpc.handle(Request::from_parts(parts, body));
     future::poll_fn(move |cx| {
         let mut poll = || Pin::new(&mut response).poll(cx);
         let Ok(response) = ready!(match &mut counted {
@@ -206,8 +202,8 @@ where
 }
 
 /// Body of a response. Counts its parts until the client has read them.
-pub(crate) struct CountedBody<GB> {
-    body: Either<ResponseBody<GB>, HttpBody>,
+pub(crate) struct CountedBody {
+    body: Either<ResponseBody<GrpcBody>, HttpBody>,
     usage: Arc<ConnectionUsage>,
     /// The charge for the parts that are still in `body`. The HTTP library takes the next part only
     /// when the client's flow-control window allows it.
@@ -226,7 +222,7 @@ fn charge_held(body: &impl Body, usage: &Arc<ConnectionUsage>) -> Option<Charge>
     (bytes >= HELD_BYTES_MIN).then(|| usage.memory.charge(Phase::Unread, bytes))
 }
 
-impl<GB: ByteBody> Body for CountedBody<GB> {
+impl Body for CountedBody {
     type Data = UnreadData;
     type Error = BoxError;
 

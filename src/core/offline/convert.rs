@@ -30,6 +30,10 @@ const ENTRIES_PER_WRITE: usize = 256;
 /// Returns whether a directory must be converted.
 ///
 /// A database without data and without a log is removed. etcd leaves one if its first start fails.
+///
+/// # Errors
+/// [`OfflineError::DataDir`] if the directory cannot be read, or has files of both etcd and
+/// Quorate. It also fails if a database without a log cannot be read or removed.
 pub fn needs_conversion(paths: &DataPaths) -> Result<bool, OfflineError> {
     let root = &paths.data_dir;
     let wal_dir = paths.wal_dir.as_deref();

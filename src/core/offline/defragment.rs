@@ -11,6 +11,11 @@ use quorate_storage::{
 use super::error::OfflineError;
 
 /// Rewrites the state file without its free pages. Returns its size in bytes before and after.
+///
+/// # Errors
+/// [`OfflineError::NotOurs`] if no member has used the directory. [`OfflineError::DataDir`] if it
+/// is in use, belongs to another user, or cannot be opened. [`OfflineError::Defragment`] if the
+/// disk lacks space or the copy fails, and [`OfflineError::Backend`] if it cannot be installed.
 pub fn defragment(data_dir: &Path) -> Result<(u64, u64), OfflineError> {
     if !is_used(data_dir) {
         return Err(OfflineError::NotOurs {

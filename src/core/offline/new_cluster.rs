@@ -38,6 +38,9 @@ impl NewCluster {
     }
 
     /// Like [`Self::of`], for flags that are already checked.
+    ///
+    /// # Errors
+    /// [`BootstrapError::NotListed`] if `initial_cluster` has no member with this name.
     pub fn derive(
         name: &str,
         initial_cluster: &[InitialMember],

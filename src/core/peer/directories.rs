@@ -128,6 +128,10 @@ impl Directories {
     }
 
     /// Compares the known ids with those that `member` sent, and saves the id of its directory.
+    ///
+    /// # Errors
+    /// [`CompareError::DirectoryMismatch`] if an id contradicts a known one, or
+    /// [`CompareError::NotSaved`] if a new id cannot be written to disk.
     pub async fn compare(
         self: &Arc<Self>,
         member: u64,

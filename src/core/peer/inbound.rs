@@ -51,16 +51,35 @@ pub trait Inbound: Send + Sync + 'static {
     fn begin_snapshot(&self, header: &wire::Message) -> Option<Box<dyn SnapshotSink>>;
     /// Renews leases if this member is the leader. Returns the TTL of each lease in seconds, or 0
     /// if the lease does not exist.
+    ///
+    /// # Errors
+    /// If this member is not the leader or cannot confirm that it is, or `author` may not renew all
+    /// of the leases.
     fn lease_keep_alive(&self, ids: Vec<i64>, author: Option<Author>) -> LeaderFuture<Vec<i64>>;
     /// Returns the remaining and the granted TTL of a lease in seconds, and with `keys` its keys.
     /// The remaining TTL is -1 if the lease does not exist.
+    ///
+    /// # Errors
+    /// If this member is not the leader or cannot confirm that it is.
     fn lease_time_to_live(&self, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply>;
     /// Promotes a learner to a voter, if this member is the leader.
+    ///
+    /// # Errors
+    /// If the change is not committed in time, or is refused for a reason that has no verdict. A
+    /// member that is not the leader returns a verdict.
     fn promote_member(&self, id: u64) -> LeaderFuture<wire::PromoteVerdict>;
     /// Returns a hash of this member's data, after it has applied all acknowledged writes.
+    ///
+    /// # Errors
+    /// `Unavailable` if no quorum confirms the read, or `FailedPrecondition` if this member has no
+    /// comparable hash of these revisions. Also if the state file cannot be read.
     fn hash(&self, scope: HashScope) -> LeaderFuture<wire::HashReply>;
     /// Performs one step of the repair of `member`. Returns whether an operator has requested the
     /// repair.
+    ///
+    /// # Errors
+    /// If the cluster does not commit the change of the alarm, or refuses it. A fetch also fails if
+    /// no quorum has the same data as this member, or its state cannot be flushed.
     fn repair_step(&self, member: u64, step: RepairStep) -> LeaderFuture<bool>;
     /// Returns the cluster as this member knows it, and whether `member` was removed from it.
     fn cluster(&self, member: u64) -> wire::ClusterAnswer;

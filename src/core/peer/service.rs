@@ -5,7 +5,7 @@
 
 use std::{io, sync::Arc};
 
-use futures_util::{StreamExt, TryStreamExt, stream::BoxStream};
+use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream::BoxStream};
 use quorate_config::limits::PEER_VERSION;
 use quorate_net::{accept::Listener, http_limits, log_limiter::LogLimiter};
 use quorate_proto::peer::{
@@ -51,14 +51,35 @@ use super::{
 ///
 /// # Errors
 /// When a listener cannot be used at all. A failed accept is logged and tried again.
-pub async fn serve(
+pub fn serve(
     listeners: Vec<Listener>,
     handshake_runtime: Handle,
     inbound: Arc<dyn Inbound>,
     ids: Ids,
     outbox: Option<Arc<Outbox>>,
     limits: AcceptLimits,
-    shutdown: impl Future<Output = ()> + Send,
+    shutdown: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, io::Result<()>> {
+    // An async function is compiled in the crate that polls it. The box keeps that work here.
+    Box::pin(serve_until(
+        listeners,
+        handshake_runtime,
+        inbound,
+        ids,
+        outbox,
+        limits,
+        shutdown,
+    ))
+}
+
+async fn serve_until(
+    listeners: Vec<Listener>,
+    handshake_runtime: Handle,
+    inbound: Arc<dyn Inbound>,
+    ids: Ids,
+    outbox: Option<Arc<Outbox>>,
+    limits: AcceptLimits,
+    shutdown: BoxFuture<'static, ()>,
 ) -> io::Result<()> {
     let (stop, stopping) = watch::channel(false);
     let slot = Arc::new(ReceiveSlot::new(SNAPSHOT_RESUME_TIMEOUT));

@@ -42,3 +42,15 @@ pub struct ResidentMemory {
     /// The current value without the pages of mapped files.
     pub heap_bytes: u64,
 }
+
+/// What monitoring systems expect to know about a process.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ProcessFacts {
+    /// Its resident memory, including the pages of mapped files.
+    pub resident_bytes: u64,
+    pub virtual_bytes: u64,
+    pub threads: u64,
+    /// When it started, in seconds since 1970.
+    pub start_seconds: u64,
+    pub open_files: u64,
+}

@@ -249,11 +249,23 @@ const REMEDY: &str = "remove this member and add it again (`quorate member repla
 pub trait LogStore: Send + Sync + 'static {
     /// The location of the log, for messages to operators.
     fn place(&self) -> String;
-    /// The current extent of the log.
+    /// Returns the current extent of the log.
+    ///
+    /// # Errors
+    /// If an implementation cannot determine the extent. `SegmentLog` and `MemoryLog` keep it in
+    /// memory and never fail.
     fn state(&self) -> Result<LogState, LogFault>;
     /// Returns entries of `[low, high)` in order without gaps: all of them, or the first ones up to
-    /// about `bytes_max`, but at least one. A missing entry is a fault.
+    /// about `bytes_max`, but at least one.
+    ///
+    /// # Errors
+    /// [`LogFault::Missing`] if the log lacks an entry of the range, [`LogFault::Corrupt`] if an
+    /// entry is damaged, and [`LogFault::Io`] if a read fails.
     fn entries(&self, low: u64, high: u64, bytes_max: u64) -> Result<Vec<LogEntry>, LogFault>;
     /// Makes all writes durable, in order, with one sync.
+    ///
+    /// # Errors
+    /// [`LogFault::Io`] if the write or the sync fails, and [`LogFault::Failed`] if the log accepts
+    /// no more writes. After a failure, any part of the writes may be on disk.
     fn write(&self, writes: &[LogWrite]) -> Result<(), LogFault>;
 }

@@ -12,6 +12,10 @@ use super::{
 /// By applying them, every member arrives at the same configuration. `members` are ids with the
 /// context of their entries, in any order.
 ///
+/// # Errors
+/// [`LogFault::Io`] if the write or the sync fails, and [`LogFault::Failed`] if the log accepts no
+/// more writes.
+///
 /// # Panics
 /// If the log isn't empty or there are no members. Callers check both.
 ///
@@ -46,6 +50,10 @@ pub fn bootstrap(log: &dyn LogStore, mut members: Vec<(u64, Bytes)>) -> Result<(
 }
 
 /// Starts the empty log of a repaired member after the snapshot that it has fetched.
+///
+/// # Errors
+/// [`LogFault::Io`] if the write or the sync fails, and [`LogFault::Failed`] if the log accepts no
+/// more writes.
 pub fn start_after_repair(
     log: &dyn LogStore,
     applied: &AppliedState,
@@ -78,6 +86,10 @@ pub fn change_entry(index: u64, term: u64, change: MembershipChange, context: By
 
 /// Records in the log that the snapshot of this index is about to replace the state file. Call it
 /// before that happens, or [`recover`] takes the log for an older copy.
+///
+/// # Errors
+/// [`LogFault::Io`] if the write or the sync fails, and [`LogFault::Failed`] if the log accepts no
+/// more writes.
 pub fn announce_snapshot(log: &dyn LogStore, index: u64) -> Result<(), LogFault> {
     log.write(&[LogWrite {
         snapshot_index: index,
@@ -143,6 +155,10 @@ pub fn recovered_state(log: &dyn LogStore, applied: &AppliedState) -> Result<Log
 }
 
 /// Whether the log is durable up to the committed entry at `point`.
+///
+/// # Errors
+/// If the entry at that index cannot be read, or is damaged or missing. If the log has changed
+/// during the read, the result is `false` instead.
 pub fn is_logged(log: &dyn LogStore, point: LogPoint) -> Result<bool, LogFault> {
     let state = log.state()?;
     if point.index <= state.start.index {

@@ -64,6 +64,9 @@ pub async fn all_ended(tasks: &mut JoinSet<()>) {
 }
 
 /// Runs `work` on a new low-priority thread.
+///
+/// # Errors
+/// If the system cannot start the thread. A failure to lower its priority is only logged.
 pub fn spawn_background(
     name: &str,
     work: impl FnOnce() + Send + 'static,

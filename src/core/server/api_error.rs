@@ -486,6 +486,10 @@ impl From<Unavailable> for ApiError {
 }
 
 /// Converts both errors of a read: a fault as [`read_fault`] does, and a refusal to etcd's error.
+///
+/// # Errors
+/// `DataLoss` for a fault (the outer error of `read`), or the status of the refusal (the inner
+/// one).
 pub fn read_result<T>(
     server: &ServerHandle,
     read: Result<Result<T, impl Into<ApiError>>, BackendError>,

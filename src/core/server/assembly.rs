@@ -35,7 +35,6 @@ use super::{
         group_writer::StartWriter,
         node_loop::{LoopOptions, NodeLoop, OnEffects, Wiring},
         pending_requests::{PendingRequests, first_proposal_id},
-        shared_reads::SharedReads,
         tasks::ApplyTask,
     },
     corruption::compact_hashes::{CompactHashes, HashJobs},
@@ -43,7 +42,7 @@ use super::{
         flush_signal::FlushSignal, flusher::Flusher, received_snapshots::ReceivedSnapshots,
         state_files::BackendFiles, sweep_progress::SweepProgress,
     },
-    handle::{Identity, ServerHandle, ServerParts},
+    handle::{AdmissionParts, DiskParts, Identity, QuorumParts, ServerHandle, ServerParts},
     leases::clock::LeaseClock,
     members::{
         directory_conflicts::DirectoryConflicts,
@@ -183,28 +182,33 @@ impl Assembly {
         // The entry points for clients and for other members.
         let removed = Arc::<AtomicBool>::default();
         let server = ServerHandle::new(ServerParts {
-            removed: Arc::clone(&removed),
             identity,
             config,
             state: state.clone(),
             node: node.clone(),
-            pending_requests: Arc::clone(&pending_requests),
             progress: Arc::clone(&progress),
             leases: Arc::clone(&leases),
-            flush: flush.clone(),
-            sweep: Arc::clone(&sweep),
-            compact_hashes: Arc::clone(&compact_hashes),
             metrics: Arc::clone(&metrics),
             clock: clock.clone(),
             transport: Arc::clone(&transport),
             auth: Arc::clone(&auth),
-            memory,
-            write_queue: WriteQueue::default(),
-            overdue_index,
-            shared_reads: SharedReads::default(),
-            shared_renewals: SharedReads::default(),
-            reserved_space: 0.into(),
-            quorum_space: None.into(),
+            admission: AdmissionParts {
+                memory,
+                write_queue: WriteQueue::default(),
+                pending_requests: Arc::clone(&pending_requests),
+            },
+            disk: DiskParts {
+                flush: flush.clone(),
+                sweep: Arc::clone(&sweep),
+                compact_hashes: Arc::clone(&compact_hashes),
+                reserved_space: 0.into(),
+                quorum_space: None.into(),
+            },
+            quorum: QuorumParts {
+                overdue_index,
+                removed: Arc::clone(&removed),
+                ..QuorumParts::default()
+            },
             on_fault,
         });
         let inbound = Arc::new(PeerHandler {

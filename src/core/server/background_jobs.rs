@@ -100,7 +100,10 @@ fn expire_requests(server: &ServerHandle) {
     } else {
         Unavailable::Timeout
     };
-    server.pending_requests.expire(server.clock.now(), || error);
+    server
+        .admission
+        .pending_requests
+        .expire(server.clock.now(), || error);
 }
 
 /// Renews the tokens that were used at this member. They are valid on all members then.
@@ -139,7 +142,7 @@ mod tests {
         let server = isolated_server();
         let jobs = tokio::spawn(run_background_jobs(server.clone()));
         // The first check proposes the cluster version.
-        while server.pending_requests.is_empty() {
+        while server.admission.pending_requests.is_empty() {
             tokio::task::yield_now().await;
         }
         for _ in 0..2 {

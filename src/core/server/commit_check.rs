@@ -18,7 +18,7 @@ use super::handle::ServerHandle;
 /// Returns whether the last check has failed, and nothing was committed since.
 pub fn cannot_commit(server: &ServerHandle) -> bool {
     let status = server.node.status();
-    status.leader != 0 && status.committed < server.overdue_index.load(Relaxed)
+    status.leader != 0 && status.committed < server.quorum.overdue_index.load(Relaxed)
 }
 
 /// Attaches the overdue index to the heartbeats among outgoing `messages`, until it is applied.
@@ -37,6 +37,7 @@ pub(super) fn note_overdue(server: &ServerHandle, messages: &[wire::Message]) {
         let status = server.node.status();
         if message.from == status.leader && message.overdue_index > status.committed {
             server
+                .quorum
                 .overdue_index
                 .fetch_max(status.committed + 1, Relaxed);
         }
@@ -48,7 +49,7 @@ pub(super) async fn run_commit_check(server: &ServerHandle) {
     loop {
         let before = server.node.status();
         let is_commit_expected = before.last_index > before.committed
-            || !server.pending_requests.is_empty()
+            || !server.admission.pending_requests.is_empty()
             || cannot_commit(server);
         server.clock.sleep(server.config.election_timeout).await;
         let now = server.node.status();
@@ -59,7 +60,7 @@ pub(super) async fn run_commit_check(server: &ServerHandle) {
         let without_effect = Command::Alarm(AlarmRequest::default());
         if let Err(error) = server.propose(without_effect).await {
             let index = now.committed + 1;
-            let is_new = server.overdue_index.swap(index, Relaxed) != index;
+            let is_new = server.quorum.overdue_index.swap(index, Relaxed) != index;
             if is_new && cannot_commit(server) {
                 tracing::warn!(index, %error, "the cluster has a leader, but commits nothing");
             }

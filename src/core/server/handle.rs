@@ -61,41 +61,60 @@ pub struct Identity {
 pub struct ServerParts {
     pub identity: Identity,
     pub config: ServerConfig,
+    /// The clock for everything that waits on behalf of a request.
+    pub clock: Clock,
+    pub metrics: Arc<Metrics>,
+    /// Stops this member, with the reason for the log.
+    pub on_fault: Arc<dyn Fn(String) + Send + Sync>,
+
     /// The state machine, for reading.
     pub state: SharedState,
-    /// The raft thread.
-    pub node: NodeHandle,
-    pub pending_requests: Arc<PendingRequests>,
     /// The index and term of the last applied entry.
     pub progress: Arc<ApplyProgress>,
     pub leases: Arc<LeaseClock>,
+    /// Tokens, passwords and the audit log.
+    pub auth: Arc<Authenticator>,
+
+    /// The raft thread.
+    pub node: NodeHandle,
+    /// The links to the other members.
+    pub transport: SharedTransport,
+    pub admission: AdmissionParts,
+    pub disk: DiskParts,
+    pub(crate) quorum: QuorumParts,
+}
+
+/// What limits the requests of clients, and holds those that wait.
+pub struct AdmissionParts {
+    /// The account for work without a connection. It leads to the budget of all clients.
+    pub memory: Arc<Account>,
+    pub write_queue: WriteQueue,
+    /// The proposals that wait for their outcome.
+    pub pending_requests: Arc<PendingRequests>,
+}
+
+/// The work on the state file, and the space for it.
+pub struct DiskParts {
     /// The flush thread.
     pub flush: FlushSignal,
     pub sweep: Arc<SweepProgress>,
     pub compact_hashes: Arc<CompactHashes>,
-    pub metrics: Arc<Metrics>,
-    /// The clock for everything that waits on behalf of a request.
-    pub clock: Clock,
-    /// The links to the other members.
-    pub transport: SharedTransport,
-    /// Tokens, passwords and the audit log.
-    pub auth: Arc<Authenticator>,
-    /// The account for work without a connection. It leads to the budget of all clients.
-    pub memory: Arc<Account>,
-    pub write_queue: WriteQueue,
-    /// The last index that was not committed in time; 0 if there was none.
-    pub overdue_index: Arc<AtomicU64>,
-    pub shared_reads: SharedReads,
-    /// The groups of renewals, which wait for a read index but not for its entries.
-    pub shared_renewals: SharedReads<Result<u64, Unavailable>>,
     /// Bytes of the writes that have passed the check for space, and are not applied yet.
     pub reserved_space: AtomicU64,
     /// Bytes of new data for which a quorum of disks has space. `None` if no other voter reports it.
     pub quorum_space: AtomicCell<Option<u64>>,
+}
+
+/// What this member asks the others, and what they have answered.
+#[derive(Default)]
+pub(crate) struct QuorumParts {
+    pub shared_reads: SharedReads,
+    /// The groups of renewals, which wait for a read index but not for its entries.
+    pub shared_renewals: SharedReads<Result<u64, Unavailable>>,
+    /// The last index that was not committed in time; 0 if there was none.
+    pub overdue_index: Arc<AtomicU64>,
     /// Set when the other members have removed this one. It stops then.
     pub removed: Arc<AtomicBool>,
-    /// Stops this member, with the reason for the log.
-    pub on_fault: Arc<dyn Fn(String) + Send + Sync>,
 }
 
 /// The entry point for requests. It is cheap to clone, and dereferences to its [`ServerParts`].
@@ -231,7 +250,8 @@ impl ServerHandle {
                 return Err(Unavailable::TooLarge);
             }
             let timeout = self.config.request_timeout();
-            self.write_queue
+            self.admission
+                .write_queue
                 .admit(deposit, writer, &self.clock, timeout)
                 .await
                 .map(Some)
@@ -252,12 +272,16 @@ impl ServerHandle {
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         Stage::Replicate.begin();
         let memory = self.reply_memory(writer);
-        let Some((id, mut delivery)) = self.pending_requests.add(self.clock.now(), permit, memory)
+        let Some((id, mut delivery)) =
+            self.admission
+                .pending_requests
+                .add(self.clock.now(), permit, memory)
         else {
             return Err(Unavailable::Stopped);
         };
         if let Err(refused) = enqueue(id) {
-            self.pending_requests
+            self.admission
+                .pending_requests
                 .answer(std::iter::once((id, Err(refused))));
             return Err(refused);
         }
@@ -328,7 +352,7 @@ impl ServerHandle {
 
     pub(super) fn reply_memory(&self, writer: Writer<'_>) -> ReplyMemory {
         ReplyMemory {
-            account: Arc::clone(writer.memory.unwrap_or(&self.memory)),
+            account: Arc::clone(writer.memory.unwrap_or(&self.admission.memory)),
             reserved_bytes: writer.reserved_bytes,
         }
     }
@@ -376,8 +400,12 @@ impl ServerHandle {
         self.linearizable_or_refused(None).await
     }
 
-    /// Like [`Self::linearizable`]. With `refuse_after`, it fails with [`Unavailable::NoLeader`] if
-    /// this member is cut off when that time has passed.
+    /// Like [`Self::linearizable`], but a member that is cut off waits at most `refuse_after`.
+    ///
+    /// # Errors
+    /// [`Unavailable::NoLeader`] if this member is cut off when `refuse_after` has passed, or
+    /// [`Unavailable::Timeout`] after the request timeout. [`Unavailable::TooManyRequests`] if too
+    /// many reads are queued, or [`Unavailable::Stopped`] if the node has stopped.
     pub async fn linearizable_or_refused(
         &self,
         refuse_after: Option<Duration>,
@@ -427,7 +455,7 @@ impl ServerHandle {
     /// Waits for the read index of this thread's group of reads, and until it is applied.
     async fn join_reads(&self, now: Instant) -> Result<(), Unavailable> {
         let confirm = |is_closed| self.clone().confirm_reads(is_closed);
-        let (index_known, confirmed) = self.shared_reads.join(now, confirm).await;
+        let (index_known, confirmed) = self.quorum.shared_reads.join(now, confirm).await;
         if let Some(time) = index_known {
             Stage::ApplyQueue.began_at(time);
         }
@@ -461,7 +489,10 @@ impl ServerHandle {
                 index.await.unwrap_or(Err(Unavailable::Timeout))
             }
         };
-        self.shared_renewals.join(self.clock.now(), confirm).await
+        self.quorum
+            .shared_renewals
+            .join(self.clock.now(), confirm)
+            .await
     }
 
     /// Whether this is the only member, leads, and has applied an entry of its term.
@@ -548,7 +579,7 @@ impl ServerHandle {
     /// # Errors
     /// [`Unavailable::Timeout`] after the request timeout.
     pub async fn flush_applied(&self) -> Result<(), Unavailable> {
-        let flushed = self.flush.flush_until(self.progress.index());
+        let flushed = self.disk.flush.flush_until(self.progress.index());
         self.clock
             .timeout(self.config.request_timeout(), flushed)
             .await
@@ -561,6 +592,7 @@ impl ServerHandle {
     /// `Unavailable` if nothing is deleted for ten request timeouts.
     pub async fn wait_for_sweep(&self, revision: i64) -> Result<(), tonic::Status> {
         let swept = self
+            .disk
             .sweep
             .completed_unless_stalled(revision, &self.clock, self.config.request_timeout() * 10)
             .await;

@@ -48,6 +48,8 @@ pub mod consensus;
 pub mod corruption;
 pub mod disk;
 mod handle;
+#[cfg(all(test, feature = "shuttle"))]
+mod interleavings;
 pub mod join;
 pub mod leases;
 pub mod login;
@@ -60,6 +62,13 @@ mod state_tests;
 pub mod testing;
 mod unavailable;
 pub mod watch;
+
+// The tests named `interleavings` decide when a thread passes these atomics and locks.
+#[cfg(not(all(test, feature = "shuttle")))]
+use std::sync;
+
+#[cfg(all(test, feature = "shuttle"))]
+use shuttle::sync;
 
 pub use self::{
     admission::{

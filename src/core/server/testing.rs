@@ -23,7 +23,7 @@ use super::{
     consensus::{node_handle::NodeHandle, pending_requests::PendingRequests},
     corruption::compact_hashes::CompactHashes,
     disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress},
-    handle::{Identity, ServerHandle, ServerParts},
+    handle::{AdmissionParts, DiskParts, Identity, QuorumParts, ServerHandle, ServerParts},
     leases::clock::LeaseClock,
     metrics::Metrics,
 };
@@ -82,7 +82,6 @@ pub fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
     let flush = FlushSignal::new(timeout).0;
     let sweep = Arc::new(SweepProgress::new(-1, -1));
     ServerParts {
-        removed: Arc::default(),
         identity: Identity {
             cluster_id: 1,
             member_id: node.status().leader,
@@ -103,21 +102,23 @@ pub fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
         )),
         state,
         node,
-        pending_requests: Arc::new(PendingRequests::new(0, timeout)),
         progress: Arc::new(ApplyProgress::default()),
-        compact_hashes: Arc::new(CompactHashes::new(Arc::clone(&sweep), flush.clone()).0),
-        flush,
-        sweep,
         on_fault: Arc::new(drop),
         transport: Arc::new(NoPeers),
         auth: Arc::default(),
-        memory: MemoryBudget::with_limits(1 << 20, 1 << 20).account(),
-        write_queue: super::admission::write_queue::WriteQueue::default(),
-        overdue_index: Arc::default(),
-        shared_reads: Default::default(),
-        shared_renewals: Default::default(),
-        reserved_space: 0.into(),
-        quorum_space: None.into(),
+        admission: AdmissionParts {
+            memory: MemoryBudget::with_limits(1 << 20, 1 << 20).account(),
+            write_queue: super::admission::write_queue::WriteQueue::default(),
+            pending_requests: Arc::new(PendingRequests::new(0, timeout)),
+        },
+        disk: DiskParts {
+            compact_hashes: Arc::new(CompactHashes::new(Arc::clone(&sweep), flush.clone()).0),
+            flush,
+            sweep,
+            reserved_space: 0.into(),
+            quorum_space: None.into(),
+        },
+        quorum: QuorumParts::default(),
         metrics: Arc::new(Metrics::new(&[], false)),
         clock,
     }

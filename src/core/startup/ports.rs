@@ -4,17 +4,15 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
 use http::{Request, StatusCode};
-use quorate_api::{
-    health::server_facts::ServerHealth,
-    http::{
-        log_level::{LogLevelService, SetLogLevel},
-        pages::HttpService,
-        router::HttpRouter,
-    },
+use quorate_config::{ListenUrl, ServerConfig};
+use quorate_http::health::server_facts::ServerHealth;
+use quorate_http::{
     json_gateway::JsonGateway,
+    log_level::{LogLevelService, SetLogLevel},
+    pages::HttpService,
+    router::HttpRouter,
     v2::KeysApi,
 };
-use quorate_config::{ListenUrl, ServerConfig};
 use quorate_listener::{
     accept,
     bind::Listener,
@@ -220,7 +218,7 @@ impl BoundPorts {
             ready.clone(),
         ));
         let mut connections =
-            ConnectionLimits::new(config, Arc::clone(&member.server().memory.budget))
+            ConnectionLimits::new(config, Arc::clone(&member.server().admission.memory.budget))
                 .with_traces(config, monitoring.traces.clone())
                 .with_threads(&runtimes.clients);
         connections.requests_ended = Some(serving.requests_ended.clone());
@@ -235,8 +233,8 @@ impl BoundPorts {
         };
 
         let serve = |listener, serves, http: &HttpRouter| {
-            let grpc = grpc.clone();
-            let http = http.clone();
+            let grpc = Box::new(grpc.clone());
+            let http = Arc::new(http.clone());
             let metrics = Arc::clone(metrics);
             accept::serve(
                 listener,
@@ -297,7 +295,7 @@ impl BoundPorts {
             .map(|listener| listener.socket)
             .collect();
         let handshake_runtime = jobs.clone();
-        let until = async move { close.cancelled().await };
+        let until = close.cancelled_owned().boxed();
         serving.peers.spawn_on(
             async move {
                 if let Err(error) = peer::serve(

@@ -215,6 +215,10 @@ impl SnapshotSink for RepairSink {
 }
 
 /// Installs a fetched state in a directory that is marked as damaged. Returns its applied index.
+///
+/// # Errors
+/// If the fetched state cannot be read or fails its check; nothing is replaced then. Also if the
+/// state file cannot be installed or the new log cannot be written.
 pub fn replace_state_and_log(
     dir: &DataDir,
     file: NewStateFile,

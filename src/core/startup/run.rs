@@ -4,8 +4,8 @@ use std::{path::Path, sync::Arc, thread, time::Duration};
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use quorate_api::http::log_level::SetLogLevel;
 use quorate_config::{ListenUrl, ServerConfig};
+use quorate_http::log_level::SetLogLevel;
 use quorate_listener::{grpc::call_metrics, traces::Traces};
 use quorate_peer::{Outbox, Transport};
 use quorate_runtime::{background::return_free_memory, clock::now};
@@ -287,7 +287,7 @@ fn shut_down(
 /// cannot finish its writes.
 async fn grace_period(server: &ServerHandle) {
     tokio::time::sleep(REQUESTS_GRACE).await;
-    while !server.pending_requests.is_empty() && !server.node.status().is_cut_off {
+    while !server.admission.pending_requests.is_empty() && !server.node.status().is_cut_off {
         tokio::time::sleep(WRITES_CHECK_INTERVAL).await;
     }
 }

@@ -332,7 +332,7 @@ impl RunningMember {
     pub(crate) fn end_requests(&self) {
         // Waiting requests end first. Otherwise a write that may be applied could be reported as
         // refused.
-        self.server.pending_requests.close();
+        self.server.admission.pending_requests.close();
         self.server.node.stop(self.is_healthy());
     }
 

@@ -8,7 +8,7 @@ use quorate_api::{
     coordination::{ElectionService, LocalClient, LockService},
     extensions::ExtensionsService,
     grpc::{leader_loss::LeaderLoss, router::GrpcRouter},
-    health::grpc::{HealthCheck, report_health},
+    health::{HealthCheck, report_health},
     lease::LeaseService,
     maintenance::MaintenanceService,
     watch::WatchService,

@@ -103,7 +103,7 @@ async fn follow_peers(server: ServerHandle, outbox: Arc<Outbox>) {
 
 /// Reports this member's disk space to the `others`, and updates the space of the quorum.
 fn share_disk_space(server: &ServerHandle, outbox: &Outbox, others: &[u64]) {
-    let own = server.flush.usable_bytes();
+    let own = server.disk.flush.usable_bytes();
     outbox.router.set_usable_bytes(own);
     let runs = |id| {
         // Members of etcd are not pinged.
@@ -119,12 +119,12 @@ fn share_disk_space(server: &ServerHandle, outbox: &Outbox, others: &[u64]) {
         .map(|id| outbox.router.usable_bytes_of(*id))
         .collect();
     if reports.iter().all(Option::is_none) {
-        return server.quorum_space.store(None);
+        return server.disk.quorum_space.store(None);
     }
     // A voter that reports nothing, such as one that runs etcd, probably has a disk like this one.
     let usable = reports.iter().map(|report| report.unwrap_or(own));
     let space = space_of_quorum(usable.chain([own]).collect(), others.len() + 1);
-    server.quorum_space.store(space);
+    server.disk.quorum_space.store(space);
 }
 
 /// Saves the peers when they change, removes etcd's files when etcd mode has ended, and stops the

@@ -60,6 +60,10 @@ pub struct Alarms {
 
 impl Alarms {
     /// Reads the alarms from the disk.
+    ///
+    /// # Errors
+    /// [`BackendError::Damaged`] if the row of an alarm is malformed. Also fails if the state file
+    /// cannot be read.
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let mut raised = BTreeSet::new();
         for row in disk.scan(Table::Alarm, &[])? {

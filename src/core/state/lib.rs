@@ -30,3 +30,10 @@ pub mod mvcc;
 pub mod prefix_quota;
 pub mod refusal;
 pub mod tree;
+
+// The tests named `interleavings` decide when a thread passes these atomics and locks.
+#[cfg(not(all(test, feature = "shuttle")))]
+use std::sync;
+
+#[cfg(all(test, feature = "shuttle"))]
+use shuttle::sync;

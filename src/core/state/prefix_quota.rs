@@ -35,6 +35,9 @@ pub struct PrefixQuotaChange {
 
 impl PrefixQuotaChange {
     /// Counts the keys and bytes that a prefix quota covers in `view`.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
     pub fn count(mut quota: Quota, view: &View) -> Result<Self> {
         quota.keys = 0;
         quota.bytes = 0;
@@ -63,6 +66,9 @@ impl PrefixQuotaChange {
     }
 
     /// Adds the changes up to the revision of `view`. `counted_at` must not be compacted.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or a record or the index in it is damaged.
     pub fn catch_up(&mut self, view: &View) -> Result<()> {
         let mut changed = BTreeSet::new();
         view.records(Revision::new(self.counted_at + 1, 0), |_, _, record| {
@@ -102,6 +108,10 @@ pub struct PrefixQuotas(BTreeMap<Bytes, Quota>);
 
 impl PrefixQuotas {
     /// Reads the prefix quotas with their usage from the disk.
+    ///
+    /// # Errors
+    /// [`BackendError::Damaged`] if the row of a quota is malformed. Also fails if the state file
+    /// cannot be read.
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let mut quotas = BTreeMap::new();
         for row in disk.scan(Table::Quota, &[])? {
@@ -117,8 +127,18 @@ impl PrefixQuotas {
         self.0.values()
     }
 
-    /// Sets or removes a prefix quota. Refused with [`Refusal::Compacted`] if the usage was counted
-    /// at a revision that is compacted now, or with a [`PrefixQuotaRefusal`].
+    /// Sets a prefix quota, or removes it if both of its limits are 0.
+    ///
+    /// # Errors
+    /// The inner error is a refusal:
+    /// - [`Refusal::Compacted`]: the usage was counted at a revision that is compacted now.
+    /// - [`PrefixQuotaRefusal::NotFound`]: the quota to remove does not exist.
+    /// - [`PrefixQuotaRefusal::Invalid`]: the prefix is empty or too long, or there are too many
+    ///   quotas.
+    /// - [`PrefixQuotaRefusal::UnknownPrefix`]: the quota is new, and no key has its prefix.
+    /// - [`PrefixQuotaRefusal::BelowUsage`]: a limit is below the current usage.
+    ///
+    /// The outer error is a fault: the state file cannot be read, or is damaged.
     pub fn change(
         &mut self,
         mut change: PrefixQuotaChange,
@@ -170,7 +190,10 @@ impl PrefixQuotas {
     /// Checks that writes and changes of `directories` fit into the prefix quotas; `plan` is called
     /// only if there are any.
     ///
-    /// Refused with [`PrefixQuotaRefusal::TooManyKeys`] or [`PrefixQuotaRefusal::TooManyBytes`].
+    /// # Errors
+    /// The inner error is [`PrefixQuotaRefusal::TooManyKeys`] or
+    /// [`PrefixQuotaRefusal::TooManyBytes`] if the writes would exceed a quota. The outer error is
+    /// a fault: the state file cannot be read, or is damaged.
     pub fn check(
         &self,
         store: &MvccStore,
@@ -216,6 +239,9 @@ impl PrefixQuotas {
     }
 
     /// Updates the usage after the newest revision was written.
+    ///
+    /// # Errors
+    /// If the previous version of a changed key cannot be read.
     pub fn record(
         &mut self,
         store: &MvccStore,

@@ -1,9 +1,9 @@
 //! The connection between the store and the hub: history to read, and whether revisions are wanted.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use bytes::Bytes;
 use quorate_state::{key_range::KeyRange, mvcc::Revisions};
+
+use crate::sync::atomic::{AtomicBool, Ordering};
 
 /// Why history could not be read.
 #[derive(Debug)]
@@ -23,9 +23,16 @@ pub trait History: Send + Sync + 'static {
     /// Returns whole revisions of `[from, to]` in order. Stops after about `bytes_max` of records,
     /// but returns at least one revision if there is one. An empty result means that the range has
     /// none.
+    ///
+    /// # Errors
+    /// [`HistoryError::Compacted`] if `from` is below the compact revision, and
+    /// [`HistoryError::Fault`] if the state file cannot be read or is damaged.
     fn read(&self, from: i64, to: i64, bytes_max: usize) -> Result<Revisions, HistoryError>;
     /// Like [`Self::read`], but returns only the changes of `keys`, and the revision up to which
     /// they are complete. `None` if there are too many to search them.
+    ///
+    /// # Errors
+    /// The same as for [`Self::read`].
     fn search(
         &self,
         keys: &KeyRange,
@@ -35,6 +42,9 @@ pub trait History: Send + Sync + 'static {
     ) -> Result<Option<(Revisions, i64)>, HistoryError>;
     /// Returns the record that `key` had before main revision `before`. `None` if it had none, or
     /// it is compacted.
+    ///
+    /// # Errors
+    /// [`HistoryError::Fault`] if the state file cannot be read or is damaged.
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError>;
 }
 

@@ -46,6 +46,13 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 
+// The tests named `interleavings` decide when a thread passes these atomics and locks.
+#[cfg(not(all(test, feature = "shuttle")))]
+use std::sync;
+
+#[cfg(all(test, feature = "shuttle"))]
+use shuttle::sync;
+
 pub use quorate_state::mvcc::RevisionChanges;
 
 pub use self::{

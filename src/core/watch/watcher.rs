@@ -89,6 +89,8 @@ pub(super) struct Watcher {
     /// No events were sent since the last progress tick of its stream.
     pub quiet: bool,
     pub state: State,
+    /// The revision in the header of the last events that were sent; 0 before the first.
+    pub sent_to: i64,
     /// Up to this revision it reads all history, because a search for its keys would cost more.
     pub reads_all_until: i64,
     pub outlet: Arc<dyn Outlet>,
@@ -97,8 +99,16 @@ pub(super) struct Watcher {
 impl Watcher {
     /// Sends events with `revision` in the header.
     pub(crate) fn send_events(&mut self, revision: i64, events: Events) -> Result<(), Full> {
+        let (State::Synced { from, .. } | State::Behind { from }) = self.state else {
+            unreachable!("a blocked or compacted watcher gets no events")
+        };
+        assert!(
+            from <= revision && self.sent_to < revision,
+            "a watcher gets each revision once, and in order"
+        );
         self.outlet
             .try_send(self.delivery(revision, Notice::Events(events)))?;
+        self.sent_to = revision;
         self.quiet = false;
         Ok(())
     }

@@ -27,7 +27,10 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// Creates a proxy. Fails if an endpoint is malformed, or a TLS file is unusable.
+    /// Creates a proxy. It does not connect yet.
+    ///
+    /// # Errors
+    /// If there is no endpoint, an endpoint is malformed, or a TLS file is unusable.
     pub fn new(config: Config) -> anyhow::Result<Self> {
         Ok(Self {
             upstream: Upstream::new(config.upstream.clone())?,

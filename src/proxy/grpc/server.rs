@@ -32,6 +32,9 @@ pub struct Binding {
 
 impl Proxy {
     /// Serves clients until the future is dropped. The port `metrics` serves only the HTTP pages.
+    ///
+    /// # Errors
+    /// None at present: it never returns. A failed connection is only logged.
     pub async fn serve(self, clients: Binding, metrics: Option<Binding>) -> anyhow::Result<()> {
         let proxy = Arc::new(self);
         let metrics = async {

@@ -201,14 +201,16 @@ fn timeouts(member: &Facts) -> Option<Verdict> {
     let (sync, _) = sync_time(member)?;
     let (_, round_trip) = links::slowest(member).unwrap_or_default();
     let latency = round_trip.max(sync);
-    // etcd's round trips are old, and up to twice as long as the real ones.
-    let certain = if member.is_quorate() { latency } else { sync };
-    // The advice is a heartbeat of one latency and an election timeout of ten.
-    let tolerated = heartbeat.min(election / 10.0);
-    // This is 1.5 latencies in milliseconds, rounded up to a multiple of 100.
-    let advised = (latency * 15.0).ceil() * 100.0;
-    let remedy =
-        format!("Set --heartbeat-interval={advised} --election-timeout={advised}0 on all members.");
+    // The round trips that etcd reports may be twice the real ones. They alone raise no alarm.
+    let trusted_latency = if member.is_quorate() { latency } else { sync };
+    // The settings suit a latency of at most one heartbeat, and a tenth of the election timeout.
+    let suited_latency = heartbeat.min(election / 10.0);
+    // The advice has a margin of 50 %, and is a multiple of 100 ms.
+    let heartbeat_ms = (1.5 * latency * 1000.0 / 100.0).ceil() * 100.0;
+    let election_ms = 10.0 * heartbeat_ms;
+    let remedy = format!(
+        "Set --heartbeat-interval={heartbeat_ms} --election-timeout={election_ms} on all members."
+    );
     let evidence = format!(
         "heartbeat {}, election {}{assumed}; latency {}",
         millis(heartbeat),
@@ -217,9 +219,12 @@ fn timeouts(member: &Facts) -> Option<Verdict> {
     );
     Some(
         Verdict::ok(evidence)
-            .note_if(latency > tolerated, &remedy)
-            .warning_if(certain > 2.0 * tolerated || latency > election, &remedy)
-            .critical_if(election < 2.0 * certain, &remedy),
+            .note_if(latency > suited_latency, &remedy)
+            .warning_if(
+                trusted_latency > 2.0 * suited_latency || latency > election,
+                &remedy,
+            )
+            .critical_if(election < 2.0 * trusted_latency, &remedy),
     )
 }
 

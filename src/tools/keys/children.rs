@@ -25,6 +25,9 @@ pub struct Children<'c> {
 
 impl<'c> Children<'c> {
     /// Opens a prefix at a revision, or the newest for 0.
+    ///
+    /// # Errors
+    /// Those of [`Scan::start`], for example if the revision has been compacted.
     pub async fn of(client: &'c Client, prefix: Bytes, revision: i64) -> Result<Self, Error> {
         let request = RangeRequest {
             keys_only: true,
@@ -39,6 +42,9 @@ impl<'c> Children<'c> {
     }
 
     /// Opens a directory that the user has named. Only the root may be empty.
+    ///
+    /// # Errors
+    /// Those of [`Self::of`], and [`Error::Other`] if a directory other than the root has no keys.
     pub async fn of_directory(
         client: &'c Client,
         name: &[u8],
@@ -55,6 +61,9 @@ impl<'c> Children<'c> {
     }
 
     /// Returns the next child. The keys in a directory are counted and skipped.
+    ///
+    /// # Errors
+    /// Those of [`Scan::next`], or the error of the request that counts the keys of a directory.
     pub async fn next(&mut self) -> Result<Option<Child>, Error> {
         let Some(kv) = self.scan.next().await? else {
             return Ok(None);

@@ -11,19 +11,20 @@ use quorate_client::{
     Client, Error,
     gotext::quote,
     keys::{
-        requests::{self, BATCH_BYTES_MAX, BATCH_KEYS_MAX},
+        requests::{self, BATCH_KEYS_MAX},
         scan::Scan,
     },
 };
 use quorate_proto::{
-    etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, request_op::Request},
+    etcdserverpb::{PutRequest, RangeRequest},
     mvccpb::KeyValue,
 };
 
 use super::{
     copy_tree::{Names, TreeCopy},
     parts::Parts,
-    tree::{self, Tree},
+    tree::TreeEntries,
+    write::{KeyWriter, Write, write_directories},
 };
 
 /// Whether the originals stay.
@@ -75,7 +76,11 @@ impl CopyJob<'_> {
         [&self.target[..], rest].concat().into()
     }
 
-    /// Begins the first pass.
+    /// Begins the first pass, which checks the copy and writes nothing.
+    ///
+    /// # Errors
+    /// The error of a failed request, or [`Error::TreeForgotten`] if the cluster no longer has the
+    /// directories and TTLs of the revision that is read.
     pub async fn check(&self) -> Result<Check<'_>, Error> {
         let request = RangeRequest {
             keys_only: true,
@@ -98,16 +103,15 @@ impl CopyJob<'_> {
     pub async fn write(&self, on_written: &mut (dyn FnMut(u64) + Send)) -> Result<u64, Error> {
         let mut scan = Scan::start(self.client, self.range()).await?;
         let tree = self.plan_tree(scan.revision()).await?;
-        tree::write_entries(self.client, &tree.targets).await?;
+        write_directories(self.client, &tree.targets).await?;
 
-        while let Some(batch) = self.next_batch(&mut scan).await? {
-            let mut parts = Parts::new(&batch, BATCH_KEYS_MAX);
-            while let Some(part) = parts.current() {
-                let written = self.write_batch(part.to_vec(), &tree).await;
-                if parts.record(written)?.is_some() {
-                    on_written(part.len() as u64);
-                }
-            }
+        while let Some(page) = scan.page().await? {
+            let writes = page.into_iter().map(|kv| self.write_for(kv, &tree));
+            let writes = writes.collect::<Result<Vec<_>, _>>()?;
+            KeyWriter::new(self.client, &writes)
+                .below(&tree.expiring)
+                .send_all(on_written)
+                .await?;
         }
 
         if self.mode == Mode::Move && self.is_recursive {
@@ -129,9 +133,9 @@ impl CopyJob<'_> {
     /// Plans the directories and TTLs of one revision of the source.
     async fn plan_tree(&self, revision: i64) -> Result<TreeCopy, Error> {
         let tree = if self.is_recursive {
-            Tree::of_prefix(self.client, &self.source, revision).await?
+            TreeEntries::of_prefix(self.client, &self.source, revision).await?
         } else {
-            Tree::of_keys(self.client, vec![self.source.clone()], revision).await?
+            TreeEntries::of_keys(self.client, vec![self.source.clone()], revision).await?
         };
         let names = Names {
             source: &self.source,
@@ -139,24 +143,6 @@ impl CopyJob<'_> {
             is_recursive: self.is_recursive,
         };
         TreeCopy::plan(self.client, tree, names, self.permanent).await
-    }
-
-    /// Takes the keys for one transaction from a scan.
-    async fn next_batch(&self, scan: &mut Scan<'_>) -> Result<Option<Batch>, Error> {
-        let mut batch = Batch::new();
-        let mut bytes = 0;
-        while let Some(kv) = scan.peek().await? {
-            let target = self.renamed(&kv.key);
-            // Each name may appear in a compare and in an operation.
-            bytes += 2 * (kv.key.len() + target.len()) + kv.value.len();
-            let is_full = batch.len() == BATCH_KEYS_MAX || bytes > BATCH_BYTES_MAX;
-            if is_full && !batch.is_empty() {
-                break;
-            }
-            let kv = scan.next().await?.expect("the key was peeked");
-            batch.push((kv, target));
-        }
-        Ok(if batch.is_empty() { None } else { Some(batch) })
     }
 
     /// Checks in one transaction that no target exists. If one does, it finds out which.
@@ -177,38 +163,27 @@ impl CopyJob<'_> {
         Ok(())
     }
 
-    /// Copies or moves a batch in one transaction. Fails with `Conflict` if a key to move has
-    /// changed, or if a target exists and `overwrite` is off.
-    async fn write_batch(&self, batch: Batch, tree: &TreeCopy) -> Result<(), Error> {
-        let mut compares = Vec::new();
-        let mut writes = Vec::new();
-        let entries = tree.entries_for(&batch)?;
-        for (kv, target) in batch {
-            if !self.overwrite {
-                compares.push(requests::modified_at(&target, 0));
-            }
-            writes.push(Request::RequestPut(PutRequest {
-                key: target,
-                value: kv.value,
-                lease: kv.lease,
-                ..Default::default()
-            }));
-            if self.mode == Mode::Move {
-                compares.push(requests::modified_at(&kv.key, kv.mod_revision));
-                writes.push(Request::RequestDeleteRange(DeleteRangeRequest {
-                    key: kv.key,
-                    ..Default::default()
-                }));
-            }
+    /// Returns the copy or move of a key. It fails if a key to move has changed, or if the target
+    /// exists and `overwrite` is off.
+    fn write_for(&self, kv: KeyValue, tree: &TreeCopy) -> Result<Write, Error> {
+        let target = self.renamed(&kv.key);
+        let ttl = tree.ttl_of_copy(&kv, &target)?;
+        let is_absent = requests::modified_at(&target, 0);
+        let put = PutRequest {
+            key: target,
+            value: kv.value,
+            lease: kv.lease,
+            ..Default::default()
+        };
+        let mut write = Write::put(put, ttl);
+        if !self.overwrite {
+            write = write.only_if(is_absent);
         }
-
-        let reply = tree::run_if(self.client, compares, writes, entries).await?;
-        if !reply.succeeded {
-            return Err(Error::Conflict(
-                "another client has changed one of the keys".to_owned(),
-            ));
+        if self.mode == Mode::Move {
+            let is_unchanged = requests::modified_at(&kv.key, kv.mod_revision);
+            write = write.and(Write::delete(kv.key).only_if(is_unchanged));
         }
-        Ok(())
+        Ok(write)
     }
 
     async fn check_source_is_empty(&self) -> Result<(), Error> {
@@ -254,16 +229,21 @@ impl Check<'_> {
     /// # Errors
     /// [`Error::TargetExists`] or [`Error::TtlNeedsPath`].
     pub async fn next_batch(&mut self) -> Result<Option<Batch>, Error> {
-        let Some(batch) = self.job.next_batch(&mut self.names).await? else {
+        let Some(page) = self.names.page().await? else {
             return Ok(None);
         };
+        let mut batch = Batch::new();
+        for kv in page {
+            let target = self.job.renamed(&kv.key);
+            self.tree.ttl_of_copy(&kv, &target)?;
+            batch.push((kv, target));
+        }
         if !self.job.overwrite {
             let mut parts = Parts::new(&batch, BATCH_KEYS_MAX);
             while let Some(part) = parts.current() {
                 parts.record(self.job.check_targets(part).await)?;
             }
         }
-        self.tree.entries_for(&batch)?;
         Ok(Some(batch))
     }
 }

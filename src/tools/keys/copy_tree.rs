@@ -7,10 +7,7 @@ use bytes::Bytes;
 use quorate_client::{
     Client, Error,
     gotext::quote,
-    keys::{
-        range::prefix_end,
-        requests::{self, BATCH_KEYS_MAX},
-    },
+    keys::{range::prefix_end, requests},
 };
 use quorate_proto::{
     etcdserverpb::Compare,
@@ -20,8 +17,8 @@ use quorate_proto::{
 };
 
 use super::{
-    parts::Parts,
-    tree::{self, ExpiringDirectories, Tree},
+    tree::{self, ExpiringDirectories, TreeEntries},
+    write::{KeyWriter, Write},
 };
 
 /// The old and the new name of a key, or of a directory with its final slash.
@@ -44,18 +41,18 @@ pub(super) struct TreeCopy {
     /// The directories to create, unless they exist.
     pub targets: Vec<TreeEntry>,
     /// It has the TTLs of the source's files.
-    tree: Tree,
+    tree: TreeEntries,
     /// The earliest TTL of the directories that contain the source, but not the target.
     from_above: Option<u64>,
-    /// By their new names.
-    expiring: ExpiringDirectories,
+    /// The directories with a TTL, by their new names.
+    pub expiring: ExpiringDirectories,
 }
 
 impl TreeCopy {
     /// Plans the copy of `tree`, and changes nothing. With `permanent`, all TTLs are dropped.
     pub(super) async fn plan(
         client: &Client,
-        mut tree: Tree,
+        mut tree: TreeEntries,
         names: Names<'_>,
         permanent: bool,
     ) -> Result<Self, Error> {
@@ -79,23 +76,19 @@ impl TreeCopy {
         Ok(plan)
     }
 
-    /// Returns the entries to write together with keys that get new names.
+    /// Returns the TTL of the copy of `kv` with the name `target`.
     ///
     /// # Errors
-    /// If a new name cannot have the TTL that it needs.
-    pub(super) fn entries_for(&self, batch: &[(KeyValue, Bytes)]) -> Result<Vec<TreeEntry>, Error> {
-        let mut entries = self.expiring.guards(batch.iter().map(|(_, target)| target));
-        for (kv, target) in batch {
-            let ttl = self.ttl(target, self.tree.ttl(kv));
-            if ttl.is_some() && !tree::is_path(target) {
-                return Err(Error::TtlNeedsPath {
-                    from: kv.key.clone(),
-                    to: target.clone(),
-                });
-            }
-            entries.extend(tree::file_entry(target, ttl));
+    /// [`Error::TtlNeedsPath`] if that name cannot have the TTL that it needs.
+    pub(super) fn ttl_of_copy(&self, kv: &KeyValue, target: &Bytes) -> Result<Option<u64>, Error> {
+        let ttl = self.ttl(target, self.tree.ttl(kv));
+        if ttl.is_some() && !tree::is_path(target) {
+            return Err(Error::TtlNeedsPath {
+                from: kv.key.clone(),
+                to: target.clone(),
+            });
         }
-        Ok(entries)
+        Ok(ttl)
     }
 
     /// Removes the directories of the source, the inner ones first, while no key has the prefix
@@ -109,16 +102,16 @@ impl TreeCopy {
             range_end: prefix_end(source),
             ..requests::modified_at(source, 0)
         };
-        let inner_first: Vec<Bytes> = self.sources.iter().rev().cloned().collect();
-        let mut parts = Parts::new(&inner_first, BATCH_KEYS_MAX);
-        while let Some(keys) = parts.current() {
-            let entries = keys
-                .iter()
-                .rev()
-                .map(|key| tree::entry(Action::Remove, key.clone(), None))
-                .collect();
-            let removal = tree::run_if(client, vec![is_empty.clone()], Vec::new(), entries).await;
-            if parts.record(removal)?.is_some_and(|reply| !reply.succeeded) {
+        let removals: Vec<_> = self
+            .sources
+            .iter()
+            .rev()
+            .map(|key| tree::entry(Action::Remove, key.clone(), None))
+            .map(|entry| Write::directory(entry).only_if(is_empty.clone()))
+            .collect();
+        let mut writer = KeyWriter::new(client, &removals);
+        while let Some(sent) = writer.send_next().await? {
+            if !sent.response.succeeded {
                 return Err(Error::Conflict(format!(
                     "another client has created a key below {}",
                     quote(source)
@@ -162,7 +155,7 @@ impl TreeCopy {
 
 /// Whether a directory is missing, or has this TTL already.
 async fn accepts_ttl(client: &Client, directory: &Bytes, ttl: Option<u64>) -> Result<bool, Error> {
-    let tree = Tree::of_keys(client, vec![directory.clone()], 0).await?;
+    let tree = TreeEntries::of_keys(client, vec![directory.clone()], 0).await?;
     match tree.directories.get(directory) {
         Some(present) => Ok(*present == ttl),
         None => Ok(!tree::has_keys(client, directory).await?),

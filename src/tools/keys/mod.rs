@@ -3,12 +3,16 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`parts`] | splits a batch that is too large for the server |
-//! | [`tree`] | reads and writes the directories and TTLs of the HTTP keys API |
+//! | [`tree`] | reads the directories and TTLs of the HTTP keys API |
+//! | [`write`](mod@write) | writes keys, directories and TTLs in transactions, for all commands |
 //! | [`children`] | lists one level of the tree of keys |
 //! | [`copy`] | copies or renames keys |
+//! | [`import`] | writes the keys of an export |
 
 pub mod children;
 pub mod copy;
 mod copy_tree;
+pub mod import;
 pub mod parts;
 pub mod tree;
+pub mod write;

@@ -9,6 +9,8 @@ use quorate_client::{Error, rpc_error};
 pub struct Parts<'a, T> {
     rest: &'a [T],
     items_max: usize,
+    bytes_max: usize,
+    size_of: fn(&T) -> usize,
 }
 
 impl<'a, T> Parts<'a, T> {
@@ -17,12 +19,34 @@ impl<'a, T> Parts<'a, T> {
         Self {
             rest: items,
             items_max: items_max.max(1),
+            bytes_max: usize::MAX,
+            size_of: |_| 0,
+        }
+    }
+
+    /// Also limits each part to `bytes_max`. A larger item is a part of its own.
+    pub fn with_bytes_max(self, bytes_max: usize, size_of: fn(&T) -> usize) -> Self {
+        Self {
+            bytes_max,
+            size_of,
+            ..self
         }
     }
 
     /// Returns the items for the next request, or `None` if all were accepted.
     pub fn current(&self) -> Option<&'a [T]> {
-        self.rest.chunks(self.items_max).next()
+        let items = self.rest.chunks(self.items_max).next()?;
+        let mut bytes = 0;
+        let fitting = items.iter().take_while(|item| {
+            bytes += (self.size_of)(item);
+            bytes <= self.bytes_max
+        });
+        Some(&items[..fitting.count().max(1)])
+    }
+
+    /// Returns all items that were not accepted yet.
+    pub fn rest(&self) -> &'a [T] {
+        self.rest
     }
 
     /// Takes the result of the request for [`Self::current`], and returns its response. If the
@@ -31,7 +55,7 @@ impl<'a, T> Parts<'a, T> {
     /// # Errors
     /// Any other error of the request, or the refusal of a single item.
     pub fn record<R>(&mut self, result: Result<R, Error>) -> Result<Option<R>, Error> {
-        let sent = self.items_max.min(self.rest.len());
+        let sent = self.current().map_or(0, <[T]>::len);
         match result {
             Ok(response) => {
                 self.rest = &self.rest[sent..];
@@ -76,6 +100,17 @@ mod tests {
             [vec![1, 2], vec![3, 4], vec![5]]
         );
         assert!(accepted(0, refusal).is_err());
+    }
+
+    #[test]
+    fn parts_end_before_the_limit_in_bytes() {
+        let sizes = [4_usize, 6, 1, 30, 2];
+        let mut parts = Parts::new(&sizes, 64).with_bytes_max(10, |size| *size);
+        let mut sent = Vec::new();
+        while let Some(part) = parts.current() {
+            sent.extend(parts.record(Ok(part)).unwrap());
+        }
+        assert_eq!(sent, [&[4, 6][..], &[1], &[30], &[2]]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Reads and writes the directories and TTLs of the HTTP keys API, together with keys.
+//! Reads the directories and TTLs of the HTTP keys API.
 //!
 //! Both are [`TreeEntry`]s. The key of a directory ends with a slash, and a TTL is a fixed time in
 //! milliseconds since 1970. etcd has neither, and a cluster in etcd mode behaves like etcd.
@@ -7,29 +7,24 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use bytes::Bytes;
 use quorate_client::{
-    Client, Error, call,
-    gotext::quote,
-    keys::requests::{self, BATCH_KEYS_MAX},
-    rpc_error::REQUIRED_COMPACTED,
+    Client, Error, call, gotext::quote, keys::requests, rpc_error::REQUIRED_COMPACTED,
 };
 use quorate_net::clock;
 use quorate_proto::{
-    etcdserverpb::{Compare, RangeRequest, TxnResponse, request_op::Request},
+    etcdserverpb::RangeRequest,
     mvccpb::KeyValue,
     storage::{
         ReadTreeRequest, TreeChangesRequest, TreeChangesResponse, TreeEntry, TreeRevision,
-        WriteTreeRequest, tree_entry::Action,
+        tree_entry::Action,
     },
     tree_path::is_entry_key,
 };
 use tonic::Code;
 
-use super::parts::Parts;
-
 /// The directories and TTLs of some keys at one revision. It also has the directories above them
 /// that have a TTL.
 #[derive(Default)]
-pub struct Tree {
+pub struct TreeEntries {
     /// The TTL of each directory. A directory comes before those in it.
     pub directories: BTreeMap<Bytes, Option<u64>>,
     /// The entries of the files, by their keys.
@@ -38,8 +33,12 @@ pub struct Tree {
     pub is_unsupported: bool,
 }
 
-impl Tree {
+impl TreeEntries {
     /// Reads the entries below a prefix at a revision, or the newest for 0.
+    ///
+    /// # Errors
+    /// [`Error::TreeForgotten`] if the cluster no longer has the entries of the revision, or the
+    /// error of a failed request. A server that lacks the call is no error: the tree is empty then.
     pub async fn of_prefix(client: &Client, prefix: &Bytes, revision: i64) -> Result<Self, Error> {
         let request = ReadTreeRequest {
             prefix: prefix.clone(),
@@ -50,6 +49,9 @@ impl Tree {
     }
 
     /// Reads the entries with exactly these keys at a revision, or the newest for 0.
+    ///
+    /// # Errors
+    /// Those of [`Self::of_prefix`].
     pub async fn of_keys(client: &Client, keys: Vec<Bytes>, revision: i64) -> Result<Self, Error> {
         if keys.is_empty() {
             return Ok(Self::default());
@@ -152,7 +154,7 @@ impl ExpiringDirectories {
 
     /// Returns the entries to write together with these nodes. If a copied directory has expired
     /// meanwhile, they create it again, so that it takes the nodes with it.
-    pub fn guards<'k>(&self, keys: impl Iterator<Item = &'k Bytes>) -> Vec<TreeEntry> {
+    pub(super) fn guards<'k>(&self, keys: impl Iterator<Item = &'k Bytes>) -> Vec<TreeEntry> {
         let directories: BTreeMap<_, _> = keys.flat_map(|key| above(&self.copied, key)).collect();
         directories
             .into_iter()
@@ -211,7 +213,7 @@ pub fn entry(action: Action, key: Bytes, expires_millis: Option<u64>) -> TreeEnt
 }
 
 /// Returns the entry that gives a file a TTL, if it is to have one.
-pub fn file_entry(key: &Bytes, ttl: Option<u64>) -> Option<TreeEntry> {
+pub(super) fn file_entry(key: &Bytes, ttl: Option<u64>) -> Option<TreeEntry> {
     ttl.map(|_| entry(Action::Set, key.clone(), ttl))
 }
 
@@ -249,66 +251,16 @@ pub fn unsupported(key: &[u8]) -> Error {
     Error::Unsupported(text)
 }
 
-/// Whether a directory has a key. Then it exists, even without an entry.
+/// Returns whether a directory has a key. Then it exists, even without an entry.
+///
+/// # Errors
+/// Those of [`requests::range`], which counts the keys.
 pub async fn has_keys(client: &Client, directory: &Bytes) -> Result<bool, Error> {
     let request = RangeRequest {
         count_only: true,
         ..requests::with_prefix(directory, 0)
     };
     Ok(requests::range(client, request).await?.count > 0)
-}
-
-/// Runs the operations and writes the entries in one revision, if all compares hold. It is sent at
-/// most once.
-pub async fn run_if(
-    client: &Client,
-    compare: Vec<Compare>,
-    operations: Vec<Request>,
-    entries: Vec<TreeEntry>,
-) -> Result<TxnResponse, Error> {
-    let txn = requests::conditional(compare, operations);
-    if entries.is_empty() {
-        return Box::pin(call!(client, AtMostOnce, kv.txn(txn))).await;
-    }
-    let request = WriteTreeRequest {
-        txn: Some(txn),
-        entries,
-    };
-    Box::pin(call!(client, AtMostOnce, storage.write_tree(request))).await
-}
-
-/// Writes entries in their order, in as many transactions as the server needs.
-pub async fn write_entries(client: &Client, entries: &[TreeEntry]) -> Result<(), Error> {
-    let mut parts = Parts::new(entries, BATCH_KEYS_MAX);
-    while let Some(part) = parts.current() {
-        parts.record(run_if(client, Vec::new(), Vec::new(), part.to_vec()).await)?;
-    }
-    Ok(())
-}
-
-/// Writes a value if the compare holds. A key that exists keeps its lease and its TTL.
-pub async fn set_value_if(
-    client: &Client,
-    compare: Compare,
-    key: &Bytes,
-    value: Bytes,
-    exists: bool,
-) -> Result<TxnResponse, Error> {
-    let write = |entries| {
-        run_if(
-            client,
-            vec![compare.clone()],
-            vec![requests::set_value(key, value.clone(), exists)],
-            entries,
-        )
-    };
-    if exists && !is_directory(key) {
-        match write(vec![entry(Action::Keep, key.clone(), None)]).await {
-            Err(error) if is_unsupported(&error) => {}
-            reply => return reply,
-        }
-    }
-    write(Vec::new()).await
 }
 
 /// Returns those of `directories` that contain a key, or have that key.

@@ -3,21 +3,22 @@
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use bytes::Bytes;
-use quorate_client::{
-    Client, Error, call,
-    gotext::quote,
-    keys::requests::{self, BATCH_KEYS_MAX},
-};
+use quorate_client::{Client, Error, gotext::quote, keys::requests::BATCH_KEYS_MAX};
 use quorate_proto::{
-    etcdserverpb::{
-        DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, request_op::Request as Operation,
-    },
+    etcdserverpb::PutRequest,
     mvccpb::{KeyValue, event::EventType},
-    storage::{TreeEntry, WriteTreeRequest},
+    storage::TreeEntry,
     tree_path::is_entry_key,
 };
 
-use crate::keys::{parts::Parts, tree};
+use crate::keys::{
+    tree,
+    write::{KeyWriter, Sent, Write},
+};
+
+/// The size of a transaction of the first copy, well below a server's limit. A larger key is sent
+/// alone.
+const FIRST_COPY_BYTES_MAX: usize = 256 * 1024;
 
 pub(super) struct Destination {
     pub client: Client,
@@ -29,12 +30,6 @@ pub(super) struct Destination {
     pub copied: AtomicUsize,
     /// Whether it has reported a TTL that the destination does not get.
     pub has_warned: AtomicBool,
-}
-
-/// A put or a delete at the destination.
-pub(super) struct Write {
-    operation: Operation,
-    ttl: Option<TreeEntry>,
 }
 
 impl Destination {
@@ -61,111 +56,84 @@ impl Destination {
         let key = self
             .renamed(&pair.key)
             .expect("the source returns only keys with the prefix");
-        let operation = match kind {
-            EventType::Put => Operation::RequestPut(PutRequest {
-                key,
-                value: pair.value.clone(),
-                ..PutRequest::default()
-            }),
-            EventType::Delete => Operation::RequestDeleteRange(DeleteRangeRequest {
-                key,
-                ..DeleteRangeRequest::default()
-            }),
-        };
-        Write {
-            operation,
-            ttl: tree::file_entry(&pair.key, ttl).and_then(|entry| self.renamed_entry(&entry)),
+        if kind == EventType::Delete {
+            return Write::delete(key);
         }
+        let can_expire = tree::is_path(&key);
+        if ttl.is_some() && !can_expire {
+            self.warn_of_ttl(&pair.key);
+        }
+        let put = PutRequest {
+            key,
+            value: pair.value.clone(),
+            ..PutRequest::default()
+        };
+        Write::put(put, ttl.filter(|_| can_expire))
     }
 
-    /// Writes keys, and then the source's directories under their new names. The last keys share a
-    /// transaction with the first directories. A transaction that is too large is split.
-    pub(super) async fn write(
+    /// Writes keys of the first copy.
+    pub(super) async fn write_page(&self, writes: &[Write]) -> Result<(), Error> {
+        self.write_keys(writes, FIRST_COPY_BYTES_MAX).await
+    }
+
+    /// Writes keys, and then the source's directories under their new names. The last key shares
+    /// its transaction with the first directories. A transaction is split only if it is too large.
+    pub(super) async fn write_revision(
         &self,
-        writes: Vec<Write>,
+        mut writes: Vec<Write>,
         directories: &[TreeEntry],
     ) -> Result<(), Error> {
-        let directories: Vec<_> = directories
+        let mut directories = directories
             .iter()
             .filter_map(|entry| self.renamed_entry(entry))
-            .collect();
-        let mut directories = directories.chunks(BATCH_KEYS_MAX).peekable();
-        let mut parts = Parts::new(&writes, self.operations_max);
-        let mut unsent = writes.len();
-        while let Some(part) = parts.current() {
-            let is_last = part.len() == unsent;
-            let with_part = directories.peek().copied().filter(|_| is_last);
-            let sent = self.send(part, with_part.unwrap_or_default()).await;
-            if parts.record(sent)?.is_some() {
-                unsent -= part.len();
-                directories.next_if(|_| is_last);
-            }
+            .map(Write::directory);
+        if let Some(last) = writes.pop() {
+            let first_directories = directories.by_ref().take(BATCH_KEYS_MAX);
+            writes.push(first_directories.fold(last, Write::and));
         }
-        for rest in directories {
-            self.send(&[], rest).await?;
+        let other_directories: Vec<_> = directories.collect();
+
+        self.write_keys(&writes, usize::MAX).await?;
+        let mut writer = KeyWriter::new(&self.client, &other_directories).without_deadline();
+        while self.send_next(&mut writer).await?.is_some() {}
+        Ok(())
+    }
+
+    async fn write_keys(&self, writes: &[Write], bytes_max: usize) -> Result<(), Error> {
+        let mut writer =
+            KeyWriter::with_limits(&self.client, writes, self.operations_max, bytes_max)
+                .without_deadline();
+        while let Some(sent) = self.send_next(&mut writer).await? {
+            self.copied.fetch_add(sent.count, Ordering::Relaxed);
         }
         Ok(())
     }
 
-    /// Sends one transaction. A destination that has no directories and TTLs gets only the keys.
-    async fn send(&self, writes: &[Write], directories: &[TreeEntry]) -> Result<(), Error> {
-        let operations = writes.iter().map(|write| write.operation.clone()).collect();
-        let txn = requests::conditional(Vec::new(), operations);
-        let ttls = writes.iter().flat_map(|write| &write.ttl);
-        let mut entries: Vec<_> = ttls.chain(directories).cloned().collect();
+    /// Sends the next transaction, and waits for a destination that is away. A destination that has
+    /// no directories and TTLs gets only the keys.
+    async fn send_next(&self, writer: &mut KeyWriter<'_>) -> Result<Option<Sent>, Error> {
+        let mut sent = self.send_when_connected(writer).await;
+        if sent.as_ref().is_err_and(tree::is_unsupported) {
+            if let Some(key) = writer.drop_entries() {
+                self.warn_of_ttl(&key);
+            }
+            sent = self.send_when_connected(writer).await;
+        }
+        sent
+    }
 
-        while !writes.is_empty() || !entries.is_empty() {
-            match self.send_once(txn.clone(), entries.clone()).await {
-                Ok(()) => break,
+    async fn send_when_connected(&self, writer: &mut KeyWriter<'_>) -> Result<Option<Sent>, Error> {
+        loop {
+            match writer.send_next().await {
                 // Only connecting has a deadline, so nothing was sent.
                 Err(error @ Error::Deadline { .. }) => {
                     self.client
                         .warn(&format!("Waiting for the destination: {error}"));
                     self.client.connection_without_deadline().await;
                 }
-                Err(error) if tree::is_unsupported(&error) && !entries.is_empty() => {
-                    if let Some(lost) = entries.iter().find(|entry| entry.expires_millis.is_some())
-                    {
-                        self.warn_of_ttl(&lost.key);
-                    }
-                    entries.clear();
-                }
-                Err(error) => return Err(error),
+                sent => return sent,
             }
         }
-        self.copied.fetch_add(writes.len(), Ordering::Relaxed);
-        Ok(())
-    }
-
-    /// Sends a write at most once. Otherwise a delayed first attempt could overwrite a later
-    /// change.
-    async fn send_once(&self, txn: TxnRequest, entries: Vec<TreeEntry>) -> Result<(), Error> {
-        if !entries.is_empty() {
-            let request = WriteTreeRequest {
-                txn: Some(txn),
-                entries,
-            };
-            call!(
-                self.client,
-                AtMostOnce,
-                storage.write_tree(request),
-                until = None
-            )
-            .await?;
-            return Ok(());
-        }
-        // The largest put that a server accepts does not fit into a transaction.
-        if let [
-            RequestOp {
-                request: Some(Operation::RequestPut(put)),
-            },
-        ] = &txn.success[..]
-        {
-            call!(self.client, AtMostOnce, kv.put(put.clone()), until = None).await?;
-        } else {
-            call!(self.client, AtMostOnce, kv.txn(txn), until = None).await?;
-        }
-        Ok(())
     }
 
     /// Reports the first TTL that the destination does not get.

@@ -15,32 +15,20 @@ use std::{
 
 use bytes::Bytes;
 use destination::Destination;
-use prost::Message;
 use quorate_client::{
     Client, Error, call,
-    keys::{
-        requests::{BATCH_KEYS_MAX, with_prefix},
-        scan,
-    },
+    keys::{requests::with_prefix, scan::Scan},
     watcher::{self, Watch, Watcher},
 };
 use quorate_proto::{
-    etcdserverpb::{RangeRequest, RangeResponse, WatchResponse},
+    etcdserverpb::WatchResponse,
     mvccpb::{Event, KeyValue, event::EventType},
     storage::{TreeChangesRequest, TreeChangesResponse, TreeRevision, tree_entry::Action},
 };
 use tonic::Code;
 
-use crate::keys::{
-    parts::Parts,
-    tree::{self, Tree, TreeChanges},
-};
+use crate::keys::tree::{self, TreeChanges, TreeEntries};
 
-/// Keys that the first copy reads at a time.
-const PAGE_KEYS: i64 = 1000;
-/// Size of a transaction of the first copy, well below a server's limit. A larger key is sent
-/// alone.
-const BATCH_BYTES: usize = 256 * 1024;
 /// After this time without events, the mirror asks for revisions that have changed only
 /// directories.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
@@ -81,6 +69,11 @@ impl Mirror {
 
     /// Copies the present keys, and then every change until an error occurs. With a start
     /// revision, it copies only the changes from there on.
+    ///
+    /// # Errors
+    /// [`Error::Deadline`] if the destination is unreachable at the start, or the error of a failed
+    /// request. [`Error::MirrorStopped`] if a revision cannot be copied. [`Error::Other`] if the
+    /// source cancels the watch, for example after a compaction.
     pub async fn run(&self, start_revision: Option<i64>) -> Result<Infallible, Error> {
         // A wrong destination is an error at the start. Later, the mirror waits for it.
         let destination = &self.destination.client;
@@ -101,52 +94,26 @@ impl Mirror {
     /// Copies the keys with a prefix as of one revision, or the newest for 0. Returns that
     /// revision.
     async fn copy_keys(&self, prefix: &Bytes, revision: i64) -> Result<i64, Error> {
-        let mut request = RangeRequest {
-            limit: PAGE_KEYS,
-            ..with_prefix(prefix, revision)
-        };
-        let mut page = self.read_page(request.clone()).await?;
-        if request.revision == 0 {
-            request.revision = page.header.unwrap_or_default().revision;
-        }
-
-        let tree = Tree::of_prefix(&self.source, prefix, request.revision).await?;
+        let request = with_prefix(prefix, revision);
+        let mut scan = Scan::start_without_deadline(&self.source, request).await?;
+        let tree = TreeEntries::of_prefix(&self.source, prefix, scan.revision()).await?;
         let directories: Vec<_> = tree
             .directories
             .iter()
             .map(|(key, ttl)| tree::entry(Action::Set, key.clone(), *ttl))
             .collect();
-        let mut parts = Parts::new(&directories, BATCH_KEYS_MAX);
-        while let Some(part) = parts.current() {
-            parts.record(self.destination.write(Vec::new(), part).await)?;
-        }
+        self.destination
+            .write_revision(Vec::new(), &directories)
+            .await?;
 
-        loop {
-            self.copy_page(&page.kvs, &tree).await?;
-            match page.kvs.last() {
-                Some(last) if page.more => request.key = scan::after(&last.key),
-                _ => return Ok(request.revision),
-            }
-            page = self.read_page(request.clone()).await?;
-        }
-    }
-
-    async fn read_page(&self, request: RangeRequest) -> Result<RangeResponse, Error> {
-        call!(self.source, Idempotent, kv.range(request), until = None).await
-    }
-
-    /// Writes keys with their TTLs, in batches of at most [`BATCH_BYTES`].
-    async fn copy_page(&self, page: &[KeyValue], tree: &Tree) -> Result<(), Error> {
-        let largest = page.iter().map(Message::encoded_len).max().unwrap_or(1);
-        let batch_keys = BATCH_BYTES / (largest + self.destination.new_prefix.len());
-        for batch in page.chunks(batch_keys.max(1)) {
-            let writes = batch
+        while let Some(page) = scan.page().await? {
+            let writes: Vec<_> = page
                 .iter()
                 .map(|kv| self.destination.copy_of(EventType::Put, kv, tree.ttl(kv)))
                 .collect();
-            self.destination.write(writes, &[]).await?;
+            self.destination.write_page(&writes).await?;
         }
-        Ok(())
+        Ok(scan.revision())
     }
 
     /// Copies changes until an error occurs.
@@ -260,7 +227,9 @@ impl Mirror {
                     .copy_of(kind, pair, ttls.get(&pair.key).copied())
             })
             .collect();
-        self.destination.write(writes, &directories).await?;
+        self.destination
+            .write_revision(writes, &directories)
+            .await?;
 
         // If a refresh comes too late, the destination has deleted the directory's contents.
         for directory in &directories {

@@ -23,10 +23,10 @@ use crate::common::{
 };
 
 const TTL_SECS: i64 = 600;
-/// The keys that the long write compares, and how often it does that. It would take about 20 s,
+/// The keys that the long write compares, and how often it does that. It would take over 20 s,
 /// but no test waits for its end.
-const KEYS: usize = 8000;
-const COMPARES: usize = 16_000;
+const KEYS: usize = 32_000;
+const COMPARES: usize = 64_000;
 
 /// Regression: the renewal waited for the write, and the lease expired meanwhile.
 #[tokio::test]
@@ -39,7 +39,7 @@ async fn leader_and_follower_renew_during_a_long_write() {
     renew_during_a_long_write(&Cluster::stable(2, &FLAGS).await).await;
 }
 
-const FLAGS: [&str; 2] = ["--bcrypt-cost=4", "--max-txn-ops=16000"];
+const FLAGS: [&str; 2] = ["--bcrypt-cost=4", "--max-txn-ops=64000"];
 
 async fn renew_during_a_long_write(cluster: &Cluster) {
     let mut clients = cluster.clients().await;

@@ -69,7 +69,7 @@ where
 ///
 /// # Errors
 /// That of `check`.
-pub(crate) async fn check<T, C: Into<Option<Change>>>(
+pub async fn check<T, C: Into<Option<Change>>>(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     change: impl FnOnce() -> C,
@@ -93,7 +93,7 @@ pub(crate) async fn check<T, C: Into<Option<Change>>>(
 /// # Errors
 /// The refusal of the state machine. [`Unavailable`] if there is no verdict; the command may still
 /// be applied.
-pub(crate) fn propose(
+pub fn propose(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     caller: Caller,
@@ -104,7 +104,11 @@ pub(crate) fn propose(
 }
 
 /// Does the same as [`propose`], for handlers that tell refusals apart.
-pub(crate) async fn propose_for_verdict(
+///
+/// # Errors
+/// [`Unavailable`] if there is no verdict within the request timeout. The inner error is the
+/// refusal of the command.
+pub async fn propose_for_verdict(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     caller: Caller,

@@ -8,7 +8,7 @@ use tonic::Status;
 ///
 /// # Errors
 /// Those of `work`, and an internal error if it panics.
-pub(crate) async fn run_blocking<T: Send + 'static>(
+pub async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Status> + Send + 'static,
 ) -> Result<T, Status> {
     if tokio::runtime::Handle::try_current().is_err() {

@@ -126,7 +126,7 @@ impl RequestCredentials {
     }
 
     /// Returns credentials that identify `author` without a further check.
-    pub(crate) fn verified_as(self, author: Author) -> Self {
+    pub fn verified_as(self, author: Author) -> Self {
         Self {
             verified: Some(Arc::new(author)),
             ..self
@@ -246,7 +246,8 @@ impl RequestCredentials {
 
     /// Returns the account to which the memory of this call is charged.
     pub fn memory<'a>(&'a self, server: &'a ServerHandle) -> &'a Arc<Account> {
-        self.usage().map_or(&server.memory, |usage| &usage.memory)
+        self.usage()
+            .map_or(&server.admission.memory, |usage| &usage.memory)
     }
 
     /// Adds how long the client waits for the response.
@@ -314,7 +315,7 @@ impl RequestCredentials {
     ///
     /// # Errors
     /// "Invalid auth token", or "user name is empty".
-    pub(crate) async fn require_user(&self, server: &ServerHandle) -> Result<Caller, Status> {
+    pub async fn require_user(&self, server: &ServerHandle) -> Result<Caller, Status> {
         self.authorize(server, AuthStore::check_authenticated).await
     }
 
@@ -322,7 +323,7 @@ impl RequestCredentials {
     ///
     /// # Errors
     /// Those of [`Self::require_user`], and "permission denied".
-    pub(crate) async fn require_root(&self, server: &ServerHandle) -> Result<Caller, Status> {
+    pub async fn require_root(&self, server: &ServerHandle) -> Result<Caller, Status> {
         self.authorize(server, AuthStore::check_root).await
     }
 

@@ -2,12 +2,12 @@
 //! Go.
 
 use bytes::{Buf, Bytes};
-use http::{HeaderMap, HeaderName, HeaderValue, Response, header::CONTENT_TYPE};
+use http::{HeaderMap, HeaderValue, Response, header::CONTENT_TYPE};
 use http_body::Body;
 use http_body_util::BodyExt;
 use prost::{DecodeError, Message};
 pub(crate) use quorate_listener::body::PREFIX_BYTES;
-use quorate_listener::body::header;
+use quorate_listener::{body::header, grpc::response_body::one_field};
 use tonic::{Status, codegen::StdError};
 
 /// Refuses an unknown compression with `Unimplemented`. The router has already taken care of gzip.
@@ -97,22 +97,4 @@ pub(super) fn response_with<B: Default>(body: Result<B, Status>) -> Response<B> 
         const { HeaderValue::from_static("application/grpc") },
     );
     response
-}
-
-/// Returns the trailers that end a call with this result.
-pub(super) fn trailers(result: Result<(), Status>) -> Result<HeaderMap, Status> {
-    let mut trailers = one_field(
-        const { HeaderName::from_static("grpc-status") },
-        const { HeaderValue::from_static("0") },
-    );
-    if let Err(status) = result {
-        status.add_header(&mut trailers)?;
-    }
-    Ok(trailers)
-}
-
-fn one_field(name: HeaderName, value: HeaderValue) -> HeaderMap {
-    let mut fields = HeaderMap::with_capacity(1);
-    fields.insert(name, value);
-    fields
 }

@@ -4,6 +4,7 @@
 //! continue at another member. That costs them more than a repeated request does: Kubernetes lists
 //! all objects again. So the streams end no earlier than in etcd.
 
+use quorate_listener::grpc::{response_body::GrpcBody, response_body::trailers};
 use std::{
     future::Future,
     pin::Pin,
@@ -17,8 +18,6 @@ use http_body::{Body as HttpBody, Frame};
 use quorate_server::api_error::ApiError;
 use tokio::{sync::watch, time::timeout};
 use tonic::{Status, body::Body};
-
-use super::{framing::trailers, response_body::GrpcBody};
 
 /// A member has lost its leader when it has been cut off for this many election timeouts. That is
 /// five after the fault. etcd 3.7 needs three to five (`server/etcdserver/api/v3rpc/interceptor.go`).

@@ -10,16 +10,16 @@
 //! - For the response, [`quorate_server::api_error`] maps errors to etcd's codes and texts, and [`older_versions`] has
 //!   those of etcd 3.5.
 
-pub(crate) mod audited;
-pub(crate) mod blocking;
+pub mod audited;
+pub mod blocking;
 pub mod credentials;
 pub(crate) mod framing;
 pub mod leader_loss;
 pub(crate) mod older_versions;
-pub(crate) mod reads;
+pub mod reads;
 pub(crate) mod response_body;
 pub mod router;
-pub(crate) mod space_quota;
+pub mod space_quota;
 pub(crate) mod streaming;
-pub(crate) mod unary;
+pub mod unary;
 pub(crate) mod watch_permission;

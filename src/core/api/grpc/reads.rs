@@ -47,7 +47,10 @@ pub(crate) fn read_at<T>(
 }
 
 /// Waits until there is memory for a response with few keys.
-pub(crate) async fn admit_short_read(
+///
+/// # Errors
+/// [`Unavailable`] if no memory is free within the request timeout.
+pub async fn admit_short_read(
     server: &ServerHandle,
     credentials: &RequestCredentials,
 ) -> Result<(), Unavailable> {
@@ -60,7 +63,10 @@ pub(crate) async fn admit_short_read(
 }
 
 /// Waits for a turn to read many keys, and for memory for the response.
-pub(crate) async fn admit_long_read(
+///
+/// # Errors
+/// [`Unavailable`] if the turn does not come within the request timeout.
+pub async fn admit_long_read(
     server: &ServerHandle,
     credentials: &RequestCredentials,
 ) -> Result<Turn, Unavailable> {
@@ -69,7 +75,10 @@ pub(crate) async fn admit_long_read(
 
 /// Runs `work` on a blocking thread when its turn has come. The thread holds the turn until it is
 /// done, even if the client disconnects.
-pub(crate) async fn run_in_turn<T: Send + 'static>(
+///
+/// # Errors
+/// If the turn does not come within the request timeout, and those of `work`.
+pub async fn run_in_turn<T: Send + 'static>(
     server: &ServerHandle,
     memory: &Account,
     kind: Work,

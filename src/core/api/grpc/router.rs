@@ -1,9 +1,10 @@
 //! Passes each gRPC call to its service, which is the first part of the path.
 
+use quorate_listener::grpc::handler::GrpcHandler;
+use quorate_listener::grpc::{handler::GrpcFuture, response_body::GrpcBody};
 use std::{
     convert::Infallible,
     future::{Future, ready},
-    task::{Context, Poll},
     time::Duration,
 };
 
@@ -34,16 +35,15 @@ use super::{
     credentials::requires_leader,
     leader_loss::LeaderLoss,
     older_versions,
-    response_body::GrpcBody,
     streaming::respond_with_stream,
-    unary::{Decode, HttpFuture, serve_unary},
+    unary::{Decode, serve_unary},
 };
 use crate::{
     auth::AuthService,
     cluster::ClusterService,
     coordination::{ElectionService, LockService},
     extensions::ExtensionsService,
-    health::grpc::HealthCheck,
+    health::HealthCheck,
     kv::{
         range::range,
         range_stream::{self, RangeStreamResponse},
@@ -76,17 +76,12 @@ pub struct GrpcRouter {
     pub leader_loss: LeaderLoss,
 }
 
-impl Service<Request<RequestBody>> for GrpcRouter {
-    type Response = Response<GrpcBody>;
-    type Error = Infallible;
-    type Future = HttpFuture;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        // All services are always ready.
-        Poll::Ready(Ok(()))
+impl GrpcHandler for GrpcRouter {
+    fn for_connection(&self) -> Box<dyn GrpcHandler> {
+        Box::new(self.clone())
     }
 
-    fn call(&mut self, mut request: Request<RequestBody>) -> HttpFuture {
+    fn handle(&mut self, mut request: Request<RequestBody>) -> GrpcFuture {
         if take_gzip_header(request.headers_mut()) {
             request = request.map(|body| body.decompressed(self.server.config.message_bytes_max()));
         }
@@ -103,7 +98,7 @@ impl Service<Request<RequestBody>> for GrpcRouter {
 
 impl GrpcRouter {
     /// Passes a call to its service.
-    fn route(&mut self, mut request: Request<RequestBody>) -> HttpFuture {
+    fn route(&mut self, mut request: Request<RequestBody>) -> GrpcFuture {
         let path = request.uri().path();
         if self.server.is_learner() && !may_serve_as_learner(path) {
             let status = older_versions::not_for_learner(&self.server);
@@ -150,7 +145,7 @@ impl GrpcRouter {
 
 /// Drops a call after its client's timeout. The client's cancellation may be lost in a partition,
 /// and a write must not be proposed after that.
-fn until_deadline(answer: HttpFuture, timeout: Duration) -> HttpFuture {
+fn until_deadline(answer: GrpcFuture, timeout: Duration) -> GrpcFuture {
     Box::pin(async move {
         match tokio::time::timeout(timeout.saturating_add(CANCEL_TIME), answer).await {
             Ok(response) => response,
@@ -160,7 +155,7 @@ fn until_deadline(answer: HttpFuture, timeout: Duration) -> HttpFuture {
 }
 
 /// Passes a call of the KV service to the handler of its method.
-fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
+fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> GrpcFuture {
     match request.uri().path() {
         "/etcdserverpb.KV/Range" => serve_unary(request, server, Decode::Flat, range),
         "/etcdserverpb.KV/Put" => {
@@ -203,7 +198,7 @@ fn call_lease(
     server: &ServerHandle,
     leases: LeaseService,
     request: Request<RequestBody>,
-) -> HttpFuture {
+) -> GrpcFuture {
     macro_rules! unary {
         ($method:ident) => {
             serve_unary(
@@ -250,13 +245,13 @@ fn service_name(path: &str) -> &str {
     names.map_or("", |(service, _method)| service)
 }
 
-fn refuse(status: Status) -> HttpFuture {
+fn refuse(status: Status) -> GrpcFuture {
     by_tonic(ready(Ok(status.into_http())))
 }
 
 /// Converts the response of a service that has one of tonic's bodies.
 fn by_tonic(
     answer: impl Future<Output = Result<Response<Body>, Infallible>> + Send + 'static,
-) -> HttpFuture {
+) -> GrpcFuture {
     Box::pin(answer.map_ok(|response| response.map(GrpcBody::Tonic)))
 }

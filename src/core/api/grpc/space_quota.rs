@@ -22,7 +22,7 @@ const FLUSH_PAUSE: Duration = Duration::from_millis(2);
 /// Bytes that a lease counts against the space quota. Source: etcd 3.7, `server/storage/quota.go`.
 pub(crate) const LEASE_COST_BYTES: usize = 64;
 /// Bytes that a put counts besides its key and value. Source: etcd 3.7, `server/storage/quota.go`.
-pub(crate) const PUT_COST_BYTES: usize = 256;
+pub const PUT_COST_BYTES: usize = 256;
 /// Bytes on disk for each byte of new data: the log has it too, and pages are not full.
 const DISK_BYTES_PER_BYTE: u64 = 3;
 /// The most bytes of the space quota that a byte in memory takes after its flush. Pages may be one
@@ -30,7 +30,7 @@ const DISK_BYTES_PER_BYTE: u64 = 3;
 const QUOTA_BYTES_PER_BYTE: u64 = 3;
 
 /// Space for a write that is not applied yet. Dropping it releases the space.
-pub(crate) struct ReservedSpace<'a> {
+pub struct ReservedSpace<'a> {
     total: &'a AtomicU64,
     bytes: u64,
 }
@@ -48,10 +48,7 @@ impl Drop for ReservedSpace<'_> {
 ///
 /// # Errors
 /// [`ApiError::NoSpace`], or [`Unavailable::Timeout`] if flushes are too slow to find out.
-pub(crate) async fn check_space(
-    server: &ServerHandle,
-    cost: usize,
-) -> Result<ReservedSpace<'_>, Status> {
+pub async fn check_space(server: &ServerHandle, cost: usize) -> Result<ReservedSpace<'_>, Status> {
     if let Ok(reserved) = reserve(server, cost, 0) {
         return Ok(reserved);
     }
@@ -76,20 +73,21 @@ fn reserve(
     uncounted: usize,
 ) -> Result<ReservedSpace<'_>, Shortage> {
     let cost = cost as u64;
-    let total = &server.reserved_space;
+    let total = &server.disk.reserved_space;
     let of_others = total.fetch_add(cost, Ordering::AcqRel);
     let reserved = ReservedSpace { total, bytes: cost };
     if cost == 0 {
         return Ok(reserved);
     }
     let in_memory = server.state.store.backend().unflushed_bytes() as u64;
-    let charged = server.flush.disk_sizes().charged;
+    let charged = server.disk.flush.disk_sizes().charged;
     let quota_used = charged.saturating_sub(uncounted as u64);
     let quota_left = server.config.space_quota().saturating_sub(quota_used);
     let usable = server
+        .disk
         .quorum_space
         .load()
-        .unwrap_or(server.flush.usable_bytes());
+        .unwrap_or(server.disk.flush.usable_bytes());
     let disk_left = usable / DISK_BYTES_PER_BYTE;
     let flush_may_fill_quota = cost + of_others + in_memory * QUOTA_BYTES_PER_BYTE >= quota_left;
     let flush_may_fill_disk = cost + of_others + in_memory >= disk_left;
@@ -137,11 +135,11 @@ async fn check_short_space(
                 // Slow readers must not fill the quota with compacted history. If the sweep takes
                 // too long, the next check decides with what it has freed.
                 let compacted = server.state.store.compact_revision();
-                server.sweep.end_pins_below(compacted);
+                server.disk.sweep.end_pins_below(compacted);
                 let limit = server.config.request_timeout() / 2;
                 let _ = server
                     .clock
-                    .timeout(limit, server.sweep.completed(compacted))
+                    .timeout(limit, server.disk.sweep.completed(compacted))
                     .await;
                 has_swept = true;
             }

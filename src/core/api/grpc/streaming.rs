@@ -3,6 +3,7 @@
 //! tonic would keep two growing buffers for each stream. Here an idle stream has none, and
 //! responses are encoded once, into a buffer of their exact size.
 
+use quorate_listener::grpc::response_body::trailers;
 use std::{
     pin::Pin,
     task::{Context, Poll},
@@ -17,7 +18,7 @@ use tonic::{Status, codegen::StdError};
 
 use super::framing::{
     PREFIX_BYTES, announced_length, check_encoding, decode_message, next_data, prefix,
-    response_with, trailers,
+    response_with,
 };
 
 /// Responses that are ready at the same time are joined up to this size.

@@ -4,10 +4,11 @@
 //! is usually a single DATA frame, which is decoded in place here. The response is one frame and
 //! the trailers. This saves a considerable part of the cost of a request.
 
-use std::{convert::Infallible, future::Future, pin::Pin, sync::Arc};
+use quorate_listener::grpc::{handler::GrpcFuture, response_body::GrpcBody};
+use std::{future::Future, sync::Arc};
 
 use bytes::{BufMut, Bytes, BytesMut};
-use http::{HeaderMap, Request, Response};
+use http::{HeaderMap, Request};
 use http_body::Body;
 use prost::{DecodeError, Message};
 use quorate_listener::grpc::request_body::RequestBody;
@@ -21,12 +22,12 @@ use super::{
         PREFIX_BYTES, announced_length, check_encoding, decode_message, decode_with, next_data,
     },
     reads::run_in_turn,
-    response_body::{GrpcBody, UnaryResponse, respond},
+    response_body::{UnaryResponse, respond},
 };
 
 /// A larger message that may contain any number of others, such as a transaction, is decoded on a
 /// blocking thread. That takes much more time and memory than its size suggests.
-pub(crate) const NESTED_BYTES_MAX: usize = 256 * 1024;
+pub const NESTED_BYTES_MAX: usize = 256 * 1024;
 /// The charge for a call covers a message of this size.
 pub(crate) const UNCHARGED_BYTES_MAX: usize = 2 * 1024;
 
@@ -48,7 +49,7 @@ pub(crate) fn serve_unary<Q, A, F>(
     server: ServerHandle,
     kind: Decode<Q>,
     handler: impl FnOnce(ServerHandle, RequestCredentials, Q) -> F + Send + 'static,
-) -> HttpFuture
+) -> GrpcFuture
 where
     Q: Message + Default + 'static,
     A: UnaryResponse + 'static,
@@ -147,12 +148,10 @@ where
     }
 }
 
-/// The response of a service, as a future.
-pub(crate) type HttpFuture =
-    Pin<Box<dyn Future<Output = Result<Response<GrpcBody>, Infallible>> + Send>>;
-
 #[cfg(test)]
 mod tests {
+    use std::convert::Infallible;
+
     use http_body::Frame;
     use http_body_util::{BodyExt, Full, StreamBody};
     use quorate_proto::etcdserverpb::{PutRequest, TxnRequest, request_op::Request as OpRequest};
@@ -237,9 +236,14 @@ mod tests {
         let server = quorate_server::testing::isolated_server();
         for kind in [Decode::Flat, Decode::Nested(Message::decode)] {
             assert_eq!(
-                decode::<PutRequest>(&server, &server.memory, framed(&request).into(), kind)
-                    .await
-                    .unwrap(),
+                decode::<PutRequest>(
+                    &server,
+                    &server.admission.memory,
+                    framed(&request).into(),
+                    kind
+                )
+                .await
+                .unwrap(),
                 request
             );
         }

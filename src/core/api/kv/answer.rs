@@ -4,6 +4,7 @@
 //! in parts, as fast as the client receives them. So a slow client costs little memory. If the rest
 //! can't be read any more, the stream is reset.
 
+use quorate_listener::grpc::response_body::UnaryBody;
 use std::{collections::VecDeque, pin::pin, sync::Arc};
 
 use bytes::Bytes;
@@ -24,7 +25,6 @@ use crate::grpc::{
     credentials::RequestCredentials,
     framing::{PREFIX_BYTES, prefix},
     reads::{admit, run_with_turn},
-    response_body::UnaryBody,
 };
 
 /// Parts of one response in memory: one is sent while the next is read.

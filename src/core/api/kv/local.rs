@@ -4,6 +4,7 @@
 
 use http_body_util::BodyExt;
 use prost::Message;
+use quorate_listener::grpc::response_body::UnaryBody;
 use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
     TxnRequest, TxnResponse,
@@ -12,11 +13,13 @@ use quorate_server::ServerHandle;
 use tonic::Status;
 
 use super::{range::range, txn::txn, writes};
-use crate::grpc::{
-    credentials::RequestCredentials, framing::PREFIX_BYTES, response_body::UnaryBody,
-};
+use crate::grpc::{credentials::RequestCredentials, framing::PREFIX_BYTES};
 
 /// Serves `Range`.
+///
+/// # Errors
+/// Those of a client's `Range`: an invalid request, a compacted or future revision, a missing
+/// permission, or no quorum. `DataLoss` if a stored record in the response cannot be decoded.
 pub async fn local_range(
     server: ServerHandle,
     credentials: RequestCredentials,
@@ -26,6 +29,10 @@ pub async fn local_range(
 }
 
 /// Serves `Txn`.
+///
+/// # Errors
+/// Those of a client's `Txn`: an invalid request, an operation that is refused, or no quorum.
+/// `DataLoss` if a stored record in the response cannot be decoded.
 pub async fn local_txn(
     server: ServerHandle,
     credentials: RequestCredentials,
@@ -35,6 +42,9 @@ pub async fn local_txn(
 }
 
 /// Serves `Put`.
+///
+/// # Errors
+/// Those of [`writes::put`]. `DataLoss` if a stored record in the response cannot be decoded.
 pub async fn put(
     server: ServerHandle,
     credentials: RequestCredentials,
@@ -44,6 +54,10 @@ pub async fn put(
 }
 
 /// Serves `DeleteRange`.
+///
+/// # Errors
+/// Those of [`writes::delete_range`]. `DataLoss` if a stored record in the response cannot be
+/// decoded.
 pub async fn delete_range(
     server: ServerHandle,
     credentials: RequestCredentials,

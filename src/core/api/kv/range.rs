@@ -4,6 +4,7 @@
 //! thread, in turns with other reads. In both cases only the first records are copied, and the
 //! others follow [in parts](super::answer).
 
+use quorate_listener::grpc::response_body::UnaryBody;
 use quorate_proto::etcdserverpb::{RangeRequest, range_request::SortTarget};
 use quorate_runtime::clock;
 use quorate_server::{Account, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Work};
@@ -18,7 +19,6 @@ use crate::grpc::{
     credentials::{RequestCredentials, check_auth_unchanged},
     older_versions,
     reads::{admit_short_read, read_at, run_in_turn, short_read_budget},
-    response_body::UnaryBody,
 };
 
 /// A request with more ranges of several keys is a [`Work::LongScan`].

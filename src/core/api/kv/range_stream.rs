@@ -172,7 +172,7 @@ impl Progress {
                 view,
                 &part,
                 wanted,
-                server.memory.budget.scan_bytes() / 4,
+                server.admission.memory.budget.scan_bytes() / 4,
                 is_last,
             )
         })?;

@@ -65,7 +65,7 @@ pub(super) async fn try_ranges(
     let memory = Arc::clone(credentials.memory(server));
     let full = memory
         .budget
-        .range_budget_for_trial(server.flush.stored_keys());
+        .range_budget_for_trial(server.disk.flush.stored_keys());
     let short = RangeBudget {
         keys_max: short_read_budget(&memory).keys_max,
         ..full

@@ -1,5 +1,6 @@
 //! `Txn`: a transaction with writes is replicated like a put. One without is read like a range.
 
+use quorate_listener::grpc::response_body::UnaryBody;
 use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering::Relaxed},
@@ -28,7 +29,6 @@ use crate::grpc::{
     blocking::run_blocking,
     credentials::{RequestCredentials, check_auth_unchanged},
     reads::{admit_short_read, read_at, run_in_turn, short_read_budget},
-    response_body::UnaryBody,
     space_quota::{check_space, txn_cost},
     unary::UNCHARGED_BYTES_MAX,
 };
@@ -349,7 +349,7 @@ mod tests {
     #[test]
     fn transaction_is_not_refused_for_its_own_message() {
         let server = isolated_server_with_users();
-        let message = Arc::new(server.memory.charge(Phase::Request, 2 << 20));
+        let message = Arc::new(server.admission.memory.charge(Phase::Request, 2 << 20));
         let own = RequestCredentials::default().with_message(Some(message));
         let request = TxnRequest {
             success: vec![RequestOp::default(); 1000],

@@ -3,6 +3,7 @@
 //! Each handler validates its request, checks the limits, identifies the caller, proposes a command
 //! and responds. Its callers wrap it in [`audited`](crate::grpc::audited::audited).
 
+use quorate_listener::grpc::response_body::UnaryBody;
 use quorate_proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest,
 };
@@ -21,7 +22,7 @@ use crate::grpc::{
     audited::{propose, propose_for_verdict},
     credentials::RequestCredentials,
     reads::admit_short_read,
-    response_body::{PlainResponse, UnaryBody},
+    response_body::PlainResponse,
     space_quota::{check_space, put_cost},
 };
 

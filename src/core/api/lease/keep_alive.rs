@@ -37,6 +37,11 @@ const OVERTAKE_AFTER: Duration = Duration::from_millis(250);
 
 impl LeaseService {
     /// Serves `LeaseKeepAlive`, and returns its responses.
+    ///
+    /// # Errors
+    /// `Unimplemented` if the request has an unknown compression, or
+    /// `ApiError::InvalidClientApiVersion` if the client's version is not text. A failed renewal is
+    /// an item of the stream.
     pub fn open_stream(
         self,
         request: Request<RequestBody>,

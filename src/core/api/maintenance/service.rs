@@ -135,7 +135,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let (credentials, StatusRequest {}) = accept_request(&self.server, request)?;
         credentials.require_user(&self.server).await?;
         let node = self.server.node.status();
-        let sizes = self.server.flush.disk_sizes();
+        let sizes = self.server.disk.flush.disk_sizes();
         let own = self.server.identity.member_id;
         let is_learner = self
             .server
@@ -179,7 +179,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
                 MetadataValue::from_static("1"),
             );
         }
-        if self.server.flush.usable_bytes() == 0 {
+        if self.server.disk.flush.usable_bytes() == 0 {
             response.metadata_mut().insert(
                 quorate_proto::metadata::FULL_DISK,
                 MetadataValue::from_static("1"),
@@ -260,7 +260,8 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let shown = |revision| if reports_revision { revision } else { 0 };
         // 0 means the current revision, also after a compaction at 0.
         if revision != 0
-            && let Some((hash, compact_revision)) = server.compact_hashes.get_full(revision).await
+            && let Some((hash, compact_revision)) =
+                server.disk.compact_hashes.get_full(revision).await
         {
             let header = server.header_at(0);
             return Ok(Response::new(HashKvResponse {
@@ -346,7 +347,12 @@ async fn defragment(server: ServerHandle) -> Result<(), Status> {
     server
         .wait_for_sweep(server.state.store.compact_revision())
         .await?;
-    server.flush.defragment().await.map_err(Status::internal)
+    server
+        .disk
+        .flush
+        .defragment()
+        .await
+        .map_err(Status::internal)
 }
 
 #[cfg(test)]

@@ -128,7 +128,7 @@ pub(crate) async fn send_snapshot(
 async fn flushed_state(server: &ServerHandle) -> Result<Box<dyn DurableRead>, Status> {
     let applied = server.progress.index();
     let deadline = now() + server.config.request_timeout();
-    server.flush.request_flush();
+    server.disk.flush.request_flush();
     loop {
         let opened = server.state.store.backend().state().durable.read();
         let disk = opened.map_err(|error| read_fault(server, error))?;

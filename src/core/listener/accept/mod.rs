@@ -16,6 +16,7 @@ mod tls_tests;
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_net::{
     accept::{Accepted, Acceptor, Offer, remote_name},
@@ -29,24 +30,23 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     bind::Listener,
-    body::ByteBody,
     connection::{
         calls::CallQueue,
         info::{AfterUpgrade, ConnectionInfo},
-        serve::{ConnectionService, STOP_GRACE, handle_requests},
+        serve::{STOP_GRACE, handle_requests},
         socket::{ClientStream, Protocol},
     },
-    grpc::request_body::RequestBody,
+    grpc::handler::GrpcHandler,
     http::handler::HttpHandler,
     limits::connection_limits::ConnectionLimits,
     requests::{RequestHandler, Serves},
 };
 
 /// What is needed to serve one connection.
-struct ConnectionServer<G, H> {
+struct ConnectionServer {
     serves: Serves,
-    grpc: G,
-    http: H,
+    grpc: Box<dyn GrpcHandler>,
+    http: Arc<dyn HttpHandler>,
     metrics: Arc<Metrics>,
     limits: ConnectionLimits,
     stop: CancellationToken,
@@ -54,29 +54,39 @@ struct ConnectionServer<G, H> {
 
 /// Serves a listener until `stop` is triggered: gRPC requests by `grpc`, all others by `http`.
 ///
-/// `grpc` must always be ready to be called. Returns after the stop, when all connections are
-/// closed.
-pub async fn serve<G, GB, H>(
+/// The future ends after the stop, when all connections are closed.
+pub fn serve(
     listener: Listener,
     serves: Serves,
-    grpc: G,
-    http: H,
+    grpc: Box<dyn GrpcHandler>,
+    http: Arc<dyn HttpHandler>,
     metrics: Arc<Metrics>,
     limits: ConnectionLimits,
     stop: CancellationToken,
-) where
-    G: ConnectionService<RequestBody, GB>,
-    GB: ByteBody,
-    H: HttpHandler,
-{
+) -> BoxFuture<'static, ()> {
+    // An async function is compiled in the crate that polls it. The box keeps that work here.
+    Box::pin(serve_until_stop(
+        listener, serves, grpc, http, metrics, limits, stop,
+    ))
+}
+
+async fn serve_until_stop(
+    listener: Listener,
+    serves: Serves,
+    grpc: Box<dyn GrpcHandler>,
+    http: Arc<dyn HttpHandler>,
+    metrics: Arc<Metrics>,
+    limits: ConnectionLimits,
+    stop: CancellationToken,
+) {
     let slots = Arc::clone(&limits.slots);
     let requests_ended = limits.requests_ended.clone();
     let stopped = stop.clone().cancelled_owned();
     let task_for = move |accepted| {
         let server = ConnectionServer {
             serves,
-            grpc: grpc.clone(),
-            http: http.clone(),
+            grpc: grpc.for_connection(),
+            http: Arc::clone(&http),
             metrics: Arc::clone(&metrics),
             limits: limits.clone(),
             // Each poll of a token takes its lock, so connections do not share one.
@@ -108,13 +118,9 @@ pub async fn serve<G, GB, H>(
     }
 }
 
-impl<G, H: HttpHandler> ConnectionServer<G, H> {
+impl ConnectionServer {
     /// Serves a connection from the TLS handshake until it is closed.
-    async fn serve_connection<GB>(self, accepted: Accepted)
-    where
-        G: ConnectionService<RequestBody, GB>,
-        GB: ByteBody,
-    {
+    async fn serve_connection(self, accepted: Accepted) {
         let Self {
             serves,
             grpc,
@@ -151,7 +157,7 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
         let handler = RequestHandler {
             serves,
             grpc: Mutex::new(grpc),
-            http: Mutex::new(http),
+            http,
             is_tls: matches!(stream.get_ref(), Stream::Tls(_)),
             connection: Arc::new(ConnectionInfo {
                 address: remote.into(),

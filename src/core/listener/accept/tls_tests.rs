@@ -17,21 +17,21 @@ use tower_service::Service;
 use super::*;
 use crate::{
     body::Incoming,
+    grpc::handler::TonicHandler,
     http::handler::{Body, complete},
 };
 
 /// Responds with the common name in the client's certificate.
-#[derive(Clone)]
 struct WhoAmI;
 
 impl HttpHandler for WhoAmI {
-    async fn handle(self, request: Request<Incoming>) -> Response<Body> {
+    fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
         let certificate = request.extensions().get::<PeerCertificate>();
         let name = certificate.map_or_else(
             || "anonymous".to_owned(),
             |certificate| certificate.common_name.to_string(),
         );
-        complete(StatusCode::OK, "text/plain", name)
+        Box::pin(async { complete(StatusCode::OK, "text/plain", name) })
     }
 }
 
@@ -88,8 +88,8 @@ async fn who_am_i(client_cert_auth: bool) -> String {
     tokio::spawn(serve(
         listener,
         Serves::GrpcAndHttp,
-        grpc,
-        WhoAmI,
+        Box::new(TonicHandler(grpc)),
+        Arc::new(WhoAmI),
         metrics,
         limits,
         stop,

@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures_util::FutureExt;
-use http::{Request, Response};
+use http::Request;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use quorate_net::{
@@ -19,7 +19,6 @@ use quorate_net::{
 };
 use tokio::{sync::oneshot, time::timeout};
 use tokio_util::sync::CancellationToken;
-use tower_service::Service;
 
 use super::{
     calls::{CallQueue, WithCalls},
@@ -28,9 +27,7 @@ use super::{
     socket::ClientStream,
 };
 use crate::{
-    body::{BoxError, ByteBody, Incoming},
-    grpc::request_body::RequestBody,
-    http::handler::HttpHandler,
+    body::{BoxError, Incoming},
     limits::connections::CloseReason,
     requests::RequestHandler,
 };
@@ -38,35 +35,13 @@ use crate::{
 /// Time for open requests to finish when the server stops.
 pub(crate) const STOP_GRACE: Duration = Duration::from_millis(500);
 
-/// A service for requests with bodies `Q` and responses with bodies `A`. It is cloned for each
-/// connection.
-pub trait ConnectionService<Q, A>:
-    Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin>
-    + Clone
-    + Send
-    + 'static
-{
-}
-
-impl<S, Q, A> ConnectionService<Q, A> for S where
-    S: Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin>
-        + Clone
-        + Send
-        + 'static
-{
-}
-
 /// Handles the requests of a connection until it is closed.
-pub(crate) async fn handle_requests<G, GB, H>(
+pub(crate) async fn handle_requests(
     io: ClientStream<Stream>,
-    handler: RequestHandler<G, H>,
+    handler: RequestHandler,
     stop: &CancellationToken,
     mut close_requested: oneshot::Receiver<CloseReason>,
-) where
-    G: ConnectionService<RequestBody, GB>,
-    GB: ByteBody,
-    H: HttpHandler,
-{
+) {
     let info = Arc::clone(&handler.connection);
     let ConnectionInfo {
         limits,
@@ -97,22 +72,17 @@ pub(crate) async fn handle_requests<G, GB, H>(
 }
 
 /// Serves HTTP/1, and then the protocol that a request may have changed to.
-async fn serve_http1<G, GB, H>(
+async fn serve_http1(
     mut io: ClientStream<Stream>,
-    handler: RequestHandler<G, H>,
+    handler: RequestHandler,
     stop: &CancellationToken,
     close: &mut oneshot::Receiver<CloseReason>,
-) -> Ended
-where
-    G: ConnectionService<RequestBody, GB>,
-    GB: ByteBody,
-    H: HttpHandler,
-{
+) -> Ended {
     let info = Arc::clone(&handler.connection);
     let short_calls = io.allow_half_close(info.input_ended.clone().unwrap_or_default());
     let stopping = stop.clone();
     let service = service_fn(move |request: Request<hyper::body::Incoming>| {
-        let short_call = (!H::may_wait(request.uri())).then(|| short_calls.add());
+        let short_call = (!handler.http.may_wait(request.uri())).then(|| short_calls.add());
         let stopping = stopping.clone();
         handler
             .handle(request.map(Incoming::Http1), short_call)
@@ -141,18 +111,13 @@ where
 }
 
 /// Serves HTTP/2 until the connection ends, or the client no longer answers pings.
-async fn serve_http2<G, GB, H>(
+async fn serve_http2(
     io: ClientStream<Stream>,
-    handler: RequestHandler<G, H>,
+    handler: RequestHandler,
     calls: CallQueue,
     stop: &CancellationToken,
     close: &mut oneshot::Receiver<CloseReason>,
-) -> Ended
-where
-    G: ConnectionService<RequestBody, GB>,
-    GB: ByteBody,
-    H: HttpHandler,
-{
+) -> Ended {
     let info = Arc::clone(&handler.connection);
     let limits = &info.limits;
     let last_read = Arc::clone(&io.last_read);

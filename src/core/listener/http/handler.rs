@@ -1,8 +1,9 @@
 //! The interface of HTTP handlers, and the responses that they share.
 
-use std::{fmt::Write, future::Future};
+use std::fmt::Write;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http::{
     HeaderValue, Request, Response, StatusCode, Uri,
     header::{ALLOW, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS},
@@ -17,13 +18,13 @@ pub const JSON: &str = "application/json";
 /// Body of an HTTP response: in one piece, or a stream.
 pub type Body = Either<Full<Bytes>, UnsyncBoxBody<Bytes, BoxError>>;
 
-/// Answers the HTTP requests of a listener that are not gRPC. It is cloned for each request.
-pub trait HttpHandler: Clone + Send + 'static {
-    fn handle(self, request: Request<Incoming>) -> impl Future<Output = Response<Body>> + Send;
+/// Answers the HTTP requests of a listener that are not gRPC.
+pub trait HttpHandler: Send + Sync {
+    fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>>;
 
     /// Whether a request may wait without a limit. It then ends as soon as its client stops
     /// sending.
-    fn may_wait(_: &Uri) -> bool {
+    fn may_wait(&self, _: &Uri) -> bool {
         false
     }
 }

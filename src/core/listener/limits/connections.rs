@@ -194,8 +194,11 @@ impl ConnectionUsage {
         self.memory.held(Phase::Result) + self.memory.held(Phase::Unread)
     }
 
-    /// Counts a call, which may keep its headers, until the result is dropped. Fails like
-    /// [`Account::charge_request`].
+    /// Charges the memory of a call and its headers to the connection, until the result is dropped.
+    ///
+    /// # Errors
+    /// [`Unavailable::TooManyRequests`] if the connection's requests fill its share of the memory;
+    /// see [`Account::charge_request`].
     pub fn begin_call(&self, headers: &HeaderMap) -> Result<Charge, Unavailable> {
         let header_bytes: usize = headers.values().map(HeaderValue::len).sum();
         self.memory.charge_request(CALL_BYTES + header_bytes)

@@ -22,7 +22,10 @@ pub enum Traces {}
 pub enum CallSpan {}
 
 impl Traces {
-    /// Always fails.
+    /// Refuses to export traces, because this build lacks the feature `traces`.
+    ///
+    /// # Errors
+    /// Always [`TracesError`].
     pub fn start(_: &TracingConfig) -> Result<Self, TracesError> {
         Err(TracesError)
     }

@@ -115,6 +115,11 @@ impl Handshakes {
 
     /// Completes the TLS handshake. With `plain`, a connection that does not begin with TLS is
     /// accepted as it is.
+    ///
+    /// # Errors
+    /// [`HandshakeError::TimedOut`] after the time limit, [`HandshakeError::Evicted`] if a newer
+    /// connection needs the slot, and [`HandshakeError::Gone`] if the client disconnects.
+    /// [`HandshakeError::Failed`] for any other failure, such as a rejected certificate.
     pub async fn open(
         &self,
         half_open: &mut HalfOpen,

@@ -63,6 +63,9 @@ pub struct Subject {
 
 impl Subject {
     /// A member at `host`, which clients may also reach under the names in `aliases`.
+    ///
+    /// # Errors
+    /// [`AuthorityError::Host`] if `host` or an alias is neither a host name nor an IP address.
     pub fn member(host: &str, aliases: &[String]) -> Result<Self> {
         let mut hosts = [&[host.to_owned()], aliases, &LOOPBACK.map(str::to_owned)].concat();
         hosts.sort();
@@ -81,6 +84,10 @@ impl Subject {
     }
 
     /// A client. With authentication, it acts as the user of this name.
+    ///
+    /// # Errors
+    /// [`AuthorityError::Client`] unless the name has 1 to 64 ASCII letters, digits and `-_.@`. The
+    /// common name of the members, `quorate-member`, is refused too.
     pub fn client(name: &str) -> Result<Self> {
         let is_plain = name
             .chars()
@@ -105,6 +112,10 @@ pub struct Authority {
 
 impl Authority {
     /// Creates the folder if needed, and an authority for ten years in it.
+    ///
+    /// # Errors
+    /// [`AuthorityError::Exists`] if the folder has `ca.pem` or `ca.key`, [`AuthorityError::File`]
+    /// if it cannot be written, and [`AuthorityError::Making`] if key generation or signing fails.
     pub fn create(dir: &Path) -> Result<Self> {
         let key = KeyPair::generate()?;
         let certificate = authority_params(&key).self_signed(&key)?;
@@ -114,6 +125,10 @@ impl Authority {
     }
 
     /// Reads an authority that [`Self::create`] has made.
+    ///
+    /// # Errors
+    /// [`AuthorityError::File`] if a file cannot be read, [`AuthorityError::Foreign`] if the two
+    /// files are not such a pair, and [`AuthorityError::Expired`] if the certificate has expired.
     pub fn open(dir: &Path) -> Result<Self> {
         let IdentityFiles { cert, key } = files(dir, "ca");
         let cert = fs::read(&cert).map_err(at(&cert))?;
@@ -130,6 +145,10 @@ impl Authority {
     /// subject has files already, the new ones get a number.
     ///
     /// Returns the names and values of the flags with which a server or a client uses the files.
+    ///
+    /// # Errors
+    /// [`AuthorityError::Making`] if key generation or signing fails, [`AuthorityError::File`] if a
+    /// file cannot be written, and [`AuthorityError::Exists`] if all numbers up to 1000 are taken.
     pub fn issue(&self, subject: &Subject, days: u16) -> Result<Vec<(&'static str, String)>> {
         let is_member = !subject.hosts.is_empty();
         let mut params = params(&subject.common_name, days);

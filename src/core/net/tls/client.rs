@@ -86,6 +86,9 @@ impl ClientTls {
     ///
     /// It presents the server certificate unless there is a separate client certificate, and trusts
     /// the same authorities. With a self-signed certificate it accepts any server, as etcd does.
+    ///
+    /// # Errors
+    /// If a certificate, key or other TLS file cannot be read or used. The error names the file.
     pub fn of_member(settings: &TlsSettings) -> Result<Self, TlsError> {
         let client_identity = settings
             .client_identity

@@ -252,6 +252,9 @@ impl<T: Send + Sync> Watched for Reloading<T> {
 }
 
 /// Starts a thread that checks the files of all `watched` values until none is left.
+///
+/// # Errors
+/// If the system cannot start the thread.
 pub fn watch(watched: Vec<Weak<dyn Watched>>) -> std::io::Result<()> {
     let check_files = move || {
         loop {

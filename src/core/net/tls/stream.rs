@@ -39,6 +39,9 @@ pub enum Stream {
 impl Socket {
     /// Lets the system close the connection if the other side is gone. The interval is the default
     /// of Go's package `net`.
+    ///
+    /// # Errors
+    /// If the system refuses the option for a TCP socket. A Unix socket never fails.
     pub fn set_keepalive(&self) -> io::Result<()> {
         let keepalive = TcpKeepalive::new()
             .with_time(KEEPALIVE)
@@ -58,6 +61,9 @@ impl Socket {
     }
 
     /// Turns off Nagle's algorithm, so that small messages are sent at once.
+    ///
+    /// # Errors
+    /// If the system refuses the option for a TCP socket. A Unix socket never fails.
     pub fn set_nodelay(&self) -> io::Result<()> {
         match self {
             Self::Tcp(stream) => stream.set_nodelay(true),

@@ -46,6 +46,9 @@ pub struct Facts {
 
 impl Facts {
     /// Examines a survivor, and checks that its log can be applied.
+    ///
+    /// # Errors
+    /// If the state or the log cannot be read or is damaged, or if an entry cannot be applied.
     pub fn of(survivor: &Survivor) -> Result<Self, OfflineError> {
         let revision_on_disk = StoredRevisions::read(survivor.state.read()?.as_ref())?.current;
         let backend = Arc::new(Backend::open(Arc::clone(&survivor.state) as _)?);

@@ -41,6 +41,10 @@ impl InPlace {
     }
 
     /// Asks the member to begin.
+    ///
+    /// # Errors
+    /// [`OfflineError::DataDir`] if the member has withdrawn its offer, or this process may not
+    /// write the data directory.
     pub fn request(&self) -> Result<(), OfflineError> {
         Ok(recovery_offer::request(&self.root)?)
     }

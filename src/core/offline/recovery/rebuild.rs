@@ -81,6 +81,10 @@ pub fn rebuild(wanted: &Rebuild, dry_run: bool) -> Result<Rebuilt, OfflineError>
 }
 
 /// Checks that a survivor can be read, and that its own disk has space for the new directory.
+///
+/// # Errors
+/// [`OfflineError::NoSpace`] if the disk lacks space, and those of [`Survivor::open`] and
+/// [`Facts::of`].
 pub fn check_rebuild_in_place(from: &DataPaths) -> Result<(), OfflineError> {
     let survivor = Survivor::open(from)?;
     let facts = Facts::of(&survivor)?;

@@ -28,6 +28,10 @@ pub enum AskError {
 /// ask only for the cluster.
 ///
 /// Each of its two requests takes at most `limit`, not counting the name lookup.
+///
+/// # Errors
+/// [`AskError::TimedOut`] if a request takes longer than `limit`. [`AskError::Failed`] if the URL
+/// cannot be used or resolved, or the connection or the request fails.
 pub async fn ask_cluster(
     url: &str,
     member: u64,

@@ -43,6 +43,9 @@ pub struct RepairClient {
 
 impl RepairClient {
     /// Prepares calls to `member` at `url`. The first call connects.
+    ///
+    /// # Errors
+    /// If the URL is malformed, or needs TLS and `tls` is `None`.
     pub fn new(
         ids: Ids,
         member: u64,
@@ -66,12 +69,21 @@ impl RepairClient {
         })
     }
 
-    /// Has this member's alarm raised. Returns whether an operator has requested the repair.
+    /// Asks the other member to raise the alarm that marks this member as damaged. Returns whether
+    /// an operator has requested the repair.
+    ///
+    /// # Errors
+    /// If the other member cannot be reached, does not answer within 7 seconds, or cannot commit
+    /// the change of the alarm.
     pub async fn report_damaged(&mut self) -> Result<bool, String> {
         self.report(false).await
     }
 
-    /// Has this member's alarm disarmed.
+    /// Asks the other member to disarm the alarm that marks this member as damaged.
+    ///
+    /// # Errors
+    /// If the other member cannot be reached, does not answer within 7 seconds, or cannot commit
+    /// the change of the alarm.
     pub async fn report_repaired(&mut self) -> Result<(), String> {
         self.report(true).await?;
         Ok(())
@@ -88,7 +100,11 @@ impl RepairClient {
             .is_repair_requested)
     }
 
-    /// Fetches a snapshot into `sink`, and finishes that. Returns the applied index.
+    /// Fetches a snapshot into `sink`, and finishes the sink. Returns the applied index.
+    ///
+    /// # Errors
+    /// If the other member cannot be reached or refuses, for example because no quorum has the same
+    /// data. Also if the transfer stalls, is incomplete or damaged, or `sink` cannot store it.
     pub async fn fetch(&mut self, sink: Box<dyn SnapshotSink>) -> Result<u64, String> {
         let request = wire::Introduction {
             directories: self.directories.clone(),

@@ -10,9 +10,12 @@ pub trait LeaderLink: Send + Sync + 'static {
     /// Renews leases at the leader and returns their TTLs in seconds, or 0 for a lease that does
     /// not exist.
     ///
-    /// The result may cover only the first leases, if the leader runs etcd. Fails
-    /// with `Unavailable` while the leader cannot be reached. Renewing twice does no harm, so the
-    /// caller may try again, also with another leader.
+    /// The result may cover only the first leases, if the leader runs etcd. Renewing twice does no
+    /// harm, so the caller may try again, also with another leader.
+    ///
+    /// # Errors
+    /// `Unavailable` if the leader cannot be reached or does not answer within 7 seconds. An error
+    /// of the leader is passed on.
     fn lease_keep_alive(
         &self,
         leader: u64,
@@ -20,14 +23,21 @@ pub trait LeaderLink: Send + Sync + 'static {
         author: Author,
     ) -> LeaderFuture<Vec<i64>>;
     /// Asks the leader for the remaining time of a lease, and with `keys` for its keys.
+    ///
+    /// # Errors
+    /// `Unavailable` if the leader cannot be reached or does not answer within 7 seconds. An error
+    /// of the leader is passed on.
     fn lease_time_to_live(
         &self,
         leader: u64,
         id: i64,
         keys: bool,
     ) -> LeaderFuture<wire::LeaseTimeToLiveReply>;
-    /// Asks the leader to promote a learner to a voter. If the call fails, the learner may have
-    /// been promoted nevertheless. A leader that runs etcd needs the client's `token`.
+    /// Asks the leader to promote a learner to a voter. A leader that runs etcd needs the client's
+    /// `token`.
+    ///
+    /// # Errors
+    /// Those of [`Self::lease_time_to_live`]. The learner may have been promoted nevertheless.
     fn promote_member(
         &self,
         leader: u64,
@@ -41,8 +51,17 @@ pub type LeaderFuture<T> = Pin<Box<dyn Future<Output = Result<T, tonic::Status>>
 
 /// Asks other members for the hash of their data. Implemented by `Outbox`.
 pub trait HashLink: Send + Sync {
+    /// Asks a member for the hash of its data in `scope`.
+    ///
+    /// # Errors
+    /// `Unavailable` if the member is not connected or has no quorum, `FailedPrecondition` if it no
+    /// longer has these revisions, or `DeadlineExceeded` after 5 minutes.
     fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply>;
     /// Asks a member that runs etcd for its revision. That costs it a hash.
+    ///
+    /// # Errors
+    /// `Unavailable` if no member of etcd is connected with this id or it does not answer within 5
+    /// minutes. Otherwise the error of the call.
     fn revision_of_etcd(&self, member: u64) -> LeaderFuture<i64>;
 }
 

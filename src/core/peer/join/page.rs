@@ -35,6 +35,10 @@ pub struct JoinClient {
 
 impl JoinClient {
     /// Sends a query on a new connection. The caller limits the time.
+    ///
+    /// # Errors
+    /// If the URL cannot be used, the request fails, the process there does not run with `--join`,
+    /// or it has another secret.
     pub async fn ask(&self, url: &str, query: &Query) -> Result<Report, String> {
         let connector =
             Connector::new(url, self.tls.as_ref()).map_err(|error| error.to_string())?;

@@ -58,6 +58,10 @@ pub struct Dialer {
 
 impl Dialer {
     /// Returns the connector for a peer URL.
+    ///
+    /// # Errors
+    /// [`UrlRefused::Malformed`], or [`UrlRefused::NeedsTls`] if the URL needs TLS and this member
+    /// has no TLS settings for its peers.
     pub fn connector(&self, url: &str) -> Result<Connector, UrlRefused> {
         let connector = Connector::new(url, self.tls.as_ref())?.with_source(self.source_address);
         Ok(connector.with_tcp_timeout(self.attempt_timeout / 4))

@@ -15,8 +15,14 @@ pub trait SnapshotSource: Send + Sync + 'static {
     ///
     /// `message` is the one that Raft asked to send. Its snapshot metadata is replaced by the
     /// metadata of the opened state, which is never older.
+    ///
+    /// # Errors
+    /// If no state has been flushed yet, the state file cannot be read, or its metadata is damaged.
     fn open(&self, message: wire::Message) -> Result<OpenSnapshot, String>;
     /// Opens the newest durable state as it is stored, to convert it for a member of etcd.
+    ///
+    /// # Errors
+    /// If the state file cannot be read. The default implementation always fails.
     fn read(&self) -> Result<Box<dyn DurableRead>, String> {
         Err("this member has no stored state".into())
     }
@@ -43,9 +49,15 @@ pub trait SnapshotReader: Send {
     /// ends.
     ///
     /// Returns the name of the table, or `None` at the end of the snapshot.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or a record in it is damaged.
     fn read(&mut self, block: &mut Block) -> Result<Option<String>, String>;
     /// Continues after the given row, which must have been read before. `None` continues at the
     /// start.
+    ///
+    /// # Errors
+    /// If the position names an unknown table.
     fn continue_after(&mut self, behind: Option<&RowPosition>) -> Result<(), String>;
 }
 
@@ -60,8 +72,15 @@ pub struct RowPosition {
 /// snapshot.
 pub trait SnapshotSink: Send {
     /// Stores rows of one table in key order. Each table is complete before the next one begins.
+    ///
+    /// # Errors
+    /// If the table is unknown, or the rows cannot be written.
     fn rows(&mut self, table: &str, rows: PackedRows) -> Result<(), String>;
     /// Stores etcd's database instead of rows. `applied` and `v2_store` are from its Raft message.
+    ///
+    /// # Errors
+    /// If the database cannot be read, converted or written. The default implementation always
+    /// fails.
     fn etcd_database(
         &mut self,
         _database: &mut dyn Read,
@@ -73,5 +92,9 @@ pub trait SnapshotSink: Send {
 
     /// Makes the snapshot durable, passes it and its Raft message to the node, and returns its
     /// applied index.
+    ///
+    /// # Errors
+    /// If the snapshot cannot be written, fails its check, or has another index than its Raft
+    /// message. Also if the node's queue is full.
     fn finish(self: Box<Self>) -> Result<u64, String>;
 }

@@ -433,7 +433,7 @@ async fn members_reach_each_other_through_a_unix_socket() {
         ids,
         None,
         LIMITS,
-        std::future::pending(),
+        Box::pin(std::future::pending()),
     );
     tokio::spawn(serving);
     let one = Member::start(1).await;

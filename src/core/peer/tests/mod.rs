@@ -451,7 +451,7 @@ impl Member {
         );
         let outbox = Arc::new(outbox.with_directories(directories));
         let (stop, stopped) = oneshot::channel();
-        let shutdown = async { stopped.await.unwrap_or_default() };
+        let shutdown = Box::pin(async { stopped.await.unwrap_or_default() });
         let serving = tokio::spawn(serve(
             vec![listener.into()],
             Handle::current(),

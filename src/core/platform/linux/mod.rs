@@ -15,7 +15,7 @@ use std::{
 
 pub use memory::{keep_memory_small, memory_bytes, trim_c_heap};
 pub use process::{
-    lower_thread_priority, open_files_max, own_program, process_metrics, process_usage,
+    lower_thread_priority, open_files_max, own_program, process_facts, process_usage,
 };
 pub use resident::resident_memory;
 use rustix::fs::{Advice, MemfdFlags, fadvise, memfd_create};
@@ -32,11 +32,17 @@ pub fn path_of(file: &File) -> PathBuf {
 }
 
 /// Creates a file without a name, which no disk stores.
+///
+/// # Errors
+/// If the kernel refuses `memfd_create`, for example at the limit of open files.
 pub fn memory_file() -> io::Result<File> {
     Ok(memfd_create("quorate", MemfdFlags::CLOEXEC)?.into())
 }
 
 /// Starts to read a part of a file into the system's cache. Does not wait.
+///
+/// # Errors
+/// If the kernel refuses the advice, for example because the file is a pipe.
 pub fn start_reading(file: &File, offset: u64, bytes: NonZero<u64>) -> io::Result<()> {
     Ok(fadvise(file, offset, Some(bytes), Advice::WillNeed)?)
 }
@@ -48,6 +54,9 @@ pub fn start_writing(file: &File, offset: u64, bytes: NonZero<u64>) {
 }
 
 /// Returns the address of a Unix socket in the abstract namespace.
+///
+/// # Errors
+/// If the name is longer than 107 bytes.
 pub fn abstract_socket(name: &[u8]) -> io::Result<SocketAddr> {
     SocketAddr::from_abstract_name(name)
 }

@@ -2,16 +2,18 @@
 
 use std::{env, fs, io, path::PathBuf, time::Duration};
 
-use prometheus::{core::Collector, process_collector::ProcessCollector, proto::MetricFamily};
 use rustix::{
     param::{clock_ticks_per_second, page_size},
     process::{Resource, getrlimit, nice},
 };
 
-use crate::ProcessUsage;
+use crate::{ProcessFacts, ProcessUsage};
 
 /// Returns a path of this program. If an upgrade has replaced its file, the path names the running
 /// program.
+///
+/// # Errors
+/// Never on Linux. The signature is the same as on macOS.
 pub fn own_program() -> io::Result<PathBuf> {
     let file = env::current_exe().ok().filter(|path| path.exists());
     Ok(file.unwrap_or_else(|| "/proc/self/exe".into()))
@@ -23,38 +25,79 @@ pub fn open_files_max() -> Option<u64> {
 }
 
 /// Adds to the niceness of the calling thread.
+///
+/// # Errors
+/// If the system forbids the change, as it does for a negative `niceness` without privileges.
 pub fn lower_thread_priority(niceness: i32) -> io::Result<()> {
     nice(niceness)?;
     Ok(())
 }
 
-/// Returns Prometheus' standard metrics of this process. Unreadable ones are missing or 0.
-pub fn process_metrics() -> Vec<MetricFamily> {
-    ProcessCollector::for_self().collect()
-}
-
-/// Returns the resources that a process uses. Fails if it does not exist.
-pub fn process_usage(pid: u32) -> io::Result<ProcessUsage> {
-    let path = format!("/proc/{pid}/stat");
-    let stat = fs::read_to_string(&path)?;
-    let (ticks, pages) = ticks_and_pages(&stat)
-        .ok_or_else(|| io::Error::other(format!("{path} is not as expected: {stat:?}")))?;
-    Ok(ProcessUsage {
-        cpu: Duration::from_secs_f64(ticks as f64 / clock_ticks_per_second() as f64),
-        memory_bytes: pages * page_size() as u64,
+/// Returns the facts about this process.
+///
+/// # Errors
+/// If `/proc` cannot be read, for example while no file descriptor is free.
+pub fn process_facts() -> io::Result<ProcessFacts> {
+    let stat = Stat::read("self")?;
+    let system = fs::read_to_string("/proc/stat")?;
+    let boot_seconds: u64 = system
+        .lines()
+        .find_map(|line| line.strip_prefix("btime ")?.parse().ok())
+        .ok_or_else(|| io::Error::other("/proc/stat lacks the time of the boot"))?;
+    Ok(ProcessFacts {
+        resident_bytes: stat.resident_pages * page_size() as u64,
+        virtual_bytes: stat.virtual_bytes,
+        threads: stat.threads,
+        start_seconds: boot_seconds + stat.start_ticks / clock_ticks_per_second(),
+        open_files: fs::read_dir("/proc/self/fd")?.count() as u64,
     })
 }
 
-/// Returns `utime + stime` and `rss` of a `/proc/PID/stat` line. Fields are counted from the end of
-/// the process name, which may contain anything.
-fn ticks_and_pages(stat: &str) -> Option<(u64, u64)> {
-    let (_, after_name) = stat.rsplit_once(") ")?;
-    // The numbers are those of proc(5), where the name is field 2.
-    let field = |number: usize| after_name.split(' ').nth(number - 3)?.parse::<u64>().ok();
-    let user_ticks = field(14)?;
-    let system_ticks = field(15)?;
-    let resident_pages = field(24)?;
-    Some((user_ticks + system_ticks, resident_pages))
+/// Returns the resources that a process uses.
+///
+/// # Errors
+/// If the process does not exist, or its file `/proc/PID/stat` cannot be read or parsed.
+pub fn process_usage(pid: u32) -> io::Result<ProcessUsage> {
+    let stat = Stat::read(&pid.to_string())?;
+    Ok(ProcessUsage {
+        cpu: Duration::from_secs_f64(stat.cpu_ticks as f64 / clock_ticks_per_second() as f64),
+        memory_bytes: stat.resident_pages * page_size() as u64,
+    })
+}
+
+/// Fields of `/proc/PID/stat`.
+#[derive(Debug, PartialEq, Eq)]
+struct Stat {
+    /// In user code and in the kernel.
+    cpu_ticks: u64,
+    threads: u64,
+    /// Counted from the boot.
+    start_ticks: u64,
+    virtual_bytes: u64,
+    resident_pages: u64,
+}
+
+impl Stat {
+    fn read(process: &str) -> io::Result<Self> {
+        let path = format!("/proc/{process}/stat");
+        let line = fs::read_to_string(&path)?;
+        Self::parse(&line)
+            .ok_or_else(|| io::Error::other(format!("{path} is not as expected: {line:?}")))
+    }
+
+    /// Fields are counted from the end of the process name, which may contain anything.
+    fn parse(line: &str) -> Option<Self> {
+        let (_, after_name) = line.rsplit_once(") ")?;
+        // The numbers are those of proc(5), where the name is field 2.
+        let field = |number: usize| after_name.split(' ').nth(number - 3)?.parse::<u64>().ok();
+        Some(Self {
+            cpu_ticks: field(14)? + field(15)?,
+            threads: field(20)?,
+            start_ticks: field(22)?,
+            virtual_bytes: field(23)?,
+            resident_pages: field(24)?,
+        })
+    }
 }
 
 #[cfg(test)]
@@ -63,9 +106,16 @@ mod tests {
 
     #[test]
     fn process_name_may_contain_anything() {
-        let stat =
-            "42 (a) S 1) (b) R 1 42 42 0 -1 4194304 111 222 333 444 700 55 0 0 20 0 1 0 0 0 9";
-        assert_eq!(ticks_and_pages(stat), Some((755, 9)));
-        assert_eq!(ticks_and_pages("42 (a) R 1"), None);
+        let line =
+            "42 (a) S 1) (b) R 1 42 42 0 -1 4194304 111 222 333 444 700 55 0 0 20 0 3 0 66 88 9";
+        let expected = Stat {
+            cpu_ticks: 755,
+            threads: 3,
+            start_ticks: 66,
+            virtual_bytes: 88,
+            resident_pages: 9,
+        };
+        assert_eq!(Stat::parse(line), Some(expected));
+        assert_eq!(Stat::parse("42 (a) R 1"), None);
     }
 }

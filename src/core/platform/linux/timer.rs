@@ -12,6 +12,10 @@ pub struct Timer(AsyncFd<std::os::fd::OwnedFd>);
 
 impl Timer {
     /// Returns a timer that is not set.
+    ///
+    /// # Errors
+    /// If the kernel cannot create the timer or add it to the runtime, for example at the limit of
+    /// open files.
     pub fn new() -> io::Result<Timer> {
         use rustix::time::{TimerfdClockId, TimerfdFlags, timerfd_create};
         let timer = timerfd_create(
@@ -47,6 +51,9 @@ impl Timer {
     }
 
     /// Waits until the timer fires.
+    ///
+    /// # Errors
+    /// If the runtime is shutting down, or the timer's file descriptor cannot be read.
     pub async fn fired(&self) -> io::Result<()> {
         loop {
             let mut ready = self.0.readable().await?;

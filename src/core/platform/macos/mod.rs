@@ -12,8 +12,7 @@ use std::{
 };
 
 pub use process::{
-    lower_thread_priority, memory_bytes, open_files_max, own_program, process_metrics,
-    process_usage,
+    lower_thread_priority, memory_bytes, open_files_max, own_program, process_facts, process_usage,
 };
 pub use timer::Timer;
 
@@ -30,11 +29,17 @@ pub fn path_of(file: &File) -> PathBuf {
 }
 
 /// Fails, because macOS has no files that exist only in memory.
+///
+/// # Errors
+/// Always [`io::ErrorKind::Unsupported`].
 pub fn memory_file() -> io::Result<File> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
 /// Starts to read a part of a file into the system's cache. Does not wait.
+///
+/// # Errors
+/// If the kernel refuses the advice `F_RDADVISE` for this file or range.
 pub fn start_reading(file: &File, offset: u64, bytes: NonZero<u64>) -> io::Result<()> {
     Ok(rustix::fs::fcntl_rdadvise(file, offset, bytes.get())?)
 }
@@ -43,11 +48,17 @@ pub fn start_reading(file: &File, offset: u64, bytes: NonZero<u64>) -> io::Resul
 pub fn start_writing(_file: &File, _offset: u64, _bytes: NonZero<u64>) {}
 
 /// Fails, because only Linux has an abstract namespace for Unix sockets.
+///
+/// # Errors
+/// Always [`io::ErrorKind::Unsupported`].
 pub fn abstract_socket(_name: &[u8]) -> io::Result<SocketAddr> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
 /// Does nothing, because macOS has neither transparent huge pages nor glibc's thresholds.
+///
+/// # Errors
+/// Never on macOS. The signature is the same as on Linux.
 pub fn keep_memory_small() -> io::Result<()> {
     Ok(())
 }

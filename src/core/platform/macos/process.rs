@@ -4,15 +4,17 @@
 
 use std::{env, ffi::CStr, fs, io, mem, path::PathBuf, ptr, time::Duration};
 
-use prometheus::{Gauge, core::Collector, proto::MetricFamily};
 use rustix::process::{Resource, getrlimit};
 
-use crate::ProcessUsage;
+use crate::{ProcessFacts, ProcessUsage};
 
 /// A limit of open files that every version of macOS accepts. Source: `setrlimit(2)`.
 const OPEN_MAX: u64 = 10_240;
 
 /// Returns the path from which this program was started.
+///
+/// # Errors
+/// If the system does not report the path.
 pub fn own_program() -> io::Result<PathBuf> {
     env::current_exe()
 }
@@ -31,45 +33,32 @@ pub fn open_files_max() -> Option<u64> {
 }
 
 /// Fails, because all threads of a process share their niceness.
+///
+/// # Errors
+/// Always [`io::ErrorKind::Unsupported`].
 pub fn lower_thread_priority(_niceness: i32) -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
-/// Returns Prometheus' standard gauges of this process. Unreadable ones are missing.
-pub fn process_metrics() -> Vec<MetricFamily> {
-    let mut metrics = Vec::new();
-    let mut add = |name: &str, help: &str, value: u64| {
-        let gauge = Gauge::new(format!("process_{name}"), help).expect("the name is well-formed");
-        gauge.set(value as f64);
-        metrics.extend(gauge.collect());
-    };
-    if let Ok(libc::proc_taskallinfo { pbsd, ptinfo }) = task_info(std::process::id()) {
-        add(
-            "resident_memory_bytes",
-            "Resident memory",
-            ptinfo.pti_resident_size,
-        );
-        add(
-            "virtual_memory_bytes",
-            "Virtual memory",
-            ptinfo.pti_virtual_size,
-        );
-        add("threads", "Number of threads", ptinfo.pti_threadnum as u64);
-        add(
-            "start_time_seconds",
-            "Start as Unix time",
-            pbsd.pbi_start_tvsec,
-        );
-    }
-    if let Ok(files) = fs::read_dir("/dev/fd") {
-        add("open_fds", "Open file descriptors", files.count() as u64);
-    }
-    let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    add("max_fds", "Limit of open file descriptors", limit);
-    metrics
+/// Returns the facts about this process.
+///
+/// # Errors
+/// If its open files cannot be listed, for example while no file descriptor is free.
+pub fn process_facts() -> io::Result<ProcessFacts> {
+    let libc::proc_taskallinfo { pbsd, ptinfo } = task_info(std::process::id())?;
+    Ok(ProcessFacts {
+        resident_bytes: ptinfo.pti_resident_size,
+        virtual_bytes: ptinfo.pti_virtual_size,
+        threads: ptinfo.pti_threadnum as u64,
+        start_seconds: pbsd.pbi_start_tvsec,
+        open_files: fs::read_dir("/dev/fd")?.count() as u64,
+    })
 }
 
-/// Returns the resources that a process uses. Fails if it does not exist, or has another user.
+/// Returns the resources that a process uses.
+///
+/// # Errors
+/// If the process does not exist, or belongs to another user.
 pub fn process_usage(pid: u32) -> io::Result<ProcessUsage> {
     let task = task_info(pid)?.ptinfo;
     // The times are in ticks of the time base, which are nanoseconds only on Intel's processors.

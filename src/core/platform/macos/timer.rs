@@ -9,6 +9,9 @@ pub struct Timer(watch::Sender<Option<Instant>>);
 
 impl Timer {
     /// Returns a timer that is not set.
+    ///
+    /// # Errors
+    /// Never on macOS. The signature is the same as on Linux.
     pub fn new() -> io::Result<Self> {
         Ok(Self(watch::Sender::new(None)))
     }
@@ -19,6 +22,9 @@ impl Timer {
     }
 
     /// Waits until the timer fires.
+    ///
+    /// # Errors
+    /// Never on macOS. The signature is the same as on Linux.
     pub async fn fired(&self) -> io::Result<()> {
         let mut setting = self.0.subscribe();
         loop {

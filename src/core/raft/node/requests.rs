@@ -10,6 +10,12 @@ use crate::{MembershipChange, ProposeError, ReadReady, conf_change, read_context
 impl Node {
     /// Proposes entries: all are accepted, or none. A follower forwards them as etcd does: they
     /// may be committed in any later term, and so must never be proposed again.
+    ///
+    /// # Errors
+    /// - [`ProposeError::NoLeader`]: this member knows no leader.
+    /// - [`ProposeError::Transferring`]: this member is transferring its leadership.
+    /// - [`ProposeError::Backlog`]: Raft drops the proposal, usually because too many bytes are
+    ///   uncommitted.
     pub fn propose(&mut self, batch: &[Bytes]) -> Result<(), ProposeError> {
         if batch.is_empty() {
             return Ok(());
@@ -72,8 +78,10 @@ impl Node {
     }
 
     /// Proposes a membership change. The state machine gets `context` as the data of the entry.
-    /// Returns [`ProposeError::ChangePending`] on a leader whose previous change is not applied
-    /// yet.
+    ///
+    /// # Errors
+    /// [`ProposeError::ChangePending`] on a leader whose previous change is not applied yet.
+    /// Otherwise the errors of [`Self::propose`].
     pub fn propose_change(
         &mut self,
         change: MembershipChange,

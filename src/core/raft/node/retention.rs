@@ -21,6 +21,10 @@ impl Node {
         let Some(cut_index) = self.cut_index(index, keep) else {
             return;
         };
+        assert!(
+            cut_index <= index,
+            "the log is cut only below what the state file has"
+        );
         let term = self
             .raw
             .raft

@@ -18,20 +18,17 @@
 //! is in memory already; it is refused. The client port closes connections that do not read while
 //! memory is short.
 
-use std::{
-    fmt,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering::SeqCst},
-    },
-};
+use std::{fmt, sync::Arc};
 
 use quorate_config::{MemoryShares, limits};
 use quorate_state::mvcc::RangeBudget;
 use tokio::sync::Notify;
 
 use super::turns::{ConnectionTurns, Turns};
-use crate::unavailable::Unavailable;
+use crate::{
+    sync::atomic::{AtomicUsize, Ordering::SeqCst},
+    unavailable::Unavailable,
+};
 
 /// The size of a small message, and of the smallest part of a response.
 pub const SMALL_BYTES: usize = 16 * 1024;

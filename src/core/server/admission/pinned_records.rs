@@ -25,7 +25,7 @@ impl PinnedRecords {
         Self {
             server: server.clone(),
             main,
-            pin: server.sweep.pin(main),
+            pin: server.disk.sweep.pin(main),
         }
     }
 
@@ -51,7 +51,7 @@ pub async fn run_pin_expiry(server: ServerHandle) {
     loop {
         let compacted = server.state.store.compact_revision();
         server.clock.sleep(SWEEP_DELAY).await;
-        server.sweep.end_pins_below(compacted);
+        server.disk.sweep.end_pins_below(compacted);
     }
 }
 
@@ -90,7 +90,7 @@ mod tests {
         let (pinned, mut records) = put_and_pin(&server, "k");
         let (later, _) = put_and_pin(&server, "other");
         server.state.store.compact(later.main).unwrap();
-        server.sweep.end_pins_below(later.main);
+        server.disk.sweep.end_pins_below(later.main);
         assert!(!pinned.pin.holds() && later.pin.holds());
         assert_eq!(pinned.read(&mut records, 100).unwrap().unwrap().len(), 1);
     }
@@ -132,7 +132,7 @@ mod tests {
         received
             .commit(&mut |batch| batch.put(Table::Meta, meta::COMPACT_REVISION, &compacted))
             .unwrap();
-        server.sweep.end_pins();
+        server.disk.sweep.end_pins();
         server.state.store.replace(received).unwrap();
         assert!(pinned.read(&mut records, 100).unwrap().is_none());
     }

@@ -1,9 +1,9 @@
 //! How far this member has applied, for requests that wait for it.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-
 use quorate_state::membership::Membership;
 use tokio::sync::Notify;
+
+use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// How far this member has applied. The apply thread updates it.
 #[derive(Default)]

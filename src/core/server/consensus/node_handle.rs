@@ -172,7 +172,11 @@ impl NodeHandle {
     /// happens during this call. A member that has applied it may answer the read.
     ///
     /// Waits for a leader and retries every half second. The caller gives up by dropping the
-    /// future. Fails with [`Unavailable::NoLeader`] while this member is cut off.
+    /// future.
+    ///
+    /// # Errors
+    /// [`Unavailable::NoLeader`] while this member is cut off, [`Unavailable::TooManyRequests`] if
+    /// too many reads are queued, or [`Unavailable::Stopped`] if the node has stopped.
     pub async fn read_index(&self, is_closed: Arc<AtomicBool>) -> Result<u64, Unavailable> {
         let lone_read_index = || self.published.lone_read_index.load(Ordering::SeqCst);
         if lone_read_index() != 0 {

@@ -27,7 +27,9 @@ const JOIN_WITHIN: Duration = Duration::from_millis(100);
 pub(crate) type Confirmation = (Option<Instant>, Result<(), Unavailable>);
 
 /// The newest group of each thread. `T` is what a group waits for.
-pub struct SharedReads<T: Send + Sync = Confirmation>(ThreadLocal<RefCell<Option<Group<T>>>>);
+pub(crate) struct SharedReads<T: Send + Sync = Confirmation>(
+    ThreadLocal<RefCell<Option<Group<T>>>>,
+);
 
 impl<T: Send + Sync> Default for SharedReads<T> {
     fn default() -> Self {
@@ -51,7 +53,7 @@ impl<T> Group<T> {
 impl<T: Clone + Send + Sync> SharedReads<T> {
     /// Joins this thread's group, or begins one with `confirm`. That must set its flag before the
     /// read index is determined. It is cancelled when all reads of the group are.
-    pub fn join<F: Future<Output = T> + Send + 'static>(
+    pub(crate) fn join<F: Future<Output = T> + Send + 'static>(
         &self,
         now: Instant,
         confirm: impl FnOnce(Arc<AtomicBool>) -> F,

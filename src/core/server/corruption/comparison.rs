@@ -46,8 +46,11 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Compares the last changes before this member serves clients. Returns the fault if it
-    /// differs.
+    /// Compares the last changes with the other members before this member serves clients.
+    ///
+    /// # Errors
+    /// If this member's data differs from that of a quorum. If no quorum agrees in time, the check
+    /// is skipped.
     pub async fn check_changes_at_start(&self) -> Result<(), String> {
         let scope = self
             .changes_after(self.server.state.store.current_revision() - REVISIONS_AT_START)
@@ -75,9 +78,12 @@ impl Comparison {
     }
 
     /// Compares all data with each member before this one serves clients (`InitialCorruptCheck`).
-    /// Returns the fault if any member differs, unless a quorum has the same data as this one.
     ///
     /// Unlike in etcd, this member has caught up by now. So there is always a common revision.
+    ///
+    /// # Errors
+    /// If any member's data differs or this member's data cannot be hashed, unless a quorum has the
+    /// same data as this member.
     pub async fn check_all_at_start(&self) -> Result<(), String> {
         match self.compare_with_each().await {
             Err(fault) if !self.is_confirmed().await => Err(fault),
@@ -196,6 +202,7 @@ impl Comparison {
                     self.check_compaction(compact).await;
                 } else if self
                     .server
+                    .disk
                     .compact_hashes
                     .get_full(compaction)
                     .await

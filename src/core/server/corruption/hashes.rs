@@ -29,7 +29,7 @@ pub(crate) async fn hash_here(
         HashScope::History(revision) => hash_history(server, revision)
             .await
             .map(|kv| Some((kv.hash, kv.compact_revision)))?,
-        HashScope::Compaction(revision) => server.compact_hashes.get(revision).await,
+        HashScope::Compaction(revision) => server.disk.compact_hashes.get(revision).await,
         HashScope::Changes { after, to } => {
             read_blocking(server, move |store| hash_changes(store, after, to))
                 .await?

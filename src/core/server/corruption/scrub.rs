@@ -17,7 +17,7 @@ use quorate_runtime::background::spawn_background;
 use quorate_state::alarm::AlarmKind;
 use quorate_storage::backend::{
     BackendError, DAMAGE_REMEDY, Table,
-    index::{self, Tree},
+    index::{self, IndexTree},
 };
 use tokio::runtime::Handle;
 
@@ -119,13 +119,13 @@ impl Scrubber {
         for table in Table::ALL {
             self.check_table(table)?;
         }
-        self.check_summaries(Tree::Current)?;
-        self.check_summaries(Tree::History)?;
+        self.check_summaries(IndexTree::Current)?;
+        self.check_summaries(IndexTree::History)?;
         self.check_pages()
     }
 
     /// Checks the counts and bounds in a tree of the index.
-    fn check_summaries(&self, tree: Tree) -> Result<(), BackendError> {
+    fn check_summaries(&self, tree: IndexTree) -> Result<(), BackendError> {
         let read = || self.server.state.store.backend().state().durable.read();
         // A node has at least one entry. The limit ends the pass if keys are added faster than they
         // are checked.
@@ -226,7 +226,12 @@ impl Scrubber {
                     self.pause(PAUSE_MAX);
                     return match self.check_entries(next, end) {
                         Err((again, LogFault::Corrupt { .. })) if again == first => Err(fault),
-                        _ => Ok(()),
+                        Err((_, error @ LogFault::Io { .. })) => {
+                            tracing::warn!(%error, "the checksums of the log were not verified");
+                            Ok(())
+                        }
+                        // The entries were cut. The next pass reads the log from its new start.
+                        Ok(_) | Err(_) => Ok(()),
                     };
                 }
             }

@@ -18,6 +18,9 @@ pub struct CheckThreads {
 
 impl CheckThreads {
     /// Starts the hash thread, and the scrub thread if it has an interval.
+    ///
+    /// # Errors
+    /// If the operating system cannot create a thread.
     pub fn start(
         server: &ServerHandle,
         hash_jobs: HashJobs,

@@ -162,6 +162,7 @@ mod tests {
                     revision: server.state.store.current_revision(),
                 };
                 server
+                    .admission
                     .pending_requests
                     .answer(std::iter::once((id, Ok(Ok(reply)))));
                 run();

@@ -42,6 +42,9 @@ pub struct NewStateFile {
 
 impl NewStateFile {
     /// Creates an empty file and opens it.
+    ///
+    /// # Errors
+    /// If the file cannot be created or opened.
     pub fn create(files: Arc<dyn BackendFiles>) -> Result<(Self, Arc<dyn Durable>), BackendError> {
         let file = Self {
             path: files.new_path(),
@@ -52,7 +55,11 @@ impl NewStateFile {
         Ok((file, opened))
     }
 
-    /// Puts the file in use. After an error, it is unknown which file a restart uses.
+    /// Puts the file in use.
+    ///
+    /// # Errors
+    /// [`BackendError::Io`] if the data directory cannot be changed. It is then unknown which file
+    /// a restart uses.
     pub fn install(mut self) -> Result<(), BackendError> {
         self.is_kept = true;
         self.files
@@ -74,6 +81,10 @@ impl Drop for NewStateFile {
 
 impl Defragmentation {
     /// Checks the disk space and creates the new file.
+    ///
+    /// # Errors
+    /// [`DefragmentError::NoSpace`] if the copy would not fit on the disk, or
+    /// [`DefragmentError::Backend`] if the source cannot be read or the new file cannot be created.
     pub fn begin(
         source: Arc<dyn Durable>,
         files: Arc<dyn BackendFiles>,
@@ -98,12 +109,19 @@ impl Defragmentation {
     }
 
     /// Copies about this many bytes. Returns whether the copy is complete.
+    ///
+    /// # Errors
+    /// [`DefragmentError::NoSpace`] if the disk has no space for this step, or
+    /// [`DefragmentError::Backend`] if reading the source or writing the copy fails.
     pub fn step(&mut self, bytes: usize) -> Result<bool, DefragmentError> {
         check_space(&*self.file.files, bytes as u64)?;
         Ok(self.copy.step(&*self.source.read()?, bytes)?)
     }
 
-    /// Puts the complete copy in use; see [`NewStateFile::install`].
+    /// Puts the complete copy in use, and returns it.
+    ///
+    /// # Errors
+    /// Those of [`NewStateFile::install`]. It is then unknown which file a restart uses.
     pub fn install(self) -> Result<Arc<dyn Durable>, BackendError> {
         self.file.install()?;
         Ok(self.copy.into_target())

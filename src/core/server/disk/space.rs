@@ -31,7 +31,7 @@ pub async fn quota_used(server: &ServerHandle) -> f64 {
         (server.on_fault)(error.to_string());
         0
     });
-    let charged = server.flush.disk_sizes().charged;
+    let charged = server.disk.flush.disk_sizes().charged;
     let counted = charged.saturating_sub(uncounted as u64);
     counted as f64 / server.config.space_quota() as f64
 }
@@ -41,6 +41,9 @@ pub async fn quota_used(server: &ServerHandle) -> f64 {
 /// A compaction keeps the deletes of its revision until the next one, which needs a new revision.
 /// If they counted, a store in which everything was deleted could stay full for ever. In etcd mode
 /// they count, because etcd counts them.
+///
+/// # Errors
+/// If the state file cannot be read, or a record in it is damaged.
 pub async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, BackendError> {
     if server.state.etcd_mode().counts_kept_deletes {
         return Ok(0);
@@ -50,7 +53,7 @@ pub async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, BackendErro
     let kept = tokio::task::spawn_blocking(move || store.bytes_of_kept_deletes())
         .await
         .unwrap_or(Ok(KeptDeletes::default()))?;
-    let sizes = server.flush.disk_sizes();
+    let sizes = server.disk.flush.disk_sizes();
     let quota_counts_pages = sizes.charged == sizes.in_use;
     let estimate = if quota_counts_pages {
         kept.in_pages
@@ -76,8 +79,8 @@ pub async fn run_space_warnings(server: ServerHandle) {
         server.clock.sleep(CHECK_INTERVAL).await;
         let Sizes {
             in_use, charged, ..
-        } = server.flush.disk_sizes();
-        let usable = server.flush.usable_bytes();
+        } = server.disk.flush.disk_sizes();
+        let usable = server.disk.flush.usable_bytes();
         // This upper bound needs no read of the store, so it is checked first.
         let may_be_near_quota = charged as f64 >= WARN_ABOVE * server.config.space_quota() as f64;
         let is_disk_nearly_full = usable <= in_use / 4;
@@ -118,7 +121,7 @@ pub async fn run_nospace_recovery(server: ServerHandle) {
             continue;
         }
         let compact = server.state.store.compact_revision();
-        server.sweep.completed(compact).await;
+        server.disk.sweep.completed(compact).await;
         if quota_used(&server).await < DISARM_BELOW {
             tracing::info!("there is space again; disarming the NOSPACE alarm");
             for member in members {
@@ -130,7 +133,7 @@ pub async fn run_nospace_recovery(server: ServerHandle) {
         } else if compact > 0 && defragmented_at != Some(compact) {
             defragmented_at = Some(compact);
             // Deletes of scattered keys leave pages half empty, but in use.
-            if let Err(error) = server.flush.defragment().await {
+            if let Err(error) = server.disk.flush.defragment().await {
                 tracing::warn!(error, "no space was gained by a defragmentation");
             }
         }

@@ -22,11 +22,17 @@ pub trait BackendFiles: Send + Sync + 'static {
     /// When that fails. A file of another format is not changed.
     fn open(&self, path: &Path) -> Result<Arc<dyn Durable>, BackendError>;
     /// Creates a file whose commits may not be durable before [`Self::seal`].
+    ///
+    /// # Errors
+    /// If the file cannot be created or opened.
     fn create_unsynced(&self, path: &Path) -> Result<Arc<dyn Durable>, BackendError> {
         self.open(path)
     }
 
     /// Makes such a file durable, and returns it with synced commits.
+    ///
+    /// # Errors
+    /// If the file cannot be synced or opened again.
     fn seal(
         &self,
         _path: &Path,

@@ -30,6 +30,9 @@ pub trait JoinLink: Send + Sync {
     /// Returns why this process must not found a cluster with this list now, if it must not.
     fn founding_ban(&self, listed: &[String]) -> Option<String>;
     /// Asks the process at a peer URL for its report.
+    ///
+    /// # Errors
+    /// If the process cannot be reached, does not run with `--join`, or has another secret.
     fn ask<'a>(&'a self, url: &'a str, query: &'a Query) -> BoxFuture<'a, Result<Report, String>>;
     /// Returns why the host of a peer URL cannot be looked up now, if it cannot.
     fn lookup_error<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Option<String>>;

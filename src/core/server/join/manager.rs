@@ -260,7 +260,10 @@ impl Manager {
         Some(self.survey(urls).await)
     }
 
-    /// Applies the rule of [`followed_leaders`], also to the own leader.
+    /// Whether this member runs on an old copy of its data, which has become a separate cluster.
+    ///
+    /// Every leader was added by a committed entry. So after a linearizable read, this member must
+    /// know its own leader and the [leaders of its peers](followed_leaders).
     async fn is_old_copy(&self, survey: Option<&Survey>) -> bool {
         let mut leaders = survey.map(followed_leaders).unwrap_or_default();
         leaders.extend(Some(self.server.node.status().leader).filter(|id| *id != 0));

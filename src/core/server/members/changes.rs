@@ -99,7 +99,7 @@ pub async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), ChangeE
     // success.
     let stopped = outcome == Err(ChangeError::Unavailable(Unavailable::StoppedInProgress));
     let has_removed_itself =
-        id == server.identity.member_id && server.removed.load(Ordering::SeqCst);
+        id == server.identity.member_id && server.quorum.removed.load(Ordering::SeqCst);
     if stopped && has_removed_itself {
         Ok(())
     } else {

@@ -38,6 +38,9 @@ struct Observer {
 
 impl Activity {
     /// Counts the requests until `end`, with paths of `depth` levels.
+    ///
+    /// # Errors
+    /// [`Unavailable::TooManyRequests`] if 8 observations are already running.
     pub async fn observe(
         &self,
         depth: usize,

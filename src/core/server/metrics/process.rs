@@ -1,66 +1,71 @@
 //! Metrics of the process, read from the kernel at each scrape.
 
-use std::collections::BTreeMap;
+use std::io;
 
 use parking_lot::Mutex;
-use prometheus::{Counter, core::Collector, proto::MetricFamily};
+use prometheus::{Counter, Gauge, core::Collector, proto::MetricFamily};
+use quorate_platform::ProcessFacts;
 use rustix::{
     process::{Resource, getrlimit},
     time::{ClockId, clock_gettime},
 };
 
-const CPU_SECONDS: &str = "process_cpu_seconds_total";
-/// Metrics that etcd also reports under a second name.
-const SECOND_NAMES: [(&str, &str); 2] = [
-    ("process_open_fds", "os_fd_used"),
-    ("process_max_fds", "os_fd_limit"),
-];
-
-/// The last known metrics of this process, by name.
+/// The last known facts about this process. They stay while no file descriptor is free to read new
+/// ones.
 #[derive(Default)]
-pub(super) struct ProcessMetrics(Mutex<BTreeMap<String, MetricFamily>>);
+pub(super) struct ProcessMetrics(Mutex<Option<ProcessFacts>>);
 
 impl ProcessMetrics {
-    /// Returns the current metrics.
+    /// Returns the current metrics, with the names of Prometheus' client libraries and of etcd.
     pub(super) fn collect(&self) -> Vec<MetricFamily> {
+        let mut metrics = cpu_seconds().collect();
+        let mut add = |name: &str, help: &str, value: u64| {
+            let gauge = Gauge::new(name, help).expect("the name is well-formed");
+            gauge.set(value as f64);
+            metrics.extend(gauge.collect());
+        };
+        for name in ["process_max_fds", "os_fd_limit"] {
+            add(name, "Limit of open file descriptors", fd_limit());
+        }
+        if let Some(facts) = self.update(quorate_platform::process_facts()) {
+            for name in ["process_open_fds", "os_fd_used"] {
+                add(name, "Open file descriptors", facts.open_files);
+            }
+            add(
+                "process_resident_memory_bytes",
+                "Resident memory",
+                facts.resident_bytes,
+            );
+            add(
+                "process_virtual_memory_bytes",
+                "Virtual memory",
+                facts.virtual_bytes,
+            );
+            add("process_threads", "Number of threads", facts.threads);
+            add(
+                "process_start_time_seconds",
+                "Start as Unix time",
+                facts.start_seconds,
+            );
+        }
+        metrics
+    }
+
+    /// Returns the facts that were just read, or else the last known ones.
+    fn update(&self, read: io::Result<ProcessFacts>) -> Option<ProcessFacts> {
         let mut known = self.0.lock();
-        update(&mut known, quorate_platform::process_metrics());
-        known
-            .values()
-            .cloned()
-            .chain(cpu_seconds().collect())
-            .collect()
+        match read {
+            Ok(facts) => *known = Some(facts),
+            Err(error) => tracing::debug!(%error, "the metrics of the process were not updated"),
+        }
+        *known
     }
 }
 
-/// Takes the gauges that were read. While no file descriptor is free, the library omits them or
-/// reports 0, and the last values stay.
-fn update(known: &mut BTreeMap<String, MetricFamily>, read: Vec<MetricFamily>) {
-    for family in read {
-        let has_value = family
-            .get_metric()
-            .iter()
-            .any(|one| one.get_gauge().get_value() > 0.0);
-        if !has_value {
-            continue;
-        }
-        if let Some((_, second_name)) = SECOND_NAMES
-            .iter()
-            .find(|(name, _)| *name == family.get_name())
-        {
-            let mut copy = family.clone();
-            copy.set_name((*second_name).to_owned());
-            known.insert((*second_name).to_owned(), copy);
-        }
-        known.insert(family.get_name().to_owned(), family);
-    }
-}
-
-/// Returns the CPU time. The library counts whole seconds, which is too coarse for `quorate bench`.
 fn cpu_seconds() -> Counter {
     let time = clock_gettime(ClockId::ProcessCPUTime);
-    let counter =
-        Counter::new(CPU_SECONDS, "CPU time used, in seconds").expect("the name is well-formed");
+    let counter = Counter::new("process_cpu_seconds_total", "CPU time used, in seconds")
+        .expect("the name is well-formed");
     counter.inc_by(time.tv_sec as f64 + time.tv_nsec as f64 / 1e9);
     counter
 }
@@ -72,30 +77,20 @@ pub fn fd_limit() -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use prometheus::IntGauge;
-
     use super::*;
 
     #[test]
     fn values_that_cannot_be_read_keep_their_last_value() {
-        let limit = |value| {
-            let gauge = IntGauge::new("process_max_fds", "limit").unwrap();
-            gauge.set(value);
-            gauge.collect()
-        };
-        let mut known = BTreeMap::new();
-        for read in [limit(10), limit(30), limit(0), Vec::new()] {
-            update(&mut known, read);
+        let metrics = ProcessMetrics::default();
+        let failure = || Err(io::Error::other("too many open files"));
+        assert_eq!(metrics.update(failure()), None);
+        for open_files in [10, 30] {
+            let facts = ProcessFacts {
+                open_files,
+                ..ProcessFacts::default()
+            };
+            assert_eq!(metrics.update(Ok(facts)), Some(facts));
+            assert_eq!(metrics.update(failure()), Some(facts));
         }
-        let values: Vec<_> = known
-            .values()
-            .map(|family| {
-                (
-                    family.get_name(),
-                    family.get_metric()[0].get_gauge().get_value(),
-                )
-            })
-            .collect();
-        assert_eq!(values, [("os_fd_limit", 30.0), ("process_max_fds", 30.0)]);
     }
 }

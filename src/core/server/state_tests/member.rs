@@ -181,7 +181,7 @@ impl TestMember {
             .map(|(_, key, _)| Revision::from_record_key(key).unwrap())
             .collect();
         let entries = |tree| index::Summary::of_tree(&*disk, tree).unwrap().entries as usize;
-        let index_rows = entries(index::Tree::Current) + entries(index::Tree::History);
+        let index_rows = entries(index::IndexTree::Current) + entries(index::IndexTree::History);
         let hash = rows.iter().fold(0, |hash, (_, key, value)| {
             crc32c::crc32c_append(crc32c::crc32c_append(hash, key), value)
         });

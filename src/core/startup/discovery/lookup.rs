@@ -52,6 +52,10 @@ pub async fn client_endpoints(from: &SrvDiscovery) -> Result<Vec<String>, Discov
 }
 
 /// Returns the URLs of [`client_endpoints`], each with its record.
+///
+/// # Errors
+/// Only if no record is found: [`DiscoveryError::Lookup`] if a DNS query has failed, and otherwise
+/// [`DiscoveryError::NoRecords`].
 pub async fn client_records(
     from: &SrvDiscovery,
 ) -> Result<Vec<(String, SrvRecord)>, DiscoveryError> {

@@ -67,6 +67,9 @@ pub struct Applier {
 
 impl Applier {
     /// Creates an applier that continues after the applied index in the backend.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or the row with the applied index is damaged.
     pub fn open(state: SharedState) -> Result<Self, BackendError> {
         let disk = state.store.backend().state().durable.read()?;
         let applied = read_applied(disk.as_ref())?;
@@ -95,7 +98,11 @@ impl Applier {
         self.state.auth.is_enabled()
     }
 
-    /// Replaces the state by a received snapshot. After an error the member must stop.
+    /// Replaces the state by a received snapshot.
+    ///
+    /// # Errors
+    /// If the snapshot cannot be read, is damaged, or has a format that this build does not
+    /// support. The member must stop then.
     pub fn install(&mut self, durable: Arc<dyn Durable>) -> Result<(), BackendError> {
         let applied = read_applied(durable.read()?.as_ref())?;
         assert!(
@@ -515,6 +522,11 @@ impl Applier {
         let accepted = applied.outcome.is_ok() && change.operation() != Operation::Update;
         if accepted {
             self.applied.configuration = self.applied.configuration.after(change.step());
+            let members = self.state.members.read();
+            assert!(
+                members.removed().all(|id| members.get(id).is_none()),
+                "the id of a removed member never returns"
+            );
         }
         applied.id = change.proposal;
         applied.effects.push(Effect::ConfChange {
@@ -540,6 +552,9 @@ pub fn read_applied(disk: &dyn DurableRead) -> Result<AppliedState, BackendError
 }
 
 /// Like [`read_applied`], for the value of the row. `None` stands for a backend without it.
+///
+/// # Errors
+/// [`BackendError::Damaged`] if the value cannot be decoded.
 pub fn decode_applied(row: Option<&[u8]>) -> Result<AppliedState, BackendError> {
     let Some(bytes) = row else {
         return Ok(AppliedState::default());

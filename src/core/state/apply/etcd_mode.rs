@@ -53,8 +53,11 @@ impl SharedState {
         refused.without_ranges()
     }
 
-    /// Gives a command the form in which etcd proposes it, or refuses it with
-    /// [`Refusal::EtcdMode`]. Every proposal in etcd mode passes here.
+    /// Gives a command the form in which etcd proposes it. Every proposal in etcd mode passes here.
+    ///
+    /// # Errors
+    /// [`Refusal::EtcdMode`] if etcd does not know the command. [`Refusal::KeyNotFound`] if a
+    /// transaction may delete a key and then put it with `ignore_value` or `ignore_lease`.
     pub fn adapt_to_etcd(
         &self,
         author: &mut Author,

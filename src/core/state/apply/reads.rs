@@ -71,6 +71,9 @@ impl Reads {
     }
 
     /// Runs a range. The result is empty if no client waits or the limit is exceeded.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, its index is damaged, or a record is damaged or missing.
     pub fn range(&mut self, view: &View, options: &RangeOptions) -> Result<RangeResult> {
         if self
             .is_cancelled

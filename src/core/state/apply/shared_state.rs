@@ -133,6 +133,10 @@ impl SharedState {
     }
 
     /// Loads the state from the backend.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or a row in it is damaged. [`BackendError::NewerFormat`]
+    /// or [`BackendError::OlderFormat`] if this build does not support the format of the cluster.
     pub fn load(backend: Arc<Backend>) -> Result<Self, BackendError> {
         let disk = backend.state().durable.read()?;
         let store = Arc::new(MvccStore::open(backend)?);

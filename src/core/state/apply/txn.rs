@@ -69,9 +69,12 @@ fn plan_writes(
 /// Evaluates all compares against the state before the transaction, and checks every operation in
 /// the chosen branches. A failed check refuses the whole transaction before anything is written.
 ///
-/// The refusals are [`Refusal::LeaseNotFound`] and [`Refusal::KeyNotFound`] for a put, and
-/// [`Refusal::FutureRevision`] and [`Refusal::Compacted`] for a range. Source: etcd 3.7,
-/// `server/etcdserver/txn/txn.go`.
+/// Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
+///
+/// # Errors
+/// The inner error is a refusal: [`Refusal::LeaseNotFound`] or [`Refusal::KeyNotFound`] for a put,
+/// and [`Refusal::FutureRevision`] or [`Refusal::Compacted`] for a range. The outer error is a
+/// fault: the state file cannot be read, or is damaged.
 pub fn check_txn(
     txn: &WriteTxn<'_>,
     store: &MvccStore,
@@ -288,6 +291,11 @@ fn run(
 
 /// Runs a read-only transaction on the current state, without replicating it. `None` if it reads
 /// more than `reads` allows.
+///
+/// # Errors
+/// The inner error is [`Refusal::FutureRevision`] or [`Refusal::Compacted`] if a range asks for a
+/// revision that the store lacks. It is also [`Refusal::Compacted`] if compactions overtake every
+/// attempt to read. The outer error is a fault: the state file cannot be read, or is damaged.
 pub fn run_read_txn(
     state: &SharedState,
     request: &TxnRequest,

@@ -58,7 +58,10 @@ enum Permissions<'a> {
 }
 
 impl AuthStore {
-    /// Checks that the request has a user. Refused with [`AuthRefusal::UserEmpty`] otherwise.
+    /// Checks that the request has a user.
+    ///
+    /// # Errors
+    /// [`AuthRefusal::UserEmpty`] if authentication is enabled and the request has no user.
     pub fn check_authenticated(&self, author: &Author) -> Verdict {
         if self.is_enabled() && author.is_anonymous() {
             Err(AuthRefusal::UserEmpty)
@@ -90,6 +93,9 @@ impl AuthStore {
     /// Like [`Self::check_root`], but a user may also read itself. A request without a user may
     /// read the user with an empty name, which does not exist. Source: etcd 3.7,
     /// `server/etcdserver/apply/auth.go`.
+    ///
+    /// # Errors
+    /// The refusals of [`Self::check_root`], unless `name` is that of the author.
     pub fn check_user_get(&self, author: &Author, name: &str) -> Verdict {
         match self.check_root(author) {
             Err(_) if author.user == name => Ok(()),
@@ -98,6 +104,9 @@ impl AuthStore {
     }
 
     /// Like [`Self::check_root`], but a user may also read its own roles.
+    ///
+    /// # Errors
+    /// The refusals of [`Self::check_root`], unless the author has `role`.
     pub fn check_role_get(&self, author: &Author, role: &str) -> Verdict {
         match self.check_root(author) {
             Err(_)
@@ -124,17 +133,26 @@ impl AuthStore {
 
     /// Checks whether the author may put. This needs write access to the key and to all keys that
     /// are attached to the lease, and read access if the previous value is requested.
+    ///
+    /// # Errors
+    /// The same refusals as for [`Self::check_range`].
     pub fn check_put(&self, author: &Author, put: &PutRequest, lessor: &Lessor) -> Verdict {
         self.permissions(author)?
             .may_put(put, lessor, &mut BTreeSet::new())
     }
 
     /// Checks whether the author may delete this range, and read it if `prev_kv` is set.
+    ///
+    /// # Errors
+    /// The same refusals as for [`Self::check_range`].
     pub fn check_delete(&self, author: &Author, delete: &DeleteRangeRequest) -> Verdict {
         self.permissions(author)?.may_delete(delete)
     }
 
     /// Checks whether the author may run all operations in all branches, at any depth.
+    ///
+    /// # Errors
+    /// The same refusals as for [`Self::check_range`].
     pub fn check_txn(&self, author: &Author, txn: &TxnRequest, lessor: &Lessor) -> Verdict {
         match self.permissions(author) {
             // A transaction without operations needs no permission. Source: etcd 3.7,
@@ -146,6 +164,9 @@ impl AuthStore {
 
     /// Checks whether the author may write all keys of a lease, which is needed to revoke or renew
     /// it. Source: etcd 3.7, `server/etcdserver/apply/auth.go`.
+    ///
+    /// # Errors
+    /// The same refusals as for [`Self::check_range`].
     pub fn check_lease_write(&self, author: &Author, lease: i64, lessor: &Lessor) -> Verdict {
         self.check_lease(
             Access::Write,
@@ -155,16 +176,25 @@ impl AuthStore {
     }
 
     /// Like [`Self::check_lease_write`], without the lessor. `keys` is `None` for an unknown lease.
+    ///
+    /// # Errors
+    /// The same refusals as for [`Self::check_range`].
     pub fn check_renewal(&self, author: &Author, keys: Option<&AttachedKeys>) -> Verdict {
         self.check_lease(Access::Write, author, keys)
     }
 
     /// Checks whether the author may read all keys of a lease, which is needed to list them.
+    ///
+    /// # Errors
+    /// The same refusals as for [`Self::check_range`].
     pub fn check_lease_read(&self, author: &Author, lease: i64, lessor: &Lessor) -> Verdict {
         self.check_lease(Access::Read, author, lessor.get(lease).map(Lease::attached))
     }
 
     /// Checks whether the author may read these keys, which are attached to a lease.
+    ///
+    /// # Errors
+    /// The same refusals as for [`Self::check_range`].
     pub fn check_attached_read(&self, author: &Author, keys: &[Bytes]) -> Verdict {
         if keys.is_empty() || self.check_root(author).is_ok() {
             return Ok(());
@@ -175,7 +205,10 @@ impl AuthStore {
     }
 
     /// Checks that users and roles have not changed since `revision`, so that earlier permission
-    /// checks are still valid. Refused with [`AuthRefusal::OldRevision`] otherwise.
+    /// checks are still valid.
+    ///
+    /// # Errors
+    /// [`AuthRefusal::OldRevision`] if they have changed.
     pub fn check_auth_revision(&self, revision: u64) -> Verdict {
         if revision == self.revision() {
             Ok(())

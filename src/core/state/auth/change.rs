@@ -54,7 +54,12 @@ type Verdict = Result<(), AuthRefusal>;
 
 impl AuthStore {
     /// Applies a change, whose log entry has this index. Only root may change users and roles
-    /// ([`Self::check_root`]). A refused command changes nothing.
+    /// ([`Self::check_root`]).
+    ///
+    /// # Errors
+    /// The refusals of [`Self::check_root`], except for logins and tokens. Otherwise the
+    /// [`AuthRefusal`] for the rule that the command breaks, such as [`AuthRefusal::UserExists`] or
+    /// [`AuthRefusal::RoleNotFound`]. A refused command changes nothing.
     pub fn apply(
         &mut self,
         command: &AuthCommand,

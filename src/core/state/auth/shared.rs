@@ -55,6 +55,9 @@ impl SharedAuth {
 
     /// Applies a change; see [`AuthStore::apply`]. Disabling also removes the user of guests,
     /// except in etcd mode.
+    ///
+    /// # Errors
+    /// The refusals of [`AuthStore::apply`].
     pub fn apply(
         &self,
         command: &AuthCommand,

@@ -160,6 +160,10 @@ impl Default for AuthStore {
 
 impl AuthStore {
     /// Reads users, roles and tokens from the disk.
+    ///
+    /// # Errors
+    /// [`BackendError::Damaged`] if the row of a user, a role, a token or the auth revision is
+    /// malformed. Also fails if the state file cannot be read.
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let mut store = Self {
             tokens: Tokens::load(disk)?,

@@ -98,6 +98,10 @@ pub struct Tokens {
 
 impl Tokens {
     /// Reads the tokens from the disk.
+    ///
+    /// # Errors
+    /// [`BackendError::Damaged`] if the row of a token is malformed. Also fails if the state file
+    /// cannot be read.
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let mut tokens = Self::default();
         for row in disk.scan(Table::Token, &[])? {

@@ -36,7 +36,11 @@ pub struct Users {
 }
 
 impl Users {
-    /// Reads them from a database, with the hashes of their passwords.
+    /// Reads the users and roles from a database, with the hashes of their passwords.
+    ///
+    /// # Errors
+    /// - `EtcdFileError::Damaged`: a user, a role or the auth revision is malformed.
+    /// - `EtcdFileError::File`: the file cannot be read, or has a damaged page.
     pub fn read(file: &Database<impl ReadAt>) -> Result<Self> {
         fn all<M: Message + Default>(
             file: &Database<impl ReadAt>,
@@ -80,6 +84,14 @@ pub struct Unversioned {
 }
 
 impl Unversioned {
+    /// Reads the compact revision, the leases, the users and the tree from a database.
+    ///
+    /// # Errors
+    /// - `EtcdFileError::NoBucket`: the bucket `meta` is missing, or the file has a tree but no
+    ///   bucket `key`.
+    /// - `EtcdFileError::Damaged`: a lease, a user, a role, a revision or a record of the tree is
+    ///   malformed.
+    /// - `EtcdFileError::File`: the file cannot be read, or has a damaged page.
     pub fn read(file: &Database<impl ReadAt>) -> Result<Self> {
         let lease = |(key, value): (Vec<u8>, Vec<u8>)| {
             let lease = LeaseRow::decode(&value[..])
@@ -112,10 +124,16 @@ pub struct Raise {
 }
 
 impl Raise {
-    /// Returns `None` unless the file is a moment of a continuous backup.
+    /// Reads the row that says how to raise the revision. Returns `None` unless the file is a
+    /// moment of a continuous backup.
     ///
     /// etcd keeps the row in the cluster that it restores. So the row counts only while the file
     /// has its first revision.
+    ///
+    /// # Errors
+    /// - `EtcdFileError::NoBucket`: the file has the row, but no bucket `key`.
+    /// - `EtcdFileError::Damaged`: the row or a revision in the file is malformed.
+    /// - `EtcdFileError::File`: the file cannot be read, or has a damaged page.
     pub fn read(file: &Database<impl ReadAt>) -> Result<Option<Self>> {
         let Some((key, value)) = rows_of(file, META)?
             .into_iter()
@@ -143,6 +161,12 @@ pub type AddRecord<'a> = dyn FnMut(Revision, bool, &[u8]) -> Result<()> + 'a;
 /// of `WriteTxn::use_revision`. A new compaction is only scheduled: [`Survivors`](super::Survivors)
 /// carries it out. Alarms and a downgrade are left out, because they concern the members of the old
 /// cluster.
+///
+/// # Errors
+/// - `EtcdFileError::NoBucket`: `from` has no bucket `meta`.
+/// - `EtcdFileError::Damaged`: a revision in `from` is malformed.
+/// - `EtcdFileError::File`: `from` cannot be read, or `file` cannot be written.
+/// - Any error that `later` returns.
 pub fn advance(
     from: &Database<impl ReadAt>,
     later: impl Fn(&mut AddRecord<'_>) -> Result<()>,

@@ -49,12 +49,19 @@ pub(super) type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 ///
 /// Leases get no checkpoint. By default etcd never clears one, and renews the lease only for that
 /// time.
+///
+/// # Errors
+/// `EtcdFileError::Backend` if the state file cannot be read, is damaged or has an unsupported
+/// format. `EtcdFileError::File` if `file` cannot be written.
 pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
     export_with(disk, file, &Rows::new(), Checkpoints::Clear)
 }
 
 /// Like [`export`], with the cluster version and the checkpoints of leases. It is for a member that
 /// continues as an etcd.
+///
+/// # Errors
+/// The same as for [`export`].
 pub fn export_member(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
     let members = Membership::load(disk)?;
     let mut cluster = Rows::new();
@@ -138,6 +145,10 @@ fn export_with(
 }
 
 /// Copies all buckets of another file.
+///
+/// # Errors
+/// `EtcdFileError::File` if `from` cannot be read or has a damaged page, or if `file` cannot be
+/// written.
 pub fn copy(from: &Database<impl ReadAt>, file: &mut dyn Buckets) -> Result<()> {
     for bucket in from.buckets()? {
         file.bucket(&bucket)?;
@@ -188,6 +199,9 @@ impl<'a> ForNewCluster<'a> {
     }
 
     /// Completes the current bucket. Must be called after the last one.
+    ///
+    /// # Errors
+    /// If the remaining rows of the bucket cannot be written to the file.
     pub fn end_bucket(&mut self) -> io::Result<()> {
         std::mem::take(&mut self.rows)
             .iter()

@@ -37,7 +37,12 @@ pub struct Extensions {
 }
 
 impl Extensions {
-    /// Reads and checks the buckets.
+    /// Reads and checks the buckets of the prefix quotas and the tree.
+    ///
+    /// # Errors
+    /// - `EtcdFileError::NoBucket`: the file has a tree, but no bucket `key` or `meta`.
+    /// - `EtcdFileError::Damaged`: a prefix quota, a record of the tree or a revision is malformed.
+    /// - `EtcdFileError::File`: the file cannot be read, or has a damaged page.
     pub fn read(file: &Database<impl ReadAt>) -> Result<Self> {
         let rows = |bucket| rows_of(file, bucket);
         let quota = |(key, value): (Vec<u8>, Vec<u8>)| {
@@ -65,7 +70,11 @@ impl Extensions {
         })
     }
 
-    /// Adds them to a store that has all its keys.
+    /// Adds the prefix quotas and the records of the tree to a store that has all its keys.
+    ///
+    /// # Errors
+    /// If the store cannot be read or written, or a row in it is damaged. Some of the rows may be
+    /// committed by then.
     pub fn add_to(mut self, store: &Arc<dyn Durable>) -> backend::Result<()> {
         let keys = Arc::new(MvccStore::open(Arc::new(Backend::open(Arc::clone(
             store,

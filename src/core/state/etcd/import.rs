@@ -14,7 +14,7 @@ use quorate_proto::{
 use quorate_storage::{
     backend::{
         self, BackendError, Batch, Compressor, Durable, DurableRead, Table, Version,
-        index::{self, KeyVersion, Summary, Tree},
+        index::{self, IndexTree, KeyVersion, Summary},
         table::{self, meta},
         unpack_record,
     },
@@ -81,7 +81,10 @@ pub fn import(
 }
 
 /// Reads all records of a store, and returns the CRC-32C over their keys and values in etcd's form.
-/// Fails if the index has another number of entries.
+///
+/// # Errors
+/// [`BackendError::RowCount`] if the number of index entries differs from the number of records.
+/// Also fails if the state file cannot be read or is damaged.
 pub fn records_hash(disk: &dyn DurableRead) -> backend::Result<u32> {
     let mut hash = 0;
     let mut records = 0;
@@ -90,8 +93,8 @@ pub fn records_hash(disk: &dyn DurableRead) -> backend::Result<u32> {
         hash = add_to_hash(hash, key, &unpack_record(disk, key, stored)?);
         records += 1;
     }
-    let counted = Summary::of_tree(disk, Tree::Current)?.entries
-        + Summary::of_tree(disk, Tree::History)?.entries;
+    let counted = Summary::of_tree(disk, IndexTree::Current)?.entries
+        + Summary::of_tree(disk, IndexTree::History)?.entries;
     if counted == records {
         Ok(hash)
     } else {
@@ -111,6 +114,9 @@ fn add_to_hash(hash: u32, key: &[u8], record: &[u8]) -> u32 {
 /// revision of a backup from its last record.
 ///
 /// Source: etcd 3.7, `etcdutl/snapshot/v3_snapshot.go`.
+///
+/// # Errors
+/// If the batch cannot be written, or the index is damaged.
 pub fn add_empty_record(batch: &mut dyn Batch, revision: i64) -> backend::Result<()> {
     let revision = Revision::new(revision, 0);
     batch.append(Table::Record, revision.record_key(false).as_ref(), &[])?;
@@ -118,6 +124,11 @@ pub fn add_empty_record(batch: &mut dyn Batch, revision: i64) -> backend::Result
 }
 
 /// Returns the compact revision, or -1.
+///
+/// # Errors
+/// - [`EtcdFileError::NoBucket`]: the file has no bucket `meta`.
+/// - [`EtcdFileError::Damaged`]: the row of a compaction does not hold a revision.
+/// - [`EtcdFileError::File`]: the file cannot be read, or has a damaged page.
 pub fn compact_revision(file: &Database<impl ReadAt>) -> Result<i64> {
     let mut compact = -1;
     let mut rows = file.bucket(META)?.ok_or(EtcdFileError::NoBucket("meta"))?;

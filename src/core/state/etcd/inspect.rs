@@ -36,6 +36,11 @@ pub struct FileStatus {
 }
 
 /// Reads the whole file and summarizes it. Memory holds the names of all keys.
+///
+/// # Errors
+/// - [`EtcdFileError::NoBucket`]: the file has no bucket `meta`.
+/// - [`EtcdFileError::Damaged`]: a record or the compact revision is malformed.
+/// - [`EtcdFileError::File`]: the file cannot be read, or has a damaged page.
 pub fn status_of_file(file: &Database<impl ReadAt>) -> Result<FileStatus> {
     // This refuses a file without a valid bucket `meta`.
     compact_revision(file)?;
@@ -67,6 +72,10 @@ pub fn status_of_file(file: &Database<impl ReadAt>) -> Result<FileStatus> {
 }
 
 /// Returns the index of the last log entry that a database contains, or 0.
+///
+/// # Errors
+/// [`EtcdFileError::Damaged`] if the row `consistent_index` is not a number.
+/// [`EtcdFileError::File`] if the file cannot be read or has a damaged page.
 pub fn applied_index(file: &Database<impl ReadAt>) -> Result<u64> {
     let Some((key, value)) = rows_of(file, META)?
         .into_iter()
@@ -80,6 +89,10 @@ pub fn applied_index(file: &Database<impl ReadAt>) -> Result<u64> {
 }
 
 /// Whether etcd has only created the database, and never put data into it.
+///
+/// # Errors
+/// [`EtcdFileError::File`] if the file cannot be read or has a damaged page.
+/// [`EtcdFileError::Damaged`] if the applied index is malformed.
 pub fn is_unused(file: &Database<impl ReadAt>) -> Result<bool> {
     for bucket in [KEY, LEASE, AUTH_USERS, AUTH_ROLES] {
         if let Some(mut rows) = file.bucket(bucket)?
@@ -91,8 +104,12 @@ pub fn is_unused(file: &Database<impl ReadAt>) -> Result<bool> {
     Ok(applied_index(file)? == 0)
 }
 
-/// Fails with [`EtcdFileError::Newer`] if the file is from a newer etcd, whose buckets may have
-/// another meaning.
+/// Checks that the file is not from a newer etcd, whose buckets may have another meaning.
+///
+/// # Errors
+/// - [`EtcdFileError::Newer`]: the storage version is newer, or cannot be parsed.
+/// - [`EtcdFileError::NoBucket`]: the file has data, but no bucket `meta`.
+/// - [`EtcdFileError::File`]: the file cannot be read, or has a damaged page.
 pub fn check_version(file: &Database<impl ReadAt>) -> Result<()> {
     // A member that was killed during its first start may lack all buckets.
     let Some(mut rows) = file.bucket(META)? else {
@@ -154,6 +171,11 @@ pub fn hash_kv_of_file(file: &Database<impl ReadAt>, revision: i64) -> Result<Fi
 
 /// Returns the hash at `revision` as if the history were compacted at `compact_revision`. The file
 /// must have both.
+///
+/// # Errors
+/// - [`EtcdFileError::NoBucket`]: the file has no bucket `key`.
+/// - [`EtcdFileError::Damaged`]: a record or its revision is malformed.
+/// - [`EtcdFileError::File`]: the file cannot be read, or has a damaged page.
 pub fn hash_of_file(
     file: &Database<impl ReadAt>,
     revision: i64,
@@ -180,6 +202,10 @@ pub fn hash_of_file(
 }
 
 /// Calls `each` with all encoded records in order, until it returns `false`.
+///
+/// # Errors
+/// [`EtcdFileError::NoBucket`] if the file has no bucket `key`. [`EtcdFileError::File`] if the file
+/// cannot be read or has a damaged page.
 pub fn for_each_record(
     file: &Database<impl ReadAt>,
     mut each: impl FnMut(&[u8]) -> bool,
@@ -217,6 +243,11 @@ pub(super) fn revision_of(key: &[u8]) -> Result<(Revision, bool)> {
 }
 
 /// Returns the revision of a server that starts on this database.
+///
+/// # Errors
+/// - [`EtcdFileError::NoBucket`]: the file has no bucket `key` or `meta`.
+/// - [`EtcdFileError::Damaged`]: the revision of a record or the compact revision is malformed.
+/// - [`EtcdFileError::File`]: the file cannot be read, or has a damaged page.
 pub fn revision_of_file(file: &Database<impl ReadAt>) -> Result<i64> {
     let mut rows = records(file)?;
     let mut last = 0;

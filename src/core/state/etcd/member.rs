@@ -48,6 +48,9 @@ pub fn import_member(
 }
 
 /// Puts an imported store into etcd mode, with these members at position `at` of the log.
+///
+/// # Errors
+/// If the store cannot be read or written.
 pub fn begin_etcd_mode(
     members: &Membership,
     LogPoint { index, term }: LogPoint,

@@ -47,6 +47,9 @@ impl SavedTree {
     }
 
     /// Adds the records of a later revision.
+    ///
+    /// # Errors
+    /// If a record cannot be decoded. The records before it stay added.
     pub fn add(&mut self, changed: &TreeRevision) -> std::result::Result<(), DecodeError> {
         let records = self.0.get_or_insert_default();
         for row in &changed.records {
@@ -65,6 +68,11 @@ impl SavedTree {
 }
 
 /// Returns the entries that a server would return for a prefix, after a restore of the file.
+///
+/// # Errors
+/// - `EtcdFileError::NoBucket`: the file has a tree, but no bucket `key` or `meta`.
+/// - `EtcdFileError::Damaged`: a record of the tree or a revision is malformed.
+/// - `EtcdFileError::File`: the file cannot be read, or has a damaged page.
 pub fn tree_of_file(file: &Database<impl ReadAt>, prefix: &Bytes) -> Result<Vec<TreeEntry>> {
     let is_from_etcd = !rows_of(file, CLUSTER)?.is_empty();
     let SavedTree(Some(records)) = SavedTree::read(file)? else {

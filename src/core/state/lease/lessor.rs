@@ -74,6 +74,10 @@ pub struct Lessor {
 
 impl Lessor {
     /// Reads the leases and attachments from the disk.
+    ///
+    /// # Errors
+    /// [`BackendError::Damaged`] if a row is malformed, or a key is attached to an unknown lease.
+    /// Also fails if the state file cannot be read.
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let mut leases = BTreeMap::new();
         for row in disk.scan(Table::Lease, &[])? {

@@ -108,7 +108,10 @@ impl MemberChange {
 }
 
 impl Membership {
-    /// Carries out a change, unless [`Self::check`] refuses it.
+    /// Checks a membership change and carries it out.
+    ///
+    /// # Errors
+    /// The refusals of [`Self::check`]. A refused change has no effect.
     pub fn apply(&mut self, change: &MemberChange, out: &Generation) -> Result<(), Refusal> {
         self.check(change)?;
         let member = change.member();

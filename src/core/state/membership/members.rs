@@ -76,6 +76,10 @@ pub struct Membership {
 
 impl Membership {
     /// Reads the members from the disk.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or a row in it is damaged. [`BackendError::NewerFormat`]
+    /// or [`BackendError::OlderFormat`] if this build does not support the format of the cluster.
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let mut membership = Self::default();
         for row in disk.scan(Table::Member, &[])? {

@@ -46,6 +46,13 @@ pub enum UrlAddress {
 }
 
 /// Parses a URL such as `https://host:2380` or `unix://path`. The scheme may have any case.
+///
+/// # Errors
+/// - [`UrlError::Scheme`]: the scheme is missing, or is not `http`, `https`, `unix` or `unixs`.
+/// - [`UrlError::HostPort`]: the address does not have the form `host:port`.
+/// - [`UrlError::Port`]: the port is not a number from 0 to 65535.
+/// - [`UrlError::Path`]: a path, a query or a fragment follows the port.
+/// - [`UrlError::NoSocketPath`]: the URL of a Unix socket has no path.
 pub fn parse_url(text: &str) -> Result<ParsedUrl, UrlError> {
     let (scheme, rest) = text
         .split_once("://")

@@ -16,7 +16,7 @@
 use quorate_storage::{
     backend::{
         DurableRead, Result,
-        index::{Cursor, Summary, Tree},
+        index::{Cursor, IndexTree, Summary},
     },
     revision::Revision,
 };
@@ -48,12 +48,15 @@ pub struct SweepPlan {
 impl SweepPlan {
     /// Plans the sweep of a compaction at main revision `to`, or of an earlier revision if that has
     /// more than `records_max` records. `to` must not be above the newest revision on disk.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
     pub fn new(disk: &dyn DurableRead, to: i64, records_max: usize) -> Result<Self> {
-        let mut from = Summary::of_tree(disk, Tree::History)?.until.min(to);
+        let mut from = Summary::of_tree(disk, IndexTree::History)?.until.min(to);
         let mut records = Vec::new();
         loop {
             let mut window = Window::new(from, to, records_max - records.len());
-            let mut cursor = Cursor::new(disk, Tree::History, &[], None)?;
+            let mut cursor = Cursor::new(disk, IndexTree::History, &[], None)?;
             while let Some(entry) = cursor.next_entry(|summary| summary.until <= window.to)? {
                 window.add(
                     entry.until.unwrap_or(i64::MAX),
@@ -78,14 +81,17 @@ impl SweepPlan {
         self.records.as_slice()
     }
 
-    /// Returns the next slice, which changes about `pages_max` pages at most. `disk` must lack the
-    /// slices before.
+    /// Returns the next slice, which changes about `pages_max` pages at most. All earlier slices
+    /// must already be removed from `disk`.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
     pub fn next_slice(&mut self, disk: &dyn DurableRead, pages_max: usize) -> Result<SweepSlice> {
         let mut slice = SweepSlice {
             records: self.records.by_ref().take(pages_max).collect(),
             ..SweepSlice::default()
         };
-        let mut cursor = Cursor::new(disk, Tree::History, &[], None)?;
+        let mut cursor = Cursor::new(disk, IndexTree::History, &[], None)?;
         let mut steps = slice.records.len() * STEPS_PER_NODE;
         let steps_max = pages_max.saturating_mul(STEPS_PER_NODE);
         let mut key_bytes = 0;

@@ -7,7 +7,7 @@
 use bytes::Bytes;
 use quorate_storage::backend::{
     Result,
-    index::{self, Cursor, Item, Subtree, Tree, Visit},
+    index::{self, Cursor, IndexTree, Item, Subtree, Visit},
 };
 
 use super::view::View;
@@ -21,18 +21,21 @@ const CHANGES_PER_STEP: usize = 32;
 impl View {
     /// Returns the number of keys in `range`, and subtracts the work from `steps_left`. If that
     /// reaches 0, the result is wrong.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
     pub fn count(&self, range: &KeyRange, steps_left: &mut usize) -> Result<i64> {
         let disk = self.disk()?;
         let main = self.upper().main;
         let end = range.end();
         let flushed = index::newest_revision(disk)?;
         let mut count = 0;
-        for &tree in Tree::needed_at(main, flushed) {
+        for &tree in IndexTree::needed_at(main, flushed) {
             let mut cursor = Cursor::new(disk, tree, range.start(), end.as_deref())?;
             let mut choose = |subtree: &Subtree<'_>| {
                 let is_settled = subtree.summary.settled <= main;
                 let is_too_new = main < subtree.summary.oldest;
-                let is_all_gone = is_settled && tree == Tree::History;
+                let is_all_gone = is_settled && tree == IndexTree::History;
                 if is_too_new || is_all_gone || *steps_left == 0 {
                     return Visit::Skip;
                 }
@@ -87,7 +90,7 @@ impl View {
     /// Skips up to `entries` entries of the current tree. Returns their number, and the key after
     /// them.
     fn skip_current(&self, start: &[u8], end: Option<&[u8]>, entries: u64) -> Result<(u64, Bytes)> {
-        let mut cursor = Cursor::new(self.disk()?, Tree::Current, start, end)?;
+        let mut cursor = Cursor::new(self.disk()?, IndexTree::Current, start, end)?;
         let mut skipped = 0;
         let choose = |subtree: &Subtree<'_>, left| {
             if subtree.is_inside && subtree.summary.entries <= left {

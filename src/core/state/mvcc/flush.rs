@@ -31,6 +31,10 @@ impl Flush {
     }
 
     /// Writes everything in one synced commit.
+    ///
+    /// # Errors
+    /// If the state file cannot be written or synced, for example because the disk is full. Also
+    /// fails if the index is damaged.
     pub fn commit(&self) -> Result<()> {
         self.durable().commit(&mut |batch| self.write(batch))
     }
@@ -41,6 +45,9 @@ impl Flush {
     }
 
     /// Like [`Self::commit`], but adds the rows to a batch that the caller commits.
+    ///
+    /// # Errors
+    /// If the batch cannot be written, or the index is damaged.
     pub fn write(&self, batch: &mut dyn Batch) -> Result<()> {
         write_generation(batch, &self.generation)?;
         if let Some(sweep) = &self.sweep {

@@ -42,8 +42,12 @@ pub struct KvHash {
 /// Hashes the history that is readable at `revision`. 0 means the current revision. Below 0 there
 /// is no history, and the hash is that of no records.
 ///
-/// Refused if the revision is compacted or does not exist yet. Source: etcd 3.7,
-/// `server/storage/mvcc/hash.go`.
+/// Source: etcd 3.7, `server/storage/mvcc/hash.go`.
+///
+/// # Errors
+/// The inner error is [`RevisionRefusal::Compacted`] if the revision is compacted, and
+/// [`RevisionRefusal::Future`] if it does not exist yet. The outer error is a fault: the state file
+/// cannot be read, or is damaged.
 pub fn hash_kv(
     store: &MvccStore,
     revision: i64,
@@ -84,36 +88,46 @@ pub fn hash_kv(
 /// at the hashed revision. So the progress of the sweep does not matter. If no key exists at that
 /// revision, the records that a finished sweep would leave count instead. A tombstone exactly at
 /// the compact revision does not count.
+///
+/// # Errors
+/// If the state file cannot be read, or a record or the index in it is damaged.
 pub fn hash_view(view: &View, compact: i64) -> Result<u32> {
-    let kept_at = if view.has_keys()? {
+    let visible_at = if view.has_keys()? {
         view.upper().main
     } else {
         compact
     };
-    hash_records(view, compact, kept_at)
+    hash_records(view, compact, visible_at)
 }
 
 /// Like [`hash_view`], as etcd hashes for a compaction at the view's revision: it has no rule for a
 /// store without keys.
+///
+/// # Errors
+/// If the state file cannot be read, or a record or the index in it is damaged.
 pub fn hash_compaction_as_etcd(view: &View, compact: i64) -> Result<u32> {
     hash_records(view, compact, view.upper().main)
 }
 
-/// Hashes all records above `compact`, and of the others those that are visible at `kept_at`.
-fn hash_records(view: &View, compact: i64, kept_at: i64) -> Result<u32> {
-    // The versions to hash of the main revisions up to `kept_to`, in order.
-    let mut kept = Vec::new().into_iter().peekable();
-    let mut kept_to = -1;
+/// Hashes all records above `compact`, and of the others those that are visible at `visible_at`.
+///
+/// Records up to `compact` may not be swept yet, so the index decides which of them count. To limit
+/// the memory, their revisions are loaded in windows, and matched with the records in order.
+fn hash_records(view: &View, compact: i64, visible_at: i64) -> Result<u32> {
+    // The rest of the present window, and the main revision at which it ends.
+    let mut visible = Vec::new().into_iter().peekable();
+    let mut loaded_to = -1;
     let mut hash = crc32c::crc32c(BUCKET);
     view.stored_records(Revision::default(), |at, tombstone, record| {
-        if at.main <= compact && at.main > kept_to {
-            let window = versions_between(view, kept_at, at.main, compact)?;
-            kept = window.items.into_iter().peekable();
-            kept_to = window.to;
+        if at.main <= compact && at.main > loaded_to {
+            let window = versions_between(view, visible_at, at.main, compact)?;
+            visible = window.items.into_iter().peekable();
+            loaded_to = window.to;
         }
         // A version whose record is lost must not hide the following ones.
-        while kept.next_if(|kept| *kept < (at.main, at.sub)).is_some() {}
-        if at.main > compact || kept.next_if_eq(&(at.main, at.sub)).is_some() {
+        let revision = (at.main, at.sub);
+        while visible.next_if(|next| *next < revision).is_some() {}
+        if at.main > compact || visible.next_if_eq(&revision).is_some() {
             hash = add_record(hash, view, at, tombstone, record)?;
         }
         Ok(true)
@@ -134,6 +148,9 @@ fn versions_between(view: &View, main: i64, from: i64, to: i64) -> Result<Window
 }
 
 /// Hashes the changes of the main revisions `(after, to]`. `None` if `after` is compacted.
+///
+/// # Errors
+/// If the state file cannot be read, or a record in it is damaged.
 pub fn hash_changes(store: &MvccStore, after: i64, to: i64) -> Result<Option<u32>> {
     let mut hash = 0;
     let mut next = Some(Revision::new(after + 1, 0));
@@ -154,6 +171,9 @@ pub fn hash_changes(store: &MvccStore, after: i64, to: i64) -> Result<Option<u32
 }
 
 /// Like [`hash_changes`], from one view that was opened before the changes were swept.
+///
+/// # Errors
+/// If the state file cannot be read, or a record in it is damaged.
 pub fn hash_changes_in(view: &View, after: i64) -> Result<u32> {
     let mut hash = 0;
     view.stored_records(Revision::new(after + 1, 0), |at, tombstone, record| {
@@ -189,6 +209,10 @@ const REPLICATED_TABLES: [Table; 9] = [
 
 /// Hashes the readable history and the [`REPLICATED_TABLES`]. The hash does not depend on how much
 /// of them is flushed, or on the progress of the sweep.
+///
+/// # Errors
+/// The inner error is [`RevisionRefusal::Compacted`] if compactions overtake every attempt to read.
+/// The outer error is a fault: the state file cannot be read, or is damaged.
 pub fn hash_state(store: &MvccStore) -> Result<std::result::Result<u32, RevisionRefusal>> {
     let mut hash = match hash_kv(store, 0)? {
         Ok(keys) => keys.hash,

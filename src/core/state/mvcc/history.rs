@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_storage::{
     backend::{
         BackendError, Result,
-        index::{self, Cursor, Tree},
+        index::{self, Cursor, IndexTree},
     },
     revision::Revision,
 };
@@ -33,6 +33,9 @@ pub type Revisions = Vec<Arc<RevisionChanges>>;
 impl MvccStore {
     /// Returns whole revisions of `[from, to]` in order, with about `bytes_max` of records at most,
     /// but at least one revision. The caller must check the compact revision before and after.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or a record in it is damaged.
     pub fn history(&self, from: i64, to: i64, bytes_max: usize) -> Result<Revisions> {
         let mut found = Collected {
             revisions: Vec::new(),
@@ -52,6 +55,9 @@ impl MvccStore {
 
     /// Like [`Self::history`], but only with the changes of `range`. Also returns the main revision
     /// up to which they are complete. `None` if the range has too many changes for a quick search.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, its index is damaged, or a record is damaged or missing.
     pub fn history_of(
         &self,
         range: &KeyRange,
@@ -91,6 +97,9 @@ impl MvccStore {
 
     /// Returns the record that `key` had before main revision `before`. The caller must check the
     /// compact revision before and after.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, its index is damaged, or a record is damaged or missing.
     pub fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>> {
         let view = View::new(self.backend().state(), before - 1);
         view.get(&Bytes::copy_from_slice(key))?
@@ -116,7 +125,7 @@ impl View {
         let mut window = Window::new(from, self.upper().main, CHANGES_MAX);
         let flushed = index::newest_revision(disk)?;
         if from <= flushed.main {
-            for tree in [Tree::History, Tree::Current] {
+            for tree in [IndexTree::History, IndexTree::Current] {
                 let mut cursor = Cursor::new(disk, tree, range.start(), end.as_deref())?;
                 while steps_left > 0
                     && let Some(entry) = cursor.next_entry(|summary| {

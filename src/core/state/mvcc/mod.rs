@@ -19,6 +19,8 @@ mod fetch;
 mod flush;
 mod hash;
 mod history;
+#[cfg(all(test, feature = "shuttle"))]
+mod interleavings;
 mod kv_list;
 mod located;
 #[cfg(test)]

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use quorate_proto::storage::PrefixUsage;
 use quorate_storage::backend::{
     Backend, Durable,
-    index::{self, AllVersions, Tree},
+    index::{self, AllVersions, IndexTree},
 };
 use quorate_testing::MemoryStore;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
@@ -295,7 +295,7 @@ impl World {
 
     fn check_disk(&self) {
         let disk = self.disk.read().unwrap();
-        for tree in [Tree::Current, Tree::History] {
+        for tree in [IndexTree::Current, IndexTree::History] {
             assert_eq!(
                 index::check_from(&*disk, tree, &[], usize::MAX).unwrap(),
                 None

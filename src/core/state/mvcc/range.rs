@@ -67,6 +67,9 @@ impl RangeOptions {
     }
 
     /// Appends the record of a version to a reply, without its value if only keys were requested.
+    ///
+    /// # Errors
+    /// If the record cannot be read from the state file, is damaged, or is missing.
     pub fn show(&self, view: &View, key: &[u8], found: &Found, kvs: &mut KvList) -> Result<()> {
         kvs.push_version(view, self.shown(), key, found)
     }
@@ -132,6 +135,9 @@ const SORTED_AT_ONCE: usize = 64;
 /// the limit, unless no order was requested.
 ///
 /// Source: etcd 3.7, `server/etcdserver/txn/range.go`.
+///
+/// # Errors
+/// If the state file cannot be read, its index is damaged, or a record is damaged or missing.
 pub fn run_range(view: &View, options: &RangeOptions) -> Result<RangeResult> {
     let mut any = RangeBudget::UNLIMITED;
     Ok(run_range_within(view, options, &mut any)?.expect("no range is more than that"))
@@ -139,6 +145,9 @@ pub fn run_range(view: &View, options: &RangeOptions) -> Result<RangeResult> {
 
 /// Like [`run_range`], but copies only the records that `budget` allows, and locates the rest.
 /// Returns `None` if it exceeds the steps or the memory of `budget`.
+///
+/// # Errors
+/// If the state file cannot be read, its index is damaged, or a record is damaged or missing.
 pub fn run_range_within(
     view: &View,
     options: &RangeOptions,
@@ -233,6 +242,9 @@ fn many_keys(
 }
 
 /// Whether the records of a range fit in `budget`. Nothing is copied.
+///
+/// # Errors
+/// If the state file cannot be read or is damaged, or a record is missing.
 pub fn fits_in_budget(view: &View, range: &KeyRange, budget: &mut RangeBudget) -> Result<bool> {
     if let KeyRange::One(key) = range {
         let Some(found) = view.get(key)? else {

@@ -184,7 +184,11 @@ pub(crate) fn decode_record(record: Bytes, revision: Revision) -> Result<KeyValu
     KeyValue::decode(record).map_err(|_| damaged(revision))
 }
 
-/// Returns the value of a record without a copy. Fails like [`decode_record`].
+/// Returns the value of a record without a copy.
+///
+/// # Errors
+/// [`BackendError::Damaged`] if the record is malformed up to the end of its value. `revision`
+/// names the record in that error.
 pub fn value_of(record: &[u8], revision: Revision) -> Result<&[u8], BackendError> {
     let read = || {
         let mut rest = record;

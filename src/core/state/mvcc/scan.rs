@@ -8,7 +8,7 @@ use crossbeam_skiplist::{SkipMap, map::Entry};
 use quorate_storage::{
     backend::{
         DurableRead, Found, Generation, IndexKey, OverlayVersion, RangeDelete, Result,
-        index::{self, Cursor, Tree},
+        index::{self, Cursor, IndexTree},
     },
     revision::Revision,
 };
@@ -89,11 +89,14 @@ enum Keys<'a> {
         &'a SkipMap<IndexKey, OverlayVersion>,
         Option<Entry<'a, IndexKey, OverlayVersion>>,
     ),
-    Disk(Tree, Option<Cursor<'a>>),
+    Disk(IndexTree, Option<Cursor<'a>>),
 }
 
 impl View {
     /// Returns a scan over the keys of `range`.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
     pub fn scan(&self, range: &KeyRange) -> Result<Scan<'_>> {
         self.scan_within(range, usize::MAX)
     }
@@ -136,7 +139,7 @@ impl View {
             }
         }
         let flushed = index::newest_revision(bounds.disk)?;
-        for &tree in Tree::needed_at(main, flushed) {
+        for &tree in IndexTree::needed_at(main, flushed) {
             sources.push(Source {
                 keys: Keys::Disk(tree, None),
                 head: Head::Invisible,
@@ -156,6 +159,9 @@ impl View {
 
 impl<'a> Scan<'a> {
     /// Skips the keys before `start`, which must be after the last key.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
     pub fn skip_to(&mut self, start: &Bytes) -> Result<()> {
         self.current = None;
         self.move_sources(|source, bounds| {
@@ -174,6 +180,9 @@ impl<'a> Scan<'a> {
     }
 
     /// Returns the next key that is not deleted.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
     #[inline]
     pub fn next_key(&mut self) -> Result<Option<(&[u8], &Found)>> {
         let current = loop {

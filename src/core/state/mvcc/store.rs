@@ -1,9 +1,6 @@
 //! The store: the backend, and the current and compact revisions, which decide what can be read.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicI64, Ordering},
-};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -15,7 +12,13 @@ use quorate_storage::{
 };
 
 use super::view::View;
-use crate::key_range::KeyRange;
+use crate::{
+    key_range::KeyRange,
+    sync::{
+        self,
+        atomic::{AtomicI64, Ordering},
+    },
+};
 
 /// Why a revision can't be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,13 +45,16 @@ pub struct MvccStore {
     compact: AtomicI64,
     /// Held while both revisions are raised. A reader that finds the compact revision above the
     /// current one waits for this lock, and reads the current one again.
-    replacing: Mutex<()>,
+    replacing: sync::Mutex<()>,
     /// Caches [`Self::bytes_of_kept_deletes`]: a compact revision, and the result for it.
     kept_deletes: Mutex<(i64, KeptDeletes)>,
 }
 
 impl MvccStore {
     /// Opens the store and reads its revisions from the backend.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or a stored revision is damaged.
     pub fn open(backend: Arc<Backend>) -> Result<Self> {
         let StoredRevisions {
             current, compact, ..
@@ -59,12 +65,16 @@ impl MvccStore {
             backend,
             current,
             compact,
-            replacing: Mutex::default(),
+            replacing: sync::Mutex::default(),
             kept_deletes: Mutex::new((NEVER_COMPACTED, KeptDeletes::default())),
         })
     }
 
-    /// Replaces contents and revisions by those of a received snapshot. An error changes nothing.
+    /// Replaces contents and revisions by those of a received snapshot.
+    ///
+    /// # Errors
+    /// If the snapshot cannot be read, or a stored revision in it is damaged. An error changes
+    /// nothing.
     pub fn replace(&self, durable: Arc<dyn Durable>) -> Result<()> {
         let StoredRevisions {
             current, compact, ..
@@ -100,6 +110,9 @@ impl MvccStore {
     }
 
     /// Returns the number of keys. `None` if compactions keep overtaking the count.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
     pub fn count_keys(&self) -> Result<Option<i64>> {
         let all = KeyRange::From(Bytes::from_static(&[0]));
         Ok(self
@@ -113,6 +126,10 @@ impl MvccStore {
     ///
     /// History may be compacted during the read. So the caller must check [`Self::is_readable`]
     /// after it, or use [`Self::read_at`].
+    ///
+    /// # Errors
+    /// [`RevisionRefusal::Future`] if `revision` is above the current revision.
+    /// [`RevisionRefusal::Compacted`] if it is positive and below the compact revision.
     pub fn view_at(&self, revision: i64) -> std::result::Result<(View, i64), RevisionRefusal> {
         let mut current = self.current_revision();
         if revision <= 0 && current < self.compact_revision() {
@@ -193,6 +210,9 @@ impl MvccStore {
 
     /// Returns approximately how many bytes on disk the deletes of the compact revision take. Only
     /// a later compaction removes them.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or a record in it is damaged.
     pub fn bytes_of_kept_deletes(&self) -> Result<KeptDeletes> {
         let mut known = self.kept_deletes.lock();
         let compact = self.compact_revision();
@@ -236,7 +256,11 @@ pub struct StoredRevisions {
 }
 
 impl StoredRevisions {
-    /// Reads them. The current revision is at least that of the last record.
+    /// Reads the revisions from the disk. The current revision is at least that of the last record.
+    ///
+    /// # Errors
+    /// [`BackendError::Damaged`] if a stored revision or the key of the last record is malformed.
+    /// Also fails if the state file cannot be read.
     pub fn read(disk: &dyn DurableRead) -> Result<Self> {
         let read = |name| meta::revision(disk, name);
         let compact = read(meta::COMPACT_REVISION)?.unwrap_or(NEVER_COMPACTED);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_proto::storage::{PrefixUsage, UsageResponse};
 use quorate_storage::backend::{
     DurableRead, Result,
-    index::{Cursor, Item, Subtree, Summary, Tree, Visit},
+    index::{Cursor, IndexTree, Item, Subtree, Summary, Visit},
 };
 
 use crate::key_range::{parent_path, prefix_end};
@@ -16,14 +16,17 @@ use crate::key_range::{parent_path, prefix_end};
 const PATHS_MAX: usize = 1000;
 
 /// Counts the keys on disk below `prefix`, by their paths up to `depth` levels deeper.
+///
+/// # Errors
+/// If the state file cannot be read, or its index is damaged.
 pub fn usage_by_prefix(
     disk: &dyn DurableRead,
     prefix: &Bytes,
     depth: usize,
 ) -> Result<UsageResponse> {
     let mut parts = [
-        Parts::new(disk, Tree::Current, prefix, depth)?,
-        Parts::new(disk, Tree::History, prefix, depth)?,
+        Parts::new(disk, IndexTree::Current, prefix, depth)?,
+        Parts::new(disk, IndexTree::History, prefix, depth)?,
     ];
     let mut usage = UsageResponse {
         total: Some(PrefixUsage {
@@ -64,7 +67,7 @@ pub fn usage_by_prefix(
 /// Iterates over the entries and subtrees of one tree, each of which has a single path.
 struct Parts<'a> {
     cursor: Cursor<'a>,
-    tree: Tree,
+    tree: IndexTree,
     prefix_bytes: usize,
     depth: usize,
     /// That of the part at the cursor. `None` at the end.
@@ -74,7 +77,12 @@ struct Parts<'a> {
 }
 
 impl<'a> Parts<'a> {
-    fn new(disk: &'a dyn DurableRead, tree: Tree, prefix: &[u8], depth: usize) -> Result<Self> {
+    fn new(
+        disk: &'a dyn DurableRead,
+        tree: IndexTree,
+        prefix: &[u8],
+        depth: usize,
+    ) -> Result<Self> {
         // Only records that raise the revision have the empty key.
         let cursor = Cursor::new(disk, tree, prefix.max(&[0]), prefix_end(prefix).as_deref())?;
         let mut parts = Self {
@@ -101,7 +109,7 @@ impl<'a> Parts<'a> {
         }
         let versions = sum.entries;
         let version_bytes = sum.key_bytes + sum.value_bytes;
-        let (keys, bytes) = if self.tree == Tree::Current {
+        let (keys, bytes) = if self.tree == IndexTree::Current {
             (versions, version_bytes)
         } else {
             (0, 0)

@@ -33,6 +33,9 @@ pub struct View {
 
 impl View {
     /// Whether any key exists at the view's revision.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
     pub fn has_keys(&self) -> Result<bool> {
         Ok(self
             .scan(&KeyRange::From(Bytes::new()))?
@@ -41,6 +44,9 @@ impl View {
     }
 
     /// Whether any key exists that the view's revision has certainly not deleted and created again.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or a record or the index in it is damaged.
     pub fn has_surviving_keys(&self) -> Result<bool> {
         let main = self.upper().main;
         let mut has_new_keys = false;
@@ -74,6 +80,9 @@ impl View {
     }
 
     /// Returns the read transaction, which is opened when it is first needed.
+    ///
+    /// # Errors
+    /// If the read transaction on the state file cannot be opened.
     pub fn disk(&self) -> Result<&dyn DurableRead> {
         if self.disk.get().is_none() {
             let opened = self.state.durable.read()?;
@@ -89,6 +98,9 @@ impl View {
     }
 
     /// Returns the version of `key`, or `None` if the key does not exist.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
     pub fn get(&self, key: &Bytes) -> Result<Option<Found>> {
         self.get_at(key, self.upper.main)
     }
@@ -146,6 +158,10 @@ impl View {
     }
 
     /// Returns the record of a version that [`Self::get`] or a scan found.
+    ///
+    /// # Errors
+    /// [`BackendError::Missing`] if the record no longer exists, for example after a compaction.
+    /// Also fails if the state file cannot be read, or the record is damaged.
     pub fn record(&self, found: &Found) -> Result<Bytes> {
         match &found.record {
             Some(record) => Ok(record.clone()),
@@ -169,7 +185,11 @@ impl View {
         }
     }
 
-    /// Returns the size of a version's record, without decompressing it.
+    /// Returns the size in bytes of a version's record, without decompressing it.
+    ///
+    /// # Errors
+    /// [`BackendError::Missing`] if the record no longer exists, for example after a compaction.
+    /// Also fails if the state file cannot be read or is damaged.
     pub fn record_bytes(&self, found: &Found) -> Result<usize> {
         match &found.record {
             Some(record) => Ok(record.len()),
@@ -202,6 +222,10 @@ impl View {
 
     /// Calls `each` with every record from `from` on, in the order of revisions, until it returns
     /// `false`.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or a record in it is damaged. An error of `each` ends the
+    /// iteration and is returned.
     pub fn records(
         &self,
         from: Revision,

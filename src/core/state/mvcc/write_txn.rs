@@ -134,6 +134,9 @@ impl<'a> WriteTxn<'a> {
     }
 
     /// Returns the version of `key` at this point, or `None` if it does not exist.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
     pub fn get(&self, key: &Bytes) -> Result<Option<Found>> {
         if self.reads_only {
             return self.view().get(key);

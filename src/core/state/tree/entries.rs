@@ -32,6 +32,10 @@ pub fn directory_path(key: &Bytes) -> Option<Bytes> {
 
 impl Records {
     /// Returns a page of entries at `request.revision`, which the store must have.
+    ///
+    /// # Errors
+    /// [`RevisionRefusal::Compacted`] if the records of that revision are no longer kept, and the
+    /// requested keys or prefix can have entries.
     pub fn read(&self, request: &ReadTreeRequest) -> Result<ReadTreeResponse, RevisionRefusal> {
         let ReadTreeRequest {
             prefix,
@@ -69,6 +73,10 @@ impl Records {
     }
 
     /// Returns a page of the changes up to revision `last`, which must be applied completely.
+    ///
+    /// # Errors
+    /// [`RevisionRefusal::Compacted`] if some changes after `request.after` are no longer kept, and
+    /// the request could match them.
     pub fn read_changes(
         &self,
         request: &TreeChangesRequest,

@@ -38,6 +38,9 @@ pub struct EventFilter {
 
 impl EventFilter {
     /// Returns the event of the reader's revision, if it matches. The reader must have this scope.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, its index is damaged, or a record is damaged or missing.
     pub fn event(&self, now: Reader<'_>) -> Result<Option<Event>> {
         match now.write_at(now.view.upper().main) {
             Some(write) => self.of_tree_write(now, &write),

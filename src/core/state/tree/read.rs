@@ -26,6 +26,9 @@ pub struct Reader<'a> {
 impl Reader<'_> {
     /// Returns the node at a path. If v3 clients have made both a file and a directory, returns the
     /// file.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, its index is damaged, or a record is damaged or missing.
     pub fn node(self, path: &Bytes) -> Result<Option<Node>> {
         match self.file(path)? {
             Some(file) => Ok(Some(file)),
@@ -34,6 +37,9 @@ impl Reader<'_> {
     }
 
     /// Returns the file at a path.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, its index is damaged, or a record is damaged or missing.
     pub fn file(self, path: &Bytes) -> Result<Option<Node>> {
         if path.is_empty() || !self.scope.has_file(path) {
             return Ok(None);
@@ -44,6 +50,9 @@ impl Reader<'_> {
     }
 
     /// Returns the directory at a path, without its children.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
     pub fn directory(self, path: &Bytes) -> Result<Option<Node>> {
         if !self.scope.has_directory(path) {
             return Ok(None);
@@ -59,6 +68,9 @@ impl Reader<'_> {
     }
 
     /// Explains why there is no node at a path.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, its index is damaged, or a record is damaged or missing.
     pub fn why_missing(self, path: &Bytes) -> Result<TreeRefusal> {
         for parent in path::parents(path).filter(|parent| self.scope.has_directory(parent)) {
             if self.directory(&parent)?.is_none() {
@@ -75,6 +87,9 @@ impl Reader<'_> {
 
     /// Adds the children to a directory, sorted and without hidden ones. Subtracts their size from
     /// `bytes_left`. If that reaches 0, the result is incomplete.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, its index is damaged, or a record is damaged or missing.
     pub fn list(self, directory: &mut Node, recursive: bool, bytes_left: &mut usize) -> Result<()> {
         let mut subdirectories = BTreeSet::new();
         let mut add = |path: Bytes, file: Option<&Found>| {

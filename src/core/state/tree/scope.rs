@@ -28,7 +28,11 @@ impl Scope {
         file: None,
     };
 
-    /// Returns what the author may read. Refused if that is nothing at `path`.
+    /// Returns what the author may read.
+    ///
+    /// # Errors
+    /// The refusals of [`AuthStore::check_range`], if the author may read `path` neither as a file
+    /// nor as a directory.
     pub fn for_reading(
         auth: &AuthStore,
         author: &Author,

@@ -20,6 +20,10 @@ pub struct Tree {
 
 impl Tree {
     /// Reads the records of a store that has no changes in memory.
+    ///
+    /// # Errors
+    /// `BackendError::Damaged` if a row of the tree is malformed, or is newer than the store's
+    /// revision. Also fails if the state file cannot be read.
     pub fn load(store: Arc<MvccStore>) -> Result<Self> {
         let view = View::new(store.backend().state(), store.current_revision());
         let stored = Records::from_rows(view.disk()?.scan(Table::Tree, &[])?, view.upper().main)?;
@@ -30,6 +34,10 @@ impl Tree {
     }
 
     /// Like [`MvccStore::read_at`]. A revision whose records are forgotten counts as compacted.
+    ///
+    /// # Errors
+    /// The inner error is [`RevisionRefusal::Compacted`] if the revision is compacted, and
+    /// [`RevisionRefusal::Future`] if it does not exist yet. The outer error is that of `read`.
     pub fn read_at<T>(
         &self,
         revision: i64,

@@ -48,6 +48,11 @@ pub struct TreeWrite {
 impl TreeWrite {
     /// Returns what the author may change. Conditions and refreshes reveal the value, so they also
     /// need the permission to read it.
+    ///
+    /// # Errors
+    /// The refusals of [`AuthStore::check_range`], if the author may not write the path, or may not
+    /// read a value that the write reveals. For [`Action::Advance`], those of
+    /// [`AuthStore::check_root`].
     pub fn scope(&self, auth: &AuthStore, author: &Author) -> Result<Scope, AuthRefusal> {
         match self.action() {
             // Only the leader proposes it.
@@ -90,6 +95,16 @@ pub struct Plan {
 }
 
 /// Plans a write at the revision after that of `tree`.
+///
+/// # Errors
+/// The inner error is a [`TreeRefusal`], whose [`Problem`] gives the reason:
+/// - `NotFound` or `Exists`: the node is missing, or a node to create exists already.
+/// - `NotFile` or `NotDirectory`: the node or a parent is of the wrong kind.
+/// - `CompareFailed`: a condition does not hold, or the time of expiry has changed.
+/// - `NotEmpty`: a directory with children is deleted without `recursive`.
+/// - `RootReadOnly` or `Denied`: the path is the root, or the user may not change the node.
+///
+/// The outer error is a fault: the state file cannot be read, or is damaged.
 pub fn plan(
     tree: Reader<'_>,
     write: &TreeWrite,

@@ -55,8 +55,12 @@ impl StoreCopy {
         RecordingBatch { copy: self, batch }
     }
 
-    /// Copies about `bytes_max` bytes. Returns whether the copy is complete. After an error of
-    /// either store, the copy must be discarded.
+    /// Copies about `bytes_max` bytes. Returns whether the copy is complete.
+    ///
+    /// # Errors
+    /// If the source cannot be read or is damaged, or the target cannot be written.
+    /// `BackendError::RowCount` if the complete copy has another number of rows than the source.
+    /// After any error, the copy must be discarded.
     pub fn step(&mut self, source: &dyn DurableRead, bytes_max: usize) -> Result<bool> {
         if matches!(self.compression, Compression::None)
             && source.last(Table::Dictionary)?.is_some()

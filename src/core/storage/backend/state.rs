@@ -28,7 +28,11 @@ pub struct Backend {
 }
 
 impl Backend {
-    /// Creates a backend on top of `durable`. Fails if that has lost its index.
+    /// Creates a backend on top of `durable`.
+    ///
+    /// # Errors
+    /// If `durable` cannot be read. `BackendError::Damaged` if it has lost its index, or the header
+    /// of the index is wrong.
     pub fn open(durable: Arc<dyn Durable>) -> Result<Self> {
         index::check_header(&*durable.read()?)?;
         let state = State {

@@ -130,6 +130,10 @@ pub mod meta {
     use crate::backend::{BackendError, DurableRead, Result, Table};
 
     /// Reads a row whose value is a revision.
+    ///
+    /// # Errors
+    /// If the row cannot be read. [`BackendError::Damaged`] if its checksum is wrong, or its value
+    /// does not have 8 bytes.
     pub fn revision(disk: &dyn DurableRead, name: &[u8]) -> Result<Option<i64>> {
         let damaged = |_| BackendError::damaged(Table::Meta, name);
         disk.get(Table::Meta, name)?

@@ -26,9 +26,15 @@ const PAGE_WITH_OVERFLOW_BYTES_MAX: u64 = 1 << 30;
 /// Bytes that can be read at any position.
 pub trait ReadAt {
     /// Returns the length in bytes.
+    ///
+    /// # Errors
+    /// If the system cannot report the size of the file.
     fn length(&self) -> io::Result<u64>;
 
-    /// Fills the buffer with the bytes from `at` on. Fails with `UnexpectedEof` if they end early.
+    /// Fills the buffer with the bytes from `at` on.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::UnexpectedEof`] if the bytes end early, or the error of the file's read.
     fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<()>;
 }
 
@@ -83,6 +89,9 @@ impl<F: ReadAt> Database<F> {
     }
 
     /// Whether a file begins as a bbolt file, however damaged its rest may be.
+    ///
+    /// # Errors
+    /// If the file cannot be read. A file that is too short is no error.
     pub fn has_header(file: &F) -> io::Result<bool> {
         let mut bytes = [0; META_READ_BYTES];
         match file.read_at(0, &mut bytes) {
@@ -96,8 +105,10 @@ impl<F: ReadAt> Database<F> {
         self.meta.pages * u64::from(self.meta.page_bytes)
     }
 
-    /// Returns the names of all buckets, in order. A damaged page is a [`BboltError::Damaged`],
-    /// here and in all other reads.
+    /// Returns the names of all buckets, in order.
+    ///
+    /// # Errors
+    /// [`BboltError::Damaged`] if a page is damaged, and [`BboltError::Io`] if it cannot be read.
     pub fn buckets(&self) -> Result<Vec<Vec<u8>>> {
         let mut names = Vec::new();
         let mut root = Cursor::at(self, self.meta.root, IS_BUCKET);
@@ -108,6 +119,10 @@ impl<F: ReadAt> Database<F> {
     }
 
     /// Returns the rows of a bucket. `None` if there is no such bucket.
+    ///
+    /// # Errors
+    /// [`BboltError::Damaged`] if the list of buckets or this bucket's header is damaged, and
+    /// [`BboltError::Io`] if the file cannot be read.
     pub fn bucket(&self, name: &[u8]) -> Result<Option<Cursor<'_, F>>> {
         let mut root = Cursor::at(self, self.meta.root, IS_BUCKET);
         while let Some((found, value)) = root.next()? {
@@ -323,6 +338,9 @@ impl<'a, F: ReadAt> Cursor<'a, F> {
     }
 
     /// Returns the next key and its value. `None` after the last one.
+    ///
+    /// # Errors
+    /// [`BboltError::Damaged`] if a page is damaged, and [`BboltError::Io`] if it cannot be read.
     #[expect(
         clippy::should_implement_trait,
         reason = "an iterator cannot lend its buffer"

@@ -26,9 +26,17 @@ const META_PAGES: u64 = 2;
 /// its rows in the order of their keys. A wrong order is an error of the kind `InvalidInput`.
 pub trait Buckets {
     /// Begins the next bucket.
+    ///
+    /// # Errors
+    /// If the output cannot be written. [`io::ErrorKind::InvalidInput`] if the name of the previous
+    /// bucket, which this call completes, is empty or out of order.
     fn bucket(&mut self, name: &[u8]) -> io::Result<()>;
 
     /// Adds a row to the current bucket.
+    ///
+    /// # Errors
+    /// If the output cannot be written. [`io::ErrorKind::InvalidInput`] if the key is empty, or not
+    /// greater than the previous one.
     fn row(&mut self, key: &[u8], value: &[u8]) -> io::Result<()>;
 }
 
@@ -78,7 +86,7 @@ struct FileWriter<'a> {
     pages: Pages<'a>,
     root: Leaf,
     /// The name and tree of the bucket that is being written.
-    open: Option<(Vec<u8>, Tree)>,
+    open: Option<(Vec<u8>, BucketBuilder)>,
 }
 
 impl<'a> FileWriter<'a> {
@@ -119,7 +127,7 @@ impl<'a> FileWriter<'a> {
 impl Buckets for FileWriter<'_> {
     fn bucket(&mut self, name: &[u8]) -> io::Result<()> {
         self.close_bucket()?;
-        self.open = Some((name.to_vec(), Tree::new()));
+        self.open = Some((name.to_vec(), BucketBuilder::new()));
         Ok(())
     }
 
@@ -165,13 +173,13 @@ impl Pages<'_> {
 }
 
 /// The tree of one bucket.
-struct Tree {
+struct BucketBuilder {
     leaf: Leaf,
     /// Children of the branch pages that are not written yet, for each level from the leaves up.
     levels: Vec<Vec<Child>>,
 }
 
-impl Tree {
+impl BucketBuilder {
     fn new() -> Self {
         Self {
             leaf: Leaf::new(0),

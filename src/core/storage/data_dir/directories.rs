@@ -38,7 +38,11 @@ fn parse(bytes: &[u8]) -> Result<BTreeMap<u64, u64>, String> {
 }
 
 /// Returns the ids of data directories by member, including this one. `None` if they were never
-/// written, and [`DataDirError::Identity`] if the file is damaged.
+/// written.
+///
+/// # Errors
+/// [`DataDirError::Identity`] if the file is damaged, and [`DataDirError::Io`] if it cannot be
+/// read.
 pub fn read_directories(root: &Path) -> Result<Option<BTreeMap<u64, u64>>, DataDirError> {
     let path = member_dir(root).join(DIRECTORIES);
     let Some(bytes) = read_file(&path)? else {
@@ -52,12 +56,18 @@ pub fn read_directories(root: &Path) -> Result<Option<BTreeMap<u64, u64>>, DataD
 }
 
 impl DataDir {
-    /// See [`read_directories`].
+    /// Returns the saved ids of data directories by member; see [`read_directories`].
+    ///
+    /// # Errors
+    /// Those of [`read_directories`].
     pub fn directories(&self) -> Result<Option<BTreeMap<u64, u64>>, DataDirError> {
         read_directories(&self.root)
     }
 
     /// Replaces the saved ids atomically.
+    ///
+    /// # Errors
+    /// [`DataDirError::Io`] if the file cannot be written or synced.
     pub fn set_directories(&self, directories: &BTreeMap<u64, u64>) -> Result<(), DataDirError> {
         let file = DirectoriesFile {
             directories: directories.clone(),

@@ -30,6 +30,9 @@ use super::{
 use crate::{backend::is_state_file, bbolt::Database};
 
 /// Removes the folder of [`kept_etcd_files`], if it exists.
+///
+/// # Errors
+/// [`DataDirError::Io`] if the folder or a file in it cannot be removed.
 pub fn remove_kept_etcd_files(root: &Path) -> Result<()> {
     let kept = kept_etcd_files(root);
     match fs::remove_dir_all(&kept) {
@@ -39,6 +42,9 @@ pub fn remove_kept_etcd_files(root: &Path) -> Result<()> {
 }
 
 /// Whether the directory has etcd's database, or other files of etcd without a member of ours.
+///
+/// # Errors
+/// [`DataDirError::Io`] if `member/snap/db` exists but cannot be read.
 pub fn has_etcd_files(root: &Path, wal_dir: Option<&Path>) -> Result<bool> {
     Ok(has_etcd_database(root)?
         || (!member_dir(root).join(IDENTITY).exists() && has_etcd_log_or_snapshot(root, wal_dir)))
@@ -52,6 +58,9 @@ pub fn has_etcd_log_or_snapshot(root: &Path, wal_dir: Option<&Path>) -> bool {
 
 /// Returns the bytes of etcd's files that a conversion must copy, because they are on another file
 /// system than the folder that keeps them.
+///
+/// # Errors
+/// [`DataDirError::Io`] if the folder `member` is missing, or a folder in it cannot be listed.
 pub fn bytes_to_copy(root: &Path, wal_dir: Option<&Path>) -> Result<u64> {
     let device = member_dir(root)
         .metadata()
@@ -125,6 +134,10 @@ fn etcd_snapshots(root: &Path) -> Result<Vec<PathBuf>> {
 
 /// Refuses etcd's files beside files of ours, unless an interrupted conversion or export has left
 /// them.
+///
+/// # Errors
+/// [`DataDirError::Mixed`] if there is an identity or a log of ours, and [`DataDirError::Io`] if a
+/// log directory cannot be listed.
 pub fn check_no_own_files(root: &Path, wal_dir: Option<&Path>) -> Result<()> {
     let mut own = vec![member_dir(root).join(IDENTITY)];
     own.extend(log_files(&log_dir(root, wal_dir))?);
@@ -171,6 +184,10 @@ impl DataDir {
     }
 
     /// Removes what an unfinished conversion has written.
+    ///
+    /// # Errors
+    /// [`DataDirError::Locked`] if another process has finished the conversion, and
+    /// [`DataDirError::Io`] if a file cannot be read or removed.
     pub fn cancel_conversion(&self) -> Result<()> {
         // Another process may have finished a conversion just before this one got the lock.
         if has_own_database(&self.root)? {
@@ -182,6 +199,10 @@ impl DataDir {
     }
 
     /// Replaces etcd's database by a complete and synced state file.
+    ///
+    /// # Errors
+    /// [`DataDirError::Io`] if etcd's files cannot be moved to [`kept_etcd_files`], and those of
+    /// [`Self::install_state`]. The next start undoes or completes the conversion.
     pub fn finish_conversion(&self, state: &Path) -> Result<()> {
         let kept = kept_etcd_files(&self.root).join("snap");
         make_dir(&kept)?;
@@ -227,6 +248,10 @@ impl DataDir {
 
 /// Completes or undoes an interrupted conversion or export. Returns whether the directory is
 /// etcd's.
+///
+/// # Errors
+/// Those of [`check_no_own_files`] and [`DataDir::open`]. [`DataDirError::StateLost`] if an
+/// exchange was interrupted, and the database is neither etcd's nor ours.
 pub fn settle(root: &Path, wal_dir: Option<&Path>) -> Result<bool> {
     let is_etcds = has_etcd_database(root)?;
     if is_etcds {
@@ -245,7 +270,12 @@ pub fn settle(root: &Path, wal_dir: Option<&Path>) -> Result<bool> {
 /// Replaces our files by etcd's. The caller holds the directory's lock.
 ///
 /// `write` gets a path for the database. It writes that file, the Raft snapshot and the log, and
-/// syncs them. If it fails, the directory is left as it was.
+/// syncs them.
+///
+/// # Errors
+/// [`DataDirError::StrayEtcdFile`] if a log or a snapshot of etcd is already there, and
+/// [`DataDirError::Io`] if a file cannot be written, renamed or removed. Those of `write`, after
+/// which the directory is left as it was.
 pub fn export<E: From<DataDirError>>(
     root: &Path,
     log: &Path,

@@ -37,8 +37,11 @@ impl DataDir {
         Ok(dir)
     }
 
-    /// Removes the mark of [`Self::begin_filling`]. Call it after the identity was written. From
-    /// then on the mark is ignored, so a failure does no harm.
+    /// Removes the mark of [`Self::begin_filling`]. Call it after the identity was written.
+    ///
+    /// # Errors
+    /// [`DataDirError::Io`] if the mark cannot be removed durably. That does no harm, because the
+    /// mark is ignored once there is an identity.
     pub fn end_filling(&self) -> Result<()> {
         remove_files(&[member_dir(&self.root).join(UNFINISHED)])
     }

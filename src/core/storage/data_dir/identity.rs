@@ -133,8 +133,10 @@ pub fn is_unfinished(root: &Path) -> bool {
     member_dir(root).join(UNFINISHED).exists() && !is_used(root)
 }
 
-/// Fails with [`DataDirError::OtherOwner`] if the member could not open the files that this process
-/// creates.
+/// Checks that the member will be able to open the files that this process creates.
+///
+/// # Errors
+/// [`DataDirError::OtherOwner`] if new files would have another owner than the identity file.
 pub fn check_owner(root: &Path) -> Result<()> {
     let member = member_dir(root);
     let Ok(owner) = member.join(IDENTITY).metadata().map(|file| file.uid()) else {

@@ -106,6 +106,9 @@ impl DataDir {
     }
 
     /// Whether a log was created in its directory.
+    ///
+    /// # Errors
+    /// [`DataDirError::Io`] if that directory cannot be listed.
     pub fn has_log(&self) -> Result<bool> {
         Ok(!log_files(&self.log)?.is_empty())
     }
@@ -129,6 +132,9 @@ impl DataDir {
     }
 
     /// Writes the identity. From then on the directory counts as used.
+    ///
+    /// # Errors
+    /// [`DataDirError::Io`] if the file cannot be written or synced.
     pub fn set_identity(&self, owner: LogOwner, name: &str) -> Result<()> {
         write_identity(&self.root, owner, name)
     }

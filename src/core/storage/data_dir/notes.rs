@@ -32,6 +32,9 @@ impl LastRun {
     }
 
     /// Replaces the file atomically.
+    ///
+    /// # Errors
+    /// [`DataDirError::Io`] if the file cannot be written or synced.
     pub fn write(&self, root: &Path) -> Result<(), DataDirError> {
         replace_file(
             &member_dir(root),
@@ -42,17 +45,26 @@ impl LastRun {
 }
 
 /// Returns the reason if the directory is marked as damaged.
+///
+/// # Errors
+/// [`DataDirError::Io`] if the mark exists but cannot be read.
 pub fn damage(root: &Path) -> Result<Option<String>, DataDirError> {
     Ok(read_file(&member_dir(root).join(DAMAGED))?
         .map(|reason| String::from_utf8_lossy(&reason).into_owned()))
 }
 
 /// Marks the directory as damaged. No member uses its data until [`mark_repaired`].
+///
+/// # Errors
+/// [`DataDirError::Io`] if the mark cannot be written or synced.
 pub fn mark_damaged(root: &Path, reason: &str) -> Result<(), DataDirError> {
     replace_file(&member_dir(root), DAMAGED, reason.as_bytes())
 }
 
 /// Removes the mark of [`mark_damaged`].
+///
+/// # Errors
+/// [`DataDirError::Io`] if the mark cannot be removed durably.
 pub fn mark_repaired(root: &Path) -> Result<(), DataDirError> {
     remove_files(&[member_dir(root).join(DAMAGED)])
 }

@@ -82,6 +82,9 @@ pub(super) fn stored_state_file(root: &Path) -> Result<PathBuf> {
 }
 
 /// Returns the files of our log in a directory, with the end mark last.
+///
+/// # Errors
+/// [`DataDirError::Io`] if the directory exists but cannot be listed.
 pub fn log_files(dir: &Path) -> Result<Vec<PathBuf>> {
     let mut files = files_with_extension(dir, &[SEGMENT_EXTENSION])?;
     let mark = dir.join(DURABLE_MARK);

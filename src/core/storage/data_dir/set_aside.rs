@@ -29,7 +29,10 @@ pub fn directories(root: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Returns where the next directory goes, or [`DataDirError::TooManySetAside`].
+/// Returns the path for the next directory that is set aside.
+///
+/// # Errors
+/// [`DataDirError::TooManySetAside`] if 3 directories are set aside already.
 pub fn next_place(root: &Path) -> Result<PathBuf> {
     let free = places(root).find(|dir| !member_dir(dir).exists());
     free.ok_or_else(|| DataDirError::TooManySetAside {
@@ -40,6 +43,10 @@ pub fn next_place(root: &Path) -> Result<PathBuf> {
 
 /// Moves the files of a stopped member, with its log, to [`next_place`]. After a crash it can be
 /// called again.
+///
+/// # Errors
+/// [`DataDirError::Locked`] if the member still runs, [`DataDirError::Io`] if the files cannot be
+/// moved, and those of [`next_place`] and [`super::check_layout`].
 pub fn set_aside(root: &Path, wal_dir: Option<&Path>) -> Result<()> {
     let place = next_place(root)?;
     let dir = DataDir::lock(root, wal_dir)?;
@@ -52,6 +59,10 @@ pub fn set_aside(root: &Path, wal_dir: Option<&Path>) -> Result<()> {
 
 /// Lets `fill` write a data directory at another path, and then moves its files into `root`
 /// atomically. `root` must have no member's files.
+///
+/// # Errors
+/// Those of `fill`. [`DataDirError::Io`] if the folder `staging` cannot be removed, or its files
+/// cannot be moved, for example because `root` has a member's files.
 pub fn fill_atomically<E: From<DataDirError>>(
     root: &Path,
     fill: impl FnOnce(&Path) -> std::result::Result<(), E>,

@@ -53,7 +53,11 @@ impl ReadOnlyDir {
         &self.identity
     }
 
-    /// Opens the state. Fails with [`DataDirError::StateLost`] if its file is missing or empty.
+    /// Opens the state for reading.
+    ///
+    /// # Errors
+    /// [`DataDirError::StateLost`] if its file is missing or empty, and [`DataDirError::Backend`]
+    /// with the errors of [`Lmdb::open_read_only`].
     pub fn open_state(&self) -> Result<Arc<Lmdb>, DataDirError> {
         Ok(Arc::new(Lmdb::open_read_only(&stored_state_file(
             &self.root,
@@ -73,7 +77,10 @@ pub struct DamagedDir {
 }
 
 impl DamagedDir {
-    /// Locks the directory. Fails if it is in use, or has another layout.
+    /// Locks the directory, and finds its state file and its identity.
+    ///
+    /// # Errors
+    /// Those of [`lock_unchanged`], and [`DataDirError::Io`] if `member/snap` cannot be listed.
     pub fn open(root: &Path) -> Result<Self, DataDirError> {
         let held = lock_unchanged(root)?;
         let stored = stored_state_file(root).ok();
@@ -90,6 +97,14 @@ impl DamagedDir {
 
 /// Locks a complete directory of ours. A copy of a directory may lack the lock file; a server
 /// creates it before any other file.
+///
+/// # Errors
+/// - [`DataDirError::Locked`] if another process uses the directory.
+/// - [`DataDirError::Etcd`], [`DataDirError::Older`], [`DataDirError::Newer`] or
+///   [`DataDirError::NoMemberFolder`] if it does not have this program's layout.
+/// - [`DataDirError::Moving`] if a move of its log was interrupted.
+/// - [`DataDirError::Unfinished`] if a restore or a recovery has not finished filling it.
+/// - [`DataDirError::Io`] if it is missing or cannot be read.
 pub fn lock_unchanged(root: &Path) -> Result<Option<File>, DataDirError> {
     fs::read_dir(root).map_err(io_error(root))?;
     let path = root.display().to_string();
@@ -117,6 +132,9 @@ pub fn lock_unchanged(root: &Path) -> Result<Option<File>, DataDirError> {
 
 /// Returns whether a new member may use `folder`: it has no files at any depth, except those that
 /// are created before the first write.
+///
+/// # Errors
+/// [`DataDirError::Io`] if a folder cannot be listed. A missing folder is vacant.
 pub fn is_vacant(folder: &Path) -> Result<bool, DataDirError> {
     for path in files_in(folder)? {
         let precedes_writes = path.ends_with(LOCK) || path.ends_with("unfinished.tmp");

@@ -27,8 +27,14 @@ const LENGTH_BYTES: usize = 8;
 /// The bits of a frame's first word that are the length of its record.
 const LENGTH_MASK: u64 = (1 << 56) - 1;
 
-/// Reads the whole log in `dir`, for a database that ends with entry `applied`. Fails if a file or
-/// an entry is missing or damaged, but ignores an unfinished last record.
+/// Reads the whole log in `dir`, for a database that ends with entry `applied`. An unfinished last
+/// record is ignored.
+///
+/// # Errors
+/// - [`EtcdLogError::Empty`] or [`EtcdLogError::MissingFile`] if all files or one are missing.
+/// - [`EtcdLogError::Gap`] or [`EtcdLogError::TooShort`] if entries are missing.
+/// - [`EtcdLogError::Damaged`] if a record is damaged.
+/// - [`EtcdLogError::Io`] if the directory or a file cannot be read.
 pub fn read_etcd_log(dir: &Path, applied: u64) -> Result<EtcdLog> {
     let files = files(dir)?;
     let mut reading = Reading {

@@ -18,6 +18,9 @@ pub const FIRST_FILE: &str = "0000000000000000-0000000000000000.wal";
 
 /// Writes the only file of a log. Its snapshot is at `log.start`, where `configuration` is in
 /// force.
+///
+/// # Errors
+/// If a write to `file` fails.
 pub fn write_etcd_log(
     log: &EtcdLog,
     configuration: &Configuration,

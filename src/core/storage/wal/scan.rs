@@ -181,7 +181,11 @@ impl LogScan {
         Ok(SegmentLog::read_only(self.files, self.records.last))
     }
 
-    /// Returns the error that [`Self::open`] would return.
+    /// Checks whether [`Self::open`] would succeed, beside a state that ends at `applied`.
+    ///
+    /// # Errors
+    /// [`LogFault::Corrupt`] if the log lacks synced records that are still needed, or its end is
+    /// damaged. [`LogFault::Io`] if a read has failed.
     pub fn check(&self, applied: LogPoint) -> Result<(), LogFault> {
         self.check_end()?;
         let extent = &self.records.last;

@@ -31,6 +31,9 @@ impl LogWriter {
     ///
     /// The thread calls `done` with the number of the last durable write, or with a fault. Nothing
     /// is written after a fault.
+    ///
+    /// # Errors
+    /// If the system cannot start the thread.
     pub fn start(
         log: Arc<dyn LogStore>,
         done: impl Fn(Result<u64, LogFault>) + Send + 'static,

@@ -170,6 +170,10 @@ impl WatchHub {
         covered: i64,
     ) -> Result<(), Full> {
         let watcher = &mut self.watchers[index];
+        assert!(
+            share.audience.from > watcher.sent_to,
+            "a watcher continues after the revisions that it has"
+        );
         if let Some(events) = &share.events {
             // A client may resume at the header's revision, so it must not be above what this
             // slice covers.

@@ -116,6 +116,7 @@ impl WatchHub {
             may_fragment: spec.fragment,
             progress_notify: spec.progress_notify,
             quiet: true,
+            sent_to: 0,
             reads_all_until: 0,
             state: State::Behind { from },
             outlet: Arc::clone(&client.outlet),

@@ -2,6 +2,8 @@
 
 mod catch_up;
 mod events;
+#[cfg(feature = "shuttle")]
+mod interleavings;
 mod many_watchers;
 mod model;
 mod progress;

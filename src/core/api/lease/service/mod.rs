@@ -231,6 +231,10 @@ impl LeaseService {
     }
 
     /// Serves `LeaseLeases`. The caller must have read access to the keys of each lease.
+    ///
+    /// # Errors
+    /// If the credentials are missing or invalid, or the caller may not read a key of a lease. Also
+    /// if the wait for a turn to read times out.
     pub async fn list(
         &self,
         credentials: &RequestCredentials,

@@ -95,12 +95,18 @@ pub struct Passwords {
 /// A way to compute the hashes of passwords. A server uses bcrypt.
 pub trait Hashing: Send + Sync {
     /// Returns the salted hash of a new password.
+    ///
+    /// # Errors
+    /// [`PasswordError::Failed`] if the hash cannot be computed, for example with an invalid cost.
     fn hash(&self, password: &str) -> Result<Vec<u8>, PasswordError>;
 
     /// Compares a password with a hash. Without a hash the result is false after the same time.
     fn is_right(&self, password: &[u8], hash: Option<&[u8]>) -> bool;
 
     /// Starts `work`, which calls one of the other methods, where it delays no other request.
+    ///
+    /// # Errors
+    /// [`PasswordError::Failed`] if no thread can be started for the work.
     fn start(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'_, Result<(), PasswordError>>;
 }
 
@@ -140,6 +146,9 @@ impl Passwords {
     }
 
     /// Checks that a new password is not longer than bcrypt accepts.
+    ///
+    /// # Errors
+    /// [`PasswordError::TooLong`] above 72 bytes.
     pub fn check_length(password: &str) -> Result<(), PasswordError> {
         if password.len() > PASSWORD_BYTES_MAX {
             Err(PasswordError::TooLong)

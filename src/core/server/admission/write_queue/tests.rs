@@ -264,7 +264,7 @@ fn connection_that_fills_the_memory_does_not_lock_out_others() {
 fn capacity_is_kept_until_the_outcome_although_the_client_disconnects() {
     let fixture = Fixture::new();
     let server = isolated_server();
-    let pending = &server.pending_requests;
+    let pending = &server.admission.pending_requests;
     let (id, client) = pending
         .add(
             now(),
@@ -291,7 +291,7 @@ fn capacity_is_kept_until_the_outcome_although_the_client_disconnects() {
 async fn waiting_write_does_not_keep_its_request() {
     let server = isolated_server();
     let key = Bytes::from(vec![7]);
-    let queue = &server.write_queue;
+    let queue = &server.admission.write_queue;
     let full = queue.admit(Deposit::WHOLE, Writer::default(), &server.clock, TIMEOUT);
     let _full = full.await.unwrap();
     let mut write = pin!(server.propose(Command::Put(PutRequest {

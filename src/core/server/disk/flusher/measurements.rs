@@ -6,7 +6,7 @@ use quorate_state::mvcc::SweepSlice;
 use quorate_storage::{
     backend::{
         Result,
-        index::{Summary, Tree},
+        index::{IndexTree, Summary},
     },
     disk_space::DiskSpace,
 };
@@ -28,8 +28,8 @@ impl Flusher {
         self.signal.set_disk_sizes(sizes);
 
         let disk = durable.read()?;
-        let keys = Summary::of_tree(&*disk, Tree::Current)?;
-        let history = Summary::of_tree(&*disk, Tree::History)?;
+        let keys = Summary::of_tree(&*disk, IndexTree::Current)?;
+        let history = Summary::of_tree(&*disk, IndexTree::History)?;
         let grown = durable.grown_under_reader();
         let changes = changes_per_flush(keys.entries, history.entries, grown);
         self.signal.set_changes_per_flush(changes);

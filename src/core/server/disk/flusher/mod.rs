@@ -285,6 +285,14 @@ impl Flusher {
             applied,
             compact_revision,
         } = closed;
+        assert!(
+            applied.index >= on_disk.applied_index,
+            "a flush never takes the state file back"
+        );
+        assert!(
+            slice.is_none_or(|slice| slice.to <= compact_revision),
+            "a sweep removes only what is compacted"
+        );
         let versions = generation.len();
         let started = self.clock.now();
         let rows_max = self.sweep_rows(SWEEP_ROWS_PER_CHANGE * versions);

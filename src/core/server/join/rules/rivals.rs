@@ -71,10 +71,9 @@ pub(crate) fn find_rival(survey: &Survey, earlier: Option<Rival>) -> Option<Riva
     candidates.max_by_key(|rival| (rival.precedence.is_some(), rival.rank))
 }
 
-/// Returns the leaders of all members whose history includes this member.
+/// Returns the leaders that are followed by the peers which list this member, or have removed it.
 ///
-/// Each was added by a committed entry. So a member that has confirmed a read since, and still does
-/// not know one of them, runs on an old copy of its data with a separate history.
+/// These peers are in the same cluster, so a member that is up to date knows each of their leaders.
 pub(crate) fn followed_leaders(survey: &Survey) -> BTreeSet<u64> {
     let cluster_id = survey.cluster().cluster_id;
     let related = survey.peers().filter(|(report, it)| {

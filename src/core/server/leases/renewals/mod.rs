@@ -228,6 +228,9 @@ async fn confirm_leadership(server: &ServerHandle) -> Result<bool, Unavailable> 
 /// Reads the leases, and perhaps all keys of the lease `listed`. The caller may be the raft thread,
 /// and a large write locks the leases for seconds. So a read that takes long uses a blocking
 /// thread.
+///
+/// # Errors
+/// [`Unavailable::Stopped`] if the blocking task is cancelled because the member stops, or panics.
 pub async fn read_lessor<T: Send + 'static>(
     server: &ServerHandle,
     listed: Option<i64>,

@@ -5,7 +5,7 @@ use std::{path::PathBuf, sync::OnceLock};
 use parking_lot::Mutex;
 use prometheus::{
     Encoder, Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
-    IntGaugeVec, Opts, Registry, TextEncoder, exponential_buckets,
+    IntGaugeVec, Opts, Registry, TextEncoder, core::Collector, exponential_buckets,
 };
 use quorate_config::ServerConfig;
 use quorate_storage::disk_space::DiskSpace;
@@ -35,9 +35,10 @@ const fn exp(first: f64, factor: f64, count: usize) -> Buckets {
 }
 
 impl Buckets {
-    fn bounds(self) -> Vec<f64> {
-        exponential_buckets(self.first, self.factor, self.count)
-            .expect("every histogram in the table has growing, positive bounds")
+    fn options(self, name: &str, help: &str) -> HistogramOpts {
+        let bounds = exponential_buckets(self.first, self.factor, self.count)
+            .expect("every histogram in the table has growing, positive bounds");
+        HistogramOpts::new(name, help).buckets(bounds)
     }
 }
 
@@ -70,10 +71,7 @@ macro_rules! metrics {
             pub fn new(methods: &[GrpcMethod], extensive: bool) -> Self {
                 let registry = Registry::new();
                 $(
-                    let $field = metrics!(@make $kind $name, $help $(, $argument)*);
-                    registry
-                        .register(Box::new($field.clone()))
-                        .expect("names in the table are unique");
+                    let $field = metrics!(@make $kind, &registry, $name, $help $(, $argument)*);
                 )*
                 let grpc = GrpcMetrics::new(&registry, methods, extensive);
                 let metrics = Self {
@@ -91,32 +89,60 @@ macro_rules! metrics {
             }
         }
     };
-    (@make IntCounter $name:literal, $help:literal) => {
-        IntCounter::new($name, $help).expect(WELL_FORMED)
+    (@make IntCounter, $registry:expr, $name:literal, $help:literal) => {
+        plain($registry, IntCounter::with_opts, $name, $help)
     };
-    (@make Gauge $name:literal, $help:literal) => {
-        Gauge::new($name, $help).expect(WELL_FORMED)
+    (@make Gauge, $registry:expr, $name:literal, $help:literal) => {
+        plain($registry, Gauge::with_opts, $name, $help)
     };
-    (@make IntGauge $name:literal, $help:literal) => {
-        IntGauge::new($name, $help).expect(WELL_FORMED)
+    (@make IntGauge, $registry:expr, $name:literal, $help:literal) => {
+        plain($registry, IntGauge::with_opts, $name, $help)
     };
-    (@make IntCounterVec $name:literal, $help:literal, $labels:expr) => {
-        IntCounterVec::new(Opts::new($name, $help), &$labels).expect(WELL_FORMED)
+    (@make IntCounterVec, $registry:expr, $name:literal, $help:literal, $labels:expr) => {
+        labelled($registry, IntCounterVec::new, $name, $help, &$labels)
     };
-    (@make IntGaugeVec $name:literal, $help:literal, $labels:expr) => {
-        IntGaugeVec::new(Opts::new($name, $help), &$labels).expect(WELL_FORMED)
+    (@make IntGaugeVec, $registry:expr, $name:literal, $help:literal, $labels:expr) => {
+        labelled($registry, IntGaugeVec::new, $name, $help, &$labels)
     };
-    (@make Histogram $name:literal, $help:literal, $buckets:expr) => {
-        Histogram::with_opts(HistogramOpts::new($name, $help).buckets($buckets.bounds()))
-            .expect(WELL_FORMED)
+    (@make Histogram, $registry:expr, $name:literal, $help:literal, $buckets:expr) => {
+        register($registry, Histogram::with_opts($buckets.options($name, $help)))
     };
-    (@make HistogramVec $name:literal, $help:literal, $labels:expr, $buckets:expr) => {
-        HistogramVec::new(HistogramOpts::new($name, $help).buckets($buckets.bounds()), &$labels)
-            .expect(WELL_FORMED)
+    (@make HistogramVec, $registry:expr, $name:literal, $help:literal, $labels:expr, $buckets:expr) => {
+        register($registry, HistogramVec::new($buckets.options($name, $help), &$labels))
     };
 }
 
-const WELL_FORMED: &str = "names and labels in the table are well-formed";
+// Inlined for each row of the table, these functions would take seconds to compile.
+
+#[inline(never)]
+fn plain<M: Collector + Clone + 'static>(
+    registry: &Registry,
+    make: fn(Opts) -> prometheus::Result<M>,
+    name: &str,
+    help: &str,
+) -> M {
+    register(registry, make(Opts::new(name, help)))
+}
+
+#[inline(never)]
+fn labelled<M: Collector + Clone + 'static>(
+    registry: &Registry,
+    make: fn(Opts, &[&str]) -> prometheus::Result<M>,
+    name: &str,
+    help: &str,
+    labels: &[&str],
+) -> M {
+    register(registry, make(Opts::new(name, help), labels))
+}
+
+#[inline(never)]
+fn register<M: Collector + Clone + 'static>(registry: &Registry, made: prometheus::Result<M>) -> M {
+    let metric = made.expect("names and labels in the table are well-formed");
+    registry
+        .register(Box::new(metric.clone()))
+        .expect("names in the table are unique");
+    metric
+}
 
 metrics! {
     // The member.

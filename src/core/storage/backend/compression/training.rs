@@ -72,6 +72,9 @@ impl Compressor {
 
     /// Loads the newest dictionary of `disk`. Call it before a commit, unless this compressor has
     /// written all earlier commits.
+    ///
+    /// # Errors
+    /// If the newest dictionary cannot be read, or is damaged.
     pub fn prepare(&mut self, disk: &dyn DurableRead) -> Result<()> {
         let Some((key, stored)) = disk.last(Table::Dictionary)? else {
             self.newest = None;

@@ -32,6 +32,9 @@ pub fn unpack_record<'a>(
 }
 
 /// Like [`unpack_record`], but appends the plain form to `out`.
+///
+/// # Errors
+/// [`BackendError::Damaged`] if the record or its dictionary is damaged.
 pub fn unpack_record_to(
     disk: &dyn DurableRead,
     key: &[u8],
@@ -60,7 +63,11 @@ pub fn unpack_record_to(
     }
 }
 
-/// Continues a CRC-32C with the plain form of a stored record. Fails like [`unpack_record`].
+/// Continues a CRC-32C with the plain form of a stored record.
+///
+/// # Errors
+/// [`BackendError::Damaged`] if a compressed record is too short to hold its CRC. Other damage is
+/// not detected, because the stored CRC is used without decompression.
 pub fn append_record_crc(
     crc: u32,
     disk: &dyn DurableRead,

@@ -2,7 +2,7 @@
 
 use super::{
     super::{DurableRead, Result},
-    entry::{Entry, Tree},
+    entry::{Entry, IndexTree},
     read::Cursor,
 };
 
@@ -14,6 +14,9 @@ pub struct AllVersions<'a> {
 
 impl<'a> AllVersions<'a> {
     /// Begins at the first key.
+    ///
+    /// # Errors
+    /// If a node of the index cannot be read, or is damaged or missing.
     pub fn new(disk: &'a dyn DurableRead) -> Result<Self> {
         let open = |tree| -> Result<_> {
             let mut cursor = Cursor::new(disk, tree, &[], None)?;
@@ -21,7 +24,7 @@ impl<'a> AllVersions<'a> {
             Ok((cursor, first))
         };
         Ok(Self {
-            trees: [open(Tree::Current)?, open(Tree::History)?],
+            trees: [open(IndexTree::Current)?, open(IndexTree::History)?],
         })
     }
 }

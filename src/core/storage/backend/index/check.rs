@@ -2,16 +2,20 @@
 
 use super::{
     super::{BackendError, DurableRead, Result, Table, table::meta},
-    entry::{Summary, Tree},
+    entry::{IndexTree, Summary},
     node::{HEADER_ID, damaged},
     read::{Node, header, root},
 };
 use crate::revision::Revision;
 
-/// Checks a whole index, such as that of a received snapshot. Fails like [`check_from`].
+/// Checks a whole index, such as that of a received snapshot.
+///
+/// # Errors
+/// [`BackendError::Damaged`] with the id of a node that is missing or wrong, or that of the header.
+/// It also fails if the state file cannot be read.
 pub fn check_all(disk: &dyn DurableRead) -> Result<()> {
     check_header(disk)?;
-    for tree in [Tree::Current, Tree::History] {
+    for tree in [IndexTree::Current, IndexTree::History] {
         // No branch describes a root, so its entries are decoded here.
         Summary::of_tree(disk, tree)?;
         check_from(disk, tree, &[], usize::MAX)?;
@@ -53,7 +57,7 @@ pub fn check_last_record(disk: &dyn DurableRead) -> Result<()> {
     if meta::revision(disk, meta::CURRENT_REVISION)? < Some(last.main) {
         return Err(BackendError::damaged(Table::Meta, meta::CURRENT_REVISION));
     }
-    if !is_tombstone && Summary::of_tree(disk, Tree::Current)?.newest < last.main {
+    if !is_tombstone && Summary::of_tree(disk, IndexTree::Current)?.newest < last.main {
         return Err(damaged(HEADER_ID));
     }
     Ok(())
@@ -69,7 +73,7 @@ pub fn check_last_record(disk: &dyn DurableRead) -> Result<()> {
 /// wrong.
 pub fn check_from(
     disk: &dyn DurableRead,
-    tree: Tree,
+    tree: IndexTree,
     from: &[u8],
     mut nodes_max: usize,
 ) -> Result<Option<Vec<u8>>> {

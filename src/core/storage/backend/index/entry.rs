@@ -26,14 +26,14 @@ pub(super) const HISTORY_SUFFIX_BYTES: usize = 2 + REVISION_BYTES;
 
 /// One of the two trees of the index. Its number is the id of its root.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tree {
+pub enum IndexTree {
     /// The newest version of each existing key, by key.
     Current = 1,
     /// All other versions, by key and then from newest to oldest.
     History = 2,
 }
 
-impl Tree {
+impl IndexTree {
     /// Returns the trees that a read at main revision `main` needs, if the index ends at `newest`.
     pub fn needed_at(main: i64, newest: Revision) -> &'static [Self] {
         if main < newest.main {
@@ -75,7 +75,7 @@ pub struct Entry {
     pub revision: Revision,
     pub version: Version,
     /// The first main revision that does not need this version, so that a compaction at it removes
-    /// the version. `None` in [`Tree::Current`].
+    /// the version. `None` in [`IndexTree::Current`].
     ///
     /// For a put it is the revision of the key's next change. A tombstone is needed only by watches
     /// from its own revision. Source: etcd 3.7, `server/storage/mvcc/key_index.go`.
@@ -223,7 +223,7 @@ impl Entry {
 /// Describes all entries of a subtree.
 ///
 /// The first three fields are exact. The others are bounds, which may be wider than needed after
-/// entries were removed from [`Tree::Current`].
+/// entries were removed from [`IndexTree::Current`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Summary {
     pub entries: u64,
@@ -236,8 +236,8 @@ pub struct Summary {
     pub oldest: i64,
     /// No entry was written or replaced after this main revision.
     pub newest: i64,
-    /// From this main revision on, all entries of [`Tree::Current`] count, and none of
-    /// [`Tree::History`].
+    /// From this main revision on, all entries of [`IndexTree::Current`] count, and none of
+    /// [`IndexTree::History`].
     pub settled: i64,
     /// The lowest [`Entry::until`], or `i64::MAX`.
     pub until: i64,
@@ -371,7 +371,7 @@ pub(super) fn count(key: &[u8], byte: u8) -> u64 {
     memchr::memchr_iter(byte, key).count() as u64
 }
 
-/// Returns the key of a version in [`Tree::History`].
+/// Returns the key of a version in [`IndexTree::History`].
 ///
 /// The bytewise order of these keys is by key, then from newest to oldest. For that, each zero byte
 /// becomes `00 ff`, and `00 01` ends the key. The revision follows, big-endian and inverted.

@@ -2,9 +2,9 @@
 //!
 //! It consists of two B+ trees, whose nodes are the rows of [`Table::Node`](super::Table::Node):
 //!
-//! - [`Tree::Current`] has the newest version of each existing key. Reads of the present need only
+//! - [`IndexTree::Current`] has the newest version of each existing key. Reads of the present need only
 //!   this.
-//! - [`Tree::History`] has replaced versions and tombstones, until a sweep removes them.
+//! - [`IndexTree::History`] has replaced versions and tombstones, until a sweep removes them.
 //!
 //! ```text
 //!                 branch   | ""  id 7, summary | "/pods/m"  id 9, summary |
@@ -44,7 +44,7 @@ mod write;
 pub use all_versions::AllVersions;
 pub(super) use check::check_header;
 pub use check::{check_all, check_from, check_last_record};
-pub use entry::{Entry, Summary, Tree, Version};
+pub use entry::{Entry, IndexTree, Summary, Version};
 pub use read::{Cursor, Item, Subtree, Visit, current_entry, newest_revision};
 pub use rebuild::{VersionList, replace_trees};
 pub use write::{KeyVersion, add_versions, remove_history};

@@ -16,7 +16,7 @@ use bytes::Buf;
 
 use super::{
     super::{BackendError, Result, Table, node_cache::SplitNode},
-    entry::{Entry, HISTORY_SUFFIX_BYTES, REVISION_BYTES, Summary, Tree, count},
+    entry::{Entry, HISTORY_SUFFIX_BYTES, IndexTree, REVISION_BYTES, Summary, count},
     varint::{push_varint, take_varint},
 };
 use crate::revision::Revision;
@@ -68,7 +68,7 @@ impl Header {
 
 /// A position in a node. Its functions return `None` if the bytes are invalid.
 pub(super) struct Reader<'a> {
-    pub tree: Tree,
+    pub tree: IndexTree,
     pub level: u8,
     pub key: Vec<u8>,
     /// `None` after the last pair.
@@ -93,7 +93,7 @@ impl<'a> Reader<'a> {
     /// Returns the position of the first pair.
     pub(super) fn new(node: &'a [u8]) -> Option<Self> {
         let (&[tree, level], rest) = node.split_first_chunk()?;
-        let tree = [Tree::Current, Tree::History]
+        let tree = [IndexTree::Current, IndexTree::History]
             .into_iter()
             .find(|known| *known as u8 == tree)?;
         let mut reader = Self {
@@ -116,7 +116,7 @@ impl<'a> Reader<'a> {
             let (shared, suffix, value) =
                 take_pair(&mut self.rest).filter(|(shared, ..)| *shared <= self.key.len())?;
             let differs_only_in_revision = shared > 0 && shared + REVISION_BYTES >= self.key.len();
-            self.repeats_key = self.tree == Tree::History && differs_only_in_revision;
+            self.repeats_key = self.tree == IndexTree::History && differs_only_in_revision;
             self.key.truncate(shared);
             self.key.extend_from_slice(suffix);
             self.value = Some(value);
@@ -356,9 +356,9 @@ fn head(bytes: &[u8]) -> u32 {
 }
 
 /// Returns the summary of one pair of a leaf.
-pub(super) fn summarize_entry(tree: Tree, key: &[u8], value: &[u8]) -> Option<Summary> {
+pub(super) fn summarize_entry(tree: IndexTree, key: &[u8], value: &[u8]) -> Option<Summary> {
     let entry = Entry::decode(value)?;
-    if tree == Tree::Current {
+    if tree == IndexTree::Current {
         return Some(Summary::of(key, &entry));
     }
     let escaped = &key[..key.len().checked_sub(HISTORY_SUFFIX_BYTES)?];
@@ -376,7 +376,7 @@ pub(super) struct Builder {
 }
 
 impl Builder {
-    pub(super) fn new(tree: Tree, level: u8) -> Self {
+    pub(super) fn new(tree: IndexTree, level: u8) -> Self {
         let mut bytes = Vec::with_capacity(NODE_BYTES);
         bytes.extend([tree as u8, level]);
         Self {

@@ -2,22 +2,30 @@
 
 use super::{
     super::{DurableRead, Result, Table, node_cache::SplitNode},
-    entry::{Entry, REVISION_BYTES, Summary, Tree, escape, history_key, unescape, with_revision},
+    entry::{
+        Entry, IndexTree, REVISION_BYTES, Summary, escape, history_key, unescape, with_revision,
+    },
     node::{Floor, HEADER_ID, Header, Reader, common_prefix, damaged, find},
     varint::take_varint,
 };
 use crate::revision::Revision;
 
 /// Returns the newest revision in the index. Later changes are only in memory.
+///
+/// # Errors
+/// If the header of the index cannot be read, or is damaged or lost.
 pub fn newest_revision(disk: &dyn DurableRead) -> Result<Revision> {
     Ok(header(disk)?
         .map(|header| header.newest)
         .unwrap_or_default())
 }
 
-/// Returns the entry of `key` in [`Tree::Current`].
+/// Returns the entry of `key` in [`IndexTree::Current`].
+///
+/// # Errors
+/// If a node of the index cannot be read, or is damaged or missing.
 pub fn current_entry(disk: &dyn DurableRead, key: &[u8]) -> Result<Option<Entry>> {
-    let mut id = Tree::Current as u64;
+    let mut id = IndexTree::Current as u64;
     let mut expected_level = None;
     loop {
         let Some(node) = node_to_search(disk, id, key)? else {
@@ -26,7 +34,9 @@ pub fn current_entry(disk: &dyn DurableRead, key: &[u8]) -> Result<Option<Entry>
         let &[tree, level, ..] = node else {
             return Err(damaged(id));
         };
-        if tree != Tree::Current as u8 || expected_level.is_some_and(|expected| level != expected) {
+        if tree != IndexTree::Current as u8
+            || expected_level.is_some_and(|expected| level != expected)
+        {
             return Err(damaged(id));
         }
         match find(node, key).ok_or_else(|| damaged(id))? {
@@ -55,7 +65,10 @@ fn node_to_search<'a>(disk: &'a dyn DurableRead, id: u64, key: &[u8]) -> Result<
 
 impl Summary {
     /// Returns the summary of a whole tree.
-    pub fn of_tree(disk: &dyn DurableRead, tree: Tree) -> Result<Self> {
+    ///
+    /// # Errors
+    /// If the root of the tree cannot be read, or is damaged or lost.
+    pub fn of_tree(disk: &dyn DurableRead, tree: IndexTree) -> Result<Self> {
         root(disk, tree)?.map_or(Ok(Self::EMPTY), |root| {
             root.reader.summarize().ok_or_else(|| damaged(root.id))
         })
@@ -76,7 +89,7 @@ pub struct Subtree<'a> {
     pub summary: Summary,
     /// Whether all its keys are in the range.
     pub is_inside: bool,
-    tree: Tree,
+    tree: IndexTree,
     low: &'a [u8],
     high: Option<&'a [u8]>,
 }
@@ -86,7 +99,7 @@ impl Subtree<'_> {
     pub fn common_prefix(&self) -> Vec<u8> {
         let mut prefix =
             self.low[..common_prefix(self.low, self.high.unwrap_or_default())].to_vec();
-        if self.tree == Tree::History {
+        if self.tree == IndexTree::History {
             unescape(&prefix.clone(), &mut prefix);
         }
         prefix
@@ -103,7 +116,7 @@ pub enum Item {
 /// Iterates over a range of one tree in its order, and lets the caller leave out subtrees.
 pub struct Cursor<'a> {
     disk: &'a dyn DurableRead,
-    tree: Tree,
+    tree: IndexTree,
     /// The range, as keys of the tree.
     start: Vec<u8>,
     end: Option<Vec<u8>>,
@@ -117,19 +130,22 @@ pub struct Cursor<'a> {
     first_child: Option<&'a [u8]>,
     /// At most the keys of the last child that was offered to the caller.
     low: Vec<u8>,
-    /// The key of the last item, unless a leaf of [`Tree::Current`] has it.
+    /// The key of the last item, unless a leaf of [`IndexTree::Current`] has it.
     key: Vec<u8>,
 }
 
 impl<'a> Cursor<'a> {
     /// Opens a cursor on the keys in `[start, end)`. `None` is no upper bound.
+    ///
+    /// # Errors
+    /// If the root of the tree cannot be read, or is damaged or lost.
     pub fn new(
         disk: &'a dyn DurableRead,
-        tree: Tree,
+        tree: IndexTree,
         start: &[u8],
         end: Option<&[u8]>,
     ) -> Result<Self> {
-        let bound = if tree == Tree::History {
+        let bound = if tree == IndexTree::History {
             escape
         } else {
             <[u8]>::to_vec
@@ -140,7 +156,7 @@ impl<'a> Cursor<'a> {
     /// Like [`Self::new`], with bounds that are encoded as the keys of the tree.
     fn between(
         disk: &'a dyn DurableRead,
-        tree: Tree,
+        tree: IndexTree,
         start: Vec<u8>,
         end: Option<Vec<u8>>,
     ) -> Result<Self> {
@@ -162,15 +178,18 @@ impl<'a> Cursor<'a> {
         Ok(cursor)
     }
 
-    /// Returns the newest entry of `key` in [`Tree::History`] whose main revision is at most
+    /// Returns the newest entry of `key` in [`IndexTree::History`] whose main revision is at most
     /// `main`.
+    ///
+    /// # Errors
+    /// If a node of the index cannot be read, or is damaged or missing.
     pub fn newest_in_history(
         disk: &dyn DurableRead,
         key: &[u8],
         main: i64,
     ) -> Result<Option<Entry>> {
         let start = history_key(key, Revision::new(main, u32::MAX));
-        let mut cursor = Cursor::between(disk, Tree::History, start, None)?;
+        let mut cursor = Cursor::between(disk, IndexTree::History, start, None)?;
         let entry = cursor.next_entry(|_| true)?;
         Ok(if cursor.key() == key { entry } else { None })
     }
@@ -180,12 +199,15 @@ impl<'a> Cursor<'a> {
     #[inline]
     pub fn key(&self) -> &[u8] {
         match self.path.last() {
-            Some(leaf) if self.tree == Tree::Current && self.has_returned => &leaf.reader.key,
+            Some(leaf) if self.tree == IndexTree::Current && self.has_returned => &leaf.reader.key,
             _ => &self.key,
         }
     }
 
     /// Returns the next entry, from the subtrees whose summaries are `wanted`.
+    ///
+    /// # Errors
+    /// If a node of the index cannot be read, or is damaged or missing.
     #[inline]
     pub fn next_entry(
         &mut self,
@@ -207,9 +229,12 @@ impl<'a> Cursor<'a> {
 
     /// Returns the next entry for a scan at a main revision. It skips most entries that are not
     /// visible then, but returns at least one for each key that it passes in a leaf.
+    ///
+    /// # Errors
+    /// If a node of the index cannot be read, or is damaged or missing.
     #[inline]
     pub fn next_at(&mut self, main: i64) -> Result<Option<Entry>> {
-        let is_current = self.tree == Tree::Current;
+        let is_current = self.tree == IndexTree::Current;
         let may_be_visible =
             |summary: &Summary| summary.oldest <= main && (is_current || main < summary.newest);
         while let Some(entry) = self.next_entry(may_be_visible)? {
@@ -239,6 +264,9 @@ impl<'a> Cursor<'a> {
     }
 
     /// Returns the next entry, or the next subtree that `choose` takes.
+    ///
+    /// # Errors
+    /// If a node of the index cannot be read, or is damaged or missing.
     #[inline]
     pub fn next(&mut self, mut choose: impl FnMut(&Subtree<'_>) -> Visit) -> Result<Option<Item>> {
         while let Some(Node { id, reader }) = self.path.last_mut() {
@@ -259,7 +287,7 @@ impl<'a> Cursor<'a> {
             if !self.is_before_end && self.end.as_ref().is_some_and(|end| reader.key >= *end) {
                 self.path.clear();
             } else if reader.level == 0 {
-                if self.tree == Tree::History && !reader.repeats_key {
+                if self.tree == IndexTree::History && !reader.repeats_key {
                     unescape(&reader.key, &mut self.key);
                 }
                 self.has_returned = true;
@@ -313,8 +341,8 @@ impl<'a> Cursor<'a> {
             }
             Visit::Take => {
                 match self.tree {
-                    Tree::Current => self.key.clone_from(&self.low),
-                    Tree::History => unescape(&self.low, &mut self.key),
+                    IndexTree::Current => self.key.clone_from(&self.low),
+                    IndexTree::History => unescape(&self.low, &mut self.key),
                 }
                 return Ok(Some(summary));
             }
@@ -363,7 +391,7 @@ impl Node<'_> {
 }
 
 /// Returns the root of a tree. `None` if nothing was ever written to the index.
-pub(super) fn root(disk: &dyn DurableRead, tree: Tree) -> Result<Option<Node<'_>>> {
+pub(super) fn root(disk: &dyn DurableRead, tree: IndexTree) -> Result<Option<Node<'_>>> {
     let id = tree as u64;
     let Some(row) = required_row(disk, id)? else {
         return Ok(None);

@@ -15,7 +15,7 @@ use super::{
         BackendError, Batch, DurableRead, Result, Table,
         table::{meta, revision_key},
     },
-    entry::{Entry, Tree, Version, unescape},
+    entry::{Entry, IndexTree, Version, unescape},
     node::{HEADER_ID, Reader},
     varint::{push_varint, take_varint},
     write::{KeyVersion, add_versions},
@@ -32,6 +32,10 @@ pub struct VersionList<'a>(pub &'a mut dyn Batch);
 
 impl VersionList<'_> {
     /// Adds the entries of all leaves of `disk`, whether or not a branch leads to them.
+    ///
+    /// # Errors
+    /// If `disk` cannot be read, or the list cannot be written. [`BackendError::Damaged`] if a row
+    /// has a wrong checksum, or the step to the next entry of a leaf fails.
     pub fn add_leaves(&mut self, disk: &dyn DurableRead) -> Result<()> {
         let compact = meta::revision(disk, meta::COMPACT_REVISION)?.unwrap_or(-1);
         let mut key = Vec::new();
@@ -42,8 +46,8 @@ impl VersionList<'_> {
             };
             while let Some(entry) = leaf.value.and_then(Entry::decode) {
                 match leaf.tree {
-                    Tree::Current => key.clone_from(&leaf.key),
-                    Tree::History => unescape(&leaf.key, &mut key),
+                    IndexTree::Current => key.clone_from(&leaf.key),
+                    IndexTree::History => unescape(&leaf.key, &mut key),
                 }
                 // A swept value is left out: without its successor it would look like the current
                 // one. A tombstone stays, because its record may be lost rather than swept.
@@ -58,6 +62,9 @@ impl VersionList<'_> {
     }
 
     /// Adds a version, or replaces the one with this revision.
+    ///
+    /// # Errors
+    /// If the temporary store cannot be written.
     pub fn add(&mut self, key: &[u8], revision: Revision, version: Version) -> Result<()> {
         let mut row = Vec::new();
         push_varint(key.len() as u64, &mut row);
@@ -67,6 +74,9 @@ impl VersionList<'_> {
     }
 
     /// Returns the key that the list has for a revision, if it has that revision.
+    ///
+    /// # Errors
+    /// If the temporary store cannot be read, or the row in it is damaged.
     pub fn key_at(&mut self, revision: Revision) -> Result<Option<Vec<u8>>> {
         let at = revision_key(revision);
         let Some(row) = self.0.get(LIST, &at)? else {
@@ -79,6 +89,9 @@ impl VersionList<'_> {
 
 /// Replaces the index of `disk` by one with the versions of `list`, and writes the missing records
 /// of their tombstones. `batch` is the next commit of `disk`.
+///
+/// # Errors
+/// If `disk` or `list` cannot be read or has a damaged row, or if `batch` cannot be written.
 pub fn replace_trees(
     disk: &dyn DurableRead,
     batch: &mut dyn Batch,
@@ -109,6 +122,9 @@ pub fn replace_trees(
 
 impl Entry {
     /// Whether an unfinished sweep up to main revision `compact` has deleted this version's record.
+    ///
+    /// # Errors
+    /// If the record of a compacted version cannot be read, or is damaged.
     pub fn is_swept(&self, disk: &dyn DurableRead, compact: i64) -> Result<bool> {
         let is_compacted = self.until.is_some_and(|until| until <= compact);
         let record = self.revision.record_key(self.version.tombstone);

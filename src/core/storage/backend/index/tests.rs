@@ -45,7 +45,7 @@ fn write(store: &MemoryStore, numbers: &[u32], step: usize, is_delete: bool) {
 }
 
 fn check(disk: &dyn DurableRead) -> Result<()> {
-    [Tree::Current, Tree::History]
+    [IndexTree::Current, IndexTree::History]
         .into_iter()
         .try_for_each(|tree| {
             let mut next = Some(Vec::new());
@@ -77,7 +77,7 @@ fn versions(store: &MemoryStore) -> Vec<(Vec<u8>, Entry)> {
 fn fill(store: &MemoryStore) -> usize {
     let leaves: Vec<_> = nodes(store)
         .into_iter()
-        .filter(|(_, node)| node[..2] == [Tree::Current as u8, 0])
+        .filter(|(_, node)| node[..2] == [IndexTree::Current as u8, 0])
         .collect();
     assert!(leaves.iter().all(|(_, leaf)| leaf.len() <= NODE_BYTES));
     100 * leaves.iter().map(|(_, leaf)| leaf.len()).sum::<usize>() / (leaves.len() * NODE_BYTES)
@@ -149,7 +149,7 @@ fn lookups_and_sizes_are_right_for_keys_that_begin_with_each_other() {
             "{key:?}"
         );
     }
-    let history = Summary::of_tree(&*disk, Tree::History).unwrap();
+    let history = Summary::of_tree(&*disk, IndexTree::History).unwrap();
     assert_eq!(
         history.key_bytes,
         stored().map(|(key, _)| key.len() as u64).sum::<u64>()
@@ -164,7 +164,11 @@ fn lookup_in_a_malformed_node_is_not_a_missing_key() {
         let store = MemoryStore::default();
         store
             .commit(&mut |batch| {
-                batch.put(Table::Node, &(Tree::Current as u64).to_be_bytes(), root)
+                batch.put(
+                    Table::Node,
+                    &(IndexTree::Current as u64).to_be_bytes(),
+                    root,
+                )
             })
             .unwrap();
         assert!(
@@ -347,7 +351,7 @@ fn mangled_rows_are_refused_without_a_panic() {
                 .seek(b"/keys/00000002")
                 .and_then(|_| reader.summarize());
         }
-        let root = (Tree::Current as u64).to_be_bytes();
+        let root = (IndexTree::Current as u64).to_be_bytes();
         store
             .commit(&mut |batch| batch.put(Table::Node, &root, bytes))
             .unwrap();

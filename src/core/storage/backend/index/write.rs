@@ -6,7 +6,7 @@
 
 use super::{
     super::{Batch, Result, Table},
-    entry::{Entry, Summary, Tree, Version, history_key, write_history_key},
+    entry::{Entry, IndexTree, Summary, Version, history_key, write_history_key},
     node::{
         Builder, Change, HEADER_ID, Header, NODE_BYTES, Reader, common_prefix, damaged, first_key,
         is_empty, summarize_entry,
@@ -31,6 +31,9 @@ pub type KeyVersion<K> = (K, Revision, Version);
 
 /// Adds versions, which must be sorted by key and then by revision. Each must be newer than those
 /// that the index has of its key.
+///
+/// # Errors
+/// If a node of the index is damaged or missing, or `batch` cannot be read or written.
 pub fn add_versions<K: AsRef<[u8]>>(
     batch: &mut dyn Batch,
     versions: &[KeyVersion<K>],
@@ -49,7 +52,7 @@ pub fn add_versions<K: AsRef<[u8]>>(
             );
             writer.header.newest = writer.header.newest.max(*revision);
         }
-        let replaced = writer.change(Tree::Current, &current)?;
+        let replaced = writer.change(IndexTree::Current, &current)?;
 
         // The replaced entries and all other new versions go to the history.
         let mut history = Changes::default();
@@ -73,13 +76,16 @@ pub fn add_versions<K: AsRef<[u8]>>(
                 }
             }
         }
-        writer.change(Tree::History, &history)?;
+        writer.change(IndexTree::History, &history)?;
         writer.close()?;
     }
     Ok(())
 }
 
-/// Removes versions from [`Tree::History`]. They must be in the order of that tree.
+/// Removes versions from [`IndexTree::History`]. They must be in the order of that tree.
+///
+/// # Errors
+/// If a node of the index is damaged or missing, or `batch` cannot be read or written.
 pub fn remove_history<K: AsRef<[u8]>>(
     batch: &mut dyn Batch,
     versions: &[(K, Revision)],
@@ -89,7 +95,7 @@ pub fn remove_history<K: AsRef<[u8]>>(
     for (key, revision) in versions {
         changes.push(&history_key(key.as_ref(), *revision), None);
     }
-    writer.change(Tree::History, &changes)?;
+    writer.change(IndexTree::History, &changes)?;
     writer.close()
 }
 
@@ -153,7 +159,7 @@ impl<'a> Writer<'a> {
             .map(Header::decode)
             .transpose()?;
         let empty = Header {
-            next_id: Tree::History as u64 + 1,
+            next_id: IndexTree::History as u64 + 1,
             newest: Revision::default(),
         };
         let mut writer = Self {
@@ -164,7 +170,7 @@ impl<'a> Writer<'a> {
         if stored.is_some() {
             return Ok(writer);
         }
-        for tree in [Tree::Current, Tree::History] {
+        for tree in [IndexTree::Current, IndexTree::History] {
             if writer
                 .batch
                 .get(Table::Node, &(tree as u64).to_be_bytes())?
@@ -183,7 +189,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Changes a tree. Returns for each change the entry that its key had.
-    fn change(&mut self, tree: Tree, changes: &Changes) -> Result<Vec<Option<Entry>>> {
+    fn change(&mut self, tree: IndexTree, changes: &Changes) -> Result<Vec<Option<Entry>>> {
         if changes.places.is_empty() {
             return Ok(Vec::new());
         }
@@ -265,7 +271,7 @@ impl<'a> Writer<'a> {
                 new.push(Child { summary, ..child });
             } else {
                 self.delete(child.id)?;
-                let neighbours = if tree == Tree::History && !fits(&node) {
+                let neighbours = if tree == IndexTree::History && !fits(&node) {
                     GROWING_HISTORY_NEIGHBOURS
                 } else {
                     NEIGHBOURS
@@ -305,8 +311,8 @@ impl<'a> Writer<'a> {
             self.replaced[first + at] = Entry::decode(old);
             // A sweep relies on the exact bounds of the history. So its summary is computed again.
             summary = match tree {
-                Tree::History => None,
-                Tree::Current => summary
+                IndexTree::History => None,
+                IndexTree::Current => summary
                     .and_then(|kept| kept.without(&summarize_entry(tree, changes[at].0, old)?)),
             };
         })?;
@@ -437,7 +443,7 @@ fn children_of(mut branch: Reader<'_>) -> Option<Vec<Child>> {
 }
 
 /// Returns a branch with these children, and its summary.
-fn branch(tree: Tree, level: u8, children: &[Child]) -> (Vec<u8>, Summary) {
+fn branch(tree: IndexTree, level: u8, children: &[Child]) -> (Vec<u8>, Summary) {
     let mut branch = Builder::new(tree, level);
     let mut sum = Summary::EMPTY;
     for Child { key, id, summary } in children {

@@ -13,7 +13,7 @@ use quorate_platform::FSYNC_IS_DURABLE;
 
 use super::{
     super::{BackendError, Dictionaries, NodeCache, Result, Table, pages, pages::page_error},
-    raw::{RawValue, ReadTxn, Tree},
+    raw::{LmdbTree, RawValue, ReadTxn},
     removal::GradualRemoval,
     rows::checked,
 };
@@ -88,9 +88,9 @@ impl Environment {
 /// What all transactions of a file share.
 pub(super) struct OpenFile {
     /// The tree of each table, in the order of [`Table::ALL`].
-    pub trees: Vec<Tree>,
-    pub second_records: Tree,
-    pub etcd_size: Tree,
+    pub trees: Vec<LmdbTree>,
+    pub second_records: LmdbTree,
+    pub etcd_size: LmdbTree,
     pub page_bytes: usize,
     pub dictionaries: Dictionaries,
     /// The path of the file, for error messages.

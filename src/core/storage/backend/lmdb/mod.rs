@@ -40,7 +40,7 @@ use self::{
     lock_file::{LockFile, READERS_MAX},
     packing::Packing,
     packing_batch::PackingBatch,
-    raw::Tree,
+    raw::LmdbTree,
     read::LmdbRead,
     removal::GradualRemoval,
     write::LmdbBatch,
@@ -100,6 +100,9 @@ impl Lmdb {
 
     /// Like [`Self::open`], but commits are not synced. For a new file that is discarded after a
     /// crash. The caller must sync it before it is put in use.
+    ///
+    /// # Errors
+    /// Those of [`Self::open`].
     pub fn open_unsynced(path: &Path) -> Result<Self> {
         let mut lmdb = Self::open_for_writing(path, EnvFlags::NO_SYNC)?;
         lmdb.environment.writeback = Some(Mutex::default());
@@ -144,7 +147,7 @@ impl Lmdb {
     fn new(
         env: Env<WithoutTls>,
         place: &str,
-        open_tree: &mut dyn FnMut(&str) -> Result<Tree>,
+        open_tree: &mut dyn FnMut(&str) -> Result<LmdbTree>,
     ) -> Result<Self> {
         let trees = Table::ALL
             .into_iter()
@@ -261,6 +264,11 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
 
 impl Lmdb {
     /// Writes a synced copy without unused pages to a new, private file.
+    ///
+    /// # Errors
+    /// [`BackendError::Io`] if `target` exists, or cannot be created or synced.
+    /// [`BackendError::Lmdb`] if the copy fails, for example on a full disk. The incomplete file is
+    /// not removed.
     pub fn copy_compacted(&self, target: &Path) -> Result<()> {
         let created = File::options()
             .write(true)
@@ -411,7 +419,7 @@ mod tests {
         let path = directory.path().join("db");
         let env = open_env(&path, "db", EnvFlags::NO_SUB_DIR).unwrap();
         let mut txn = env.write_txn().unwrap();
-        let _: Tree = env.create_database(&mut txn, Some("index")).unwrap();
+        let _: LmdbTree = env.create_database(&mut txn, Some("index")).unwrap();
         txn.commit().unwrap();
         drop(env);
         let before = std::fs::read(&path).unwrap();

@@ -14,21 +14,25 @@ use heed::{Database, Env, RoRange, RoTxn, WithoutTls, types::Bytes};
 use super::super::pages::PAGE_HEAD;
 
 /// A B-tree in the file. Each table has one, and the records have two.
-pub(super) type Tree = Database<Bytes, Bytes>;
+pub(super) type LmdbTree = Database<Bytes, Bytes>;
 
 /// A value of any transaction, with its checksum. Its length is not checked yet.
 #[derive(Clone, Copy)]
 pub(super) struct RawValue<'txn>(&'txn [u8]);
 
 impl<'txn> RawValue<'txn> {
-    pub(super) fn get(txn: &'txn RoTxn<'_>, tree: Tree, key: &[u8]) -> heed::Result<Option<Self>> {
+    pub(super) fn get(
+        txn: &'txn RoTxn<'_>,
+        tree: LmdbTree,
+        key: &[u8],
+    ) -> heed::Result<Option<Self>> {
         Ok(tree.get(txn, key)?.map(Self))
     }
 
     /// Returns the first key of a tree, with its value.
     pub(super) fn first(
         txn: &'txn RoTxn<'_>,
-        tree: Tree,
+        tree: LmdbTree,
     ) -> heed::Result<Option<(&'txn [u8], Self)>> {
         Ok(tree.first(txn)?.map(|(key, value)| (key, Self(value))))
     }
@@ -36,7 +40,7 @@ impl<'txn> RawValue<'txn> {
     /// Returns all keys of a tree, with their values.
     pub(super) fn all(
         txn: &'txn RoTxn<'_>,
-        tree: Tree,
+        tree: LmdbTree,
     ) -> heed::Result<impl Iterator<Item = heed::Result<(&'txn [u8], Self)>>> {
         Ok(tree
             .iter(txn)?
@@ -75,7 +79,7 @@ impl ReadTxn {
     }
 
     /// Returns the rows of a tree from `from` on.
-    pub(super) fn rows_from(&self, tree: Tree, from: &[u8]) -> heed::Result<MappedRows<'_>> {
+    pub(super) fn rows_from(&self, tree: LmdbTree, from: &[u8]) -> heed::Result<MappedRows<'_>> {
         // LMDB does not accept an empty key.
         let start = if from.is_empty() {
             Bound::Unbounded
@@ -86,13 +90,17 @@ impl ReadTxn {
         Ok(MappedRows { rows, txn: self })
     }
 
-    pub(super) fn row_before(&self, tree: Tree, key: &[u8]) -> heed::Result<Option<MappedRow<'_>>> {
+    pub(super) fn row_before(
+        &self,
+        tree: LmdbTree,
+        key: &[u8],
+    ) -> heed::Result<Option<MappedRow<'_>>> {
         Ok(tree
             .get_lower_than(&self.txn, key)?
             .map(|row| self.mapped(row)))
     }
 
-    pub(super) fn last_row(&self, tree: Tree) -> heed::Result<Option<MappedRow<'_>>> {
+    pub(super) fn last_row(&self, tree: LmdbTree) -> heed::Result<Option<MappedRow<'_>>> {
         Ok(tree.last(&self.txn)?.map(|row| self.mapped(row)))
     }
 

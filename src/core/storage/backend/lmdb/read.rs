@@ -11,7 +11,7 @@ use std::{
 use super::{
     super::{BackendError, Dictionaries, DurableRead, NodeCache, Result, Row, Rows, Table, pages},
     environment::{Commit, Environment, OpenFile, Readers, fault},
-    raw::{MappedRow, MappedRows, RawValue, ReadTxn, Tree},
+    raw::{LmdbTree, MappedRow, MappedRows, RawValue, ReadTxn},
     read_ahead::{AROUND_NODE_BYTES, AROUND_RECORD_BYTES, ListReadAhead, ReadAhead, read_around},
     rows::{checked_joined_row, checked_row},
 };
@@ -71,7 +71,12 @@ impl LmdbRead {
     }
 
     /// Returns the rows of one tree from `from` on.
-    pub(super) fn scan_tree(&self, table: Table, tree: Tree, from: &[u8]) -> Result<TreeScan<'_>> {
+    pub(super) fn scan_tree(
+        &self,
+        table: Table,
+        tree: LmdbTree,
+        from: &[u8],
+    ) -> Result<TreeScan<'_>> {
         let rows = self
             .txn()
             .rows_from(tree, from)

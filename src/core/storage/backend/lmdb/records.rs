@@ -12,18 +12,18 @@ use heed::RoTxn;
 use super::{
     super::{Result, Table},
     environment::{OpenFile, fault},
-    raw::{RawValue, Tree},
+    raw::{LmdbTree, RawValue},
 };
 
 #[derive(Clone, Copy)]
 pub(crate) struct RecordTrees {
-    pub front: Tree,
-    pub back: Tree,
+    pub front: LmdbTree,
+    pub back: LmdbTree,
 }
 
 impl OpenFile {
     /// Returns the one or two trees of a table, in no particular order.
-    pub(super) fn trees_of(&self, table: Table) -> impl Iterator<Item = Tree> {
+    pub(super) fn trees_of(&self, table: Table) -> impl Iterator<Item = LmdbTree> {
         let second = (table == Table::Record).then_some(self.second_records);
         std::iter::once(self.trees[table as usize]).chain(second)
     }
@@ -32,7 +32,8 @@ impl OpenFile {
     pub(super) fn record_trees(&self, txn: &RoTxn<'_>) -> Result<RecordTrees> {
         let mut front = self.trees[Table::Record as usize];
         let mut back = self.second_records;
-        let first_row = |tree: Tree| RawValue::first(txn, tree).map_err(fault(&self.place, "read"));
+        let first_row =
+            |tree: LmdbTree| RawValue::first(txn, tree).map_err(fault(&self.place, "read"));
         let key_of = |(key, value)| self.checked_value(Table::Record, key, value).map(|_| key);
         let is_ordered = match (first_row(front)?, first_row(back)?) {
             (Some(of_front), Some(of_back)) => key_of(of_front)? < key_of(of_back)?,

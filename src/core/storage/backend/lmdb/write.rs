@@ -8,7 +8,7 @@ use super::{
     super::{Batch, Result, Table},
     environment::{OpenFile, fault},
     etcd_size::{etcd_record_bytes, row_bytes},
-    raw::{RawValue, Tree},
+    raw::{LmdbTree, RawValue},
     records::RecordTrees,
     rows::checksum,
 };
@@ -79,7 +79,7 @@ impl<'a, 't> LmdbBatch<'a, 't> {
         *record_key <= *self.front_end
     }
 
-    fn tree(&self, table: Table, key: &[u8]) -> Tree {
+    fn tree(&self, table: Table, key: &[u8]) -> LmdbTree {
         match table {
             Table::Record if self.is_in_front(key) => self.records.front,
             Table::Record => self.records.back,
@@ -89,7 +89,7 @@ impl<'a, 't> LmdbBatch<'a, 't> {
 
     fn write(
         &mut self,
-        tree: Tree,
+        tree: LmdbTree,
         table: Table,
         key: &[u8],
         value: &[u8],

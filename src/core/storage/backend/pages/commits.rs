@@ -57,6 +57,9 @@ impl IntactCommit {
     }
 
     /// Makes this the last commit of its file, durably. The other one is lost.
+    ///
+    /// # Errors
+    /// If the meta page of this commit cannot be read, or the file cannot be written or synced.
     pub fn restore(&self) -> Result<()> {
         change(&self.path, |file| write_as_earlier(file, &self.meta))
     }

@@ -3,7 +3,7 @@
 use std::{fs::File, io, os::unix::fs::FileExt, path::Path};
 
 use super::{
-    layout::{BIG_VALUE, MAGIC, MetaPage, PAGE_HEAD, Result, Tree, damage, newest, number},
+    layout::{BIG_VALUE, MAGIC, MetaPage, PAGE_HEAD, Result, TreeHeader, damage, newest, number},
     walk::{RowAt, Walk, free_pages, read_at},
 };
 use crate::backend::{Table, table::meta};
@@ -31,6 +31,9 @@ pub(crate) fn check_all(path: &Path) -> Result<()> {
 }
 
 /// Whether either of a file's first two pages is a meta page of LMDB.
+///
+/// # Errors
+/// If the file cannot be read. A file that is too short is no error.
 pub fn is_state_file(file: &File) -> io::Result<bool> {
     let length = file.metadata()?.len();
     for start in [0, rustix::param::page_size()] {
@@ -145,7 +148,7 @@ fn check_commit(
 fn check_table(
     walk: &mut Walk<'_>,
     name: &str,
-    tree: &Tree,
+    tree: &TreeHeader,
     each: &mut dyn FnMut(&RowAt<'_>),
 ) -> Result<()> {
     if tree.kind != 0 {

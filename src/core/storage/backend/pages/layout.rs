@@ -86,8 +86,8 @@ pub(super) fn short(bytes: &[u8], at: usize) -> usize {
 
 pub(super) struct MetaPage {
     pub page_bytes: usize,
-    pub free: Tree,
-    pub trees: Tree,
+    pub free: TreeHeader,
+    pub trees: TreeHeader,
     pub last_page: u64,
     pub transaction: u64,
 }
@@ -107,8 +107,8 @@ impl MetaPage {
                 number(&body[4..8])
             ));
         }
-        let free = Tree::read(&body[24..24 + TREE_BYTES]);
-        let trees = Tree::read(&body[72..72 + TREE_BYTES]);
+        let free = TreeHeader::read(&body[24..24 + TREE_BYTES]);
+        let trees = TreeHeader::read(&body[72..72 + TREE_BYTES]);
         let page_bytes = number(&body[24..28]) as usize;
         let has_valid_size = page_bytes.is_power_of_two() && (512..=65_536).contains(&page_bytes);
         let has_valid_trees = free.kind & !NO_SUB_DIR == INTEGER_KEYS && trees.kind == 0;
@@ -125,14 +125,15 @@ impl MetaPage {
     }
 }
 
-pub(super) struct Tree {
+/// What LMDB stores about one of its B-trees: `MDB_db` in `mdb.c`.
+pub(super) struct TreeHeader {
     pub kind: u16,
     pub depth: u16,
     pub rows: u64,
     pub root: u64,
 }
 
-impl Tree {
+impl TreeHeader {
     pub(super) fn read(bytes: &[u8]) -> Self {
         Self {
             kind: short(bytes, 4) as u16,

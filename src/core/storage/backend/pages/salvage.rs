@@ -13,7 +13,7 @@ use std::{
 use super::{
     layout::{
         BIG_VALUE, BRANCH, KEY_LENGTH_AT, LEAF, MetaPage, NODE_KIND_AT, OVERFLOW, PAGE_HEAD,
-        PAGE_KIND_AT, Page, PageError, ROW_HEAD, Tree, damage, newest, number, short,
+        PAGE_KIND_AT, Page, PageError, ROW_HEAD, TreeHeader, damage, newest, number, short,
     },
     leaf::check_leaf,
     walk::{Walk, free_pages, read_at},
@@ -264,7 +264,7 @@ impl Source {
         let mut has_conflict = is_free(meta.trees.root);
         // A tree has rows exactly if it has a root. An empty one has the highest number as its
         // root.
-        let is_possible = |(_, tree): &(String, Tree)| {
+        let is_possible = |(_, tree): &(String, TreeHeader)| {
             tree.root >= 2 && (tree.root == u64::MAX) == (tree.rows == 0)
         };
         let trees = self

@@ -4,8 +4,8 @@ use std::{cmp::Ordering, fs::File, io, os::unix::fs::FileExt};
 
 use super::layout::{
     BIG_VALUE, BRANCH, DEPTH_MAX, INTEGER_KEYS, LEAF, NO_PAGE, NODE_KIND_AT, OVERFLOW, PAGE_HEAD,
-    PAGE_KIND_AT, Page, PageError, ROW_HEAD, Result, SUB_TREE, TREE_BYTES, Tree, damage, even,
-    number, short,
+    PAGE_KIND_AT, Page, PageError, ROW_HEAD, Result, SUB_TREE, TREE_BYTES, TreeHeader, damage,
+    even, number, short,
 };
 use crate::backend::{
     Table,
@@ -80,7 +80,7 @@ impl Walk<'_> {
     }
 
     /// Returns the name and the tree of each table.
-    pub(super) fn tables(&mut self, tables: &Tree) -> Result<Vec<(String, Tree)>> {
+    pub(super) fn tables(&mut self, tables: &TreeHeader) -> Result<Vec<(String, TreeHeader)>> {
         let mut trees = Vec::new();
         self.tree(tables, "tree of tables", &mut |row| {
             if row.kind != SUB_TREE || row.value.len() != TREE_BYTES {
@@ -96,7 +96,7 @@ impl Walk<'_> {
             {
                 return damage(format!("it has an unknown table, {name:?}"));
             }
-            trees.push((name, Tree::read(row.value)));
+            trees.push((name, TreeHeader::read(row.value)));
             Ok(())
         })?;
         Ok(trees)
@@ -105,7 +105,7 @@ impl Walk<'_> {
     /// Checks a tree, and calls `each` with its rows. Errors begin with `name`.
     pub(super) fn tree(
         &mut self,
-        tree: &Tree,
+        tree: &TreeHeader,
         name: &str,
         each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>,
     ) -> Result<()> {
@@ -119,7 +119,7 @@ impl Walk<'_> {
     /// Checks a tree level by level. Rows are passed to `each` only if `self.leaves` is set.
     fn levels(
         &mut self,
-        tree: &Tree,
+        tree: &TreeHeader,
         each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>,
     ) -> Result<()> {
         if tree.root == NO_PAGE {

@@ -13,7 +13,7 @@ use quorate_state::{
 };
 
 use super::error::Error;
-use crate::grpc::{audited, credentials::RequestCredentials};
+use quorate_api::grpc::{audited, credentials::RequestCredentials};
 
 /// The number of indexes that etcd uses up for its own directories before the first user or role.
 const SETUP_INDEXES: usize = 4;

@@ -14,7 +14,7 @@ use quorate_server::{
 use quorate_state::auth::{Author, GUEST};
 
 use super::error::{Error, Invalid};
-use crate::grpc::{audited, credentials::RequestCredentials};
+use quorate_api::grpc::{audited, credentials::RequestCredentials};
 
 /// Returns credentials that name the verified user. A wrong password is written to the audit log.
 pub(crate) async fn log_in(

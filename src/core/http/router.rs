@@ -9,6 +9,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use http::{
     Method, Request, Response, StatusCode, Uri,
     header::{ORIGIN, UPGRADE},
@@ -39,7 +40,19 @@ pub struct HttpRouter {
 }
 
 impl HttpHandler for HttpRouter {
-    async fn handle(self, request: Request<Incoming>) -> Response<Body> {
+    fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
+        Box::pin(self.clone().answer(request))
+    }
+
+    fn may_wait(&self, uri: &Uri) -> bool {
+        let is_wait =
+            KeysApi::serves(uri.path()) && uri.query().is_some_and(|query| query.contains("wait="));
+        is_wait || JsonGateway::may_wait(&unescaped_path(uri))
+    }
+}
+
+impl HttpRouter {
+    async fn answer(self, request: Request<Incoming>) -> Response<Body> {
         let origin = request.headers().get(ORIGIN).cloned();
         let keys = if KeysApi::serves(request.uri().path()) {
             self.keys
@@ -85,11 +98,5 @@ impl HttpHandler for HttpRouter {
             self.origins.add_headers(origin, response.headers_mut());
         }
         response
-    }
-
-    fn may_wait(uri: &Uri) -> bool {
-        let is_wait =
-            KeysApi::serves(uri.path()) && uri.query().is_some_and(|query| query.contains("wait="));
-        is_wait || JsonGateway::may_wait(&unescaped_path(uri))
     }
 }

@@ -1,6 +1,7 @@
 //! [`JsonGateway`]: turns an HTTP request into a call of a gRPC service, and its response into
 //! JSON.
 
+use quorate_listener::grpc::response_body::GrpcBody;
 use std::{future::poll_fn, sync::Arc};
 
 use bytes::Bytes;
@@ -40,9 +41,7 @@ use super::{
     routes::Route,
     streams::{LineBody, Lines, RequestStream},
 };
-use crate::grpc::{
-    reads::run_in_turn, response_body::GrpcBody, router::GrpcRouter, unary::NESTED_BYTES_MAX,
-};
+use quorate_api::grpc::{reads::run_in_turn, router::GrpcRouter, unary::NESTED_BYTES_MAX};
 
 /// JSON may take this many times the bytes of the request that it describes. Base64 takes 4/3.
 const JSON_EXPANSION_MAX: usize = 2;
@@ -272,14 +271,12 @@ impl JsonGateway {
         let mut request = Request::new(body);
         *request.uri_mut() = route.grpc.clone();
         *request.headers_mut() = metadata::of(&head.headers);
-        call_grpc(
-            &self.inner.grpc,
-            head.extensions
-                .get()
-                .expect("the listener adds the connection"),
-            request,
-        )
-        .await
+        let connection = head
+            .extensions
+            .get()
+            .expect("the listener adds the connection");
+        let response = call_grpc(&mut *self.inner.grpc.lock(), connection, request);
+        response.await
     }
 }
 

@@ -5,12 +5,11 @@
 //! | `/health` | there is no alarm, and a quorum confirms a read | [`probes`] |
 //! | `/livez` | a local read works | [`probes`] |
 //! | `/readyz` | the member is an undamaged voter, and both reads work | [`probes`] |
-//! | `grpc.health.v1.Health` | the member serves gRPC | [`grpc`] |
+//! | `grpc.health.v1.Health` | the member serves gRPC | `quorate_api::health` |
 //!
 //! The probes ask through the trait in [`facts`]. [`server_facts`] answers for a running member.
 //! While a member converts its directory at a start, [`early`](quorate_listener::early) answers.
 
 pub(crate) mod facts;
-pub mod grpc;
 pub(crate) mod probes;
 pub mod server_facts;

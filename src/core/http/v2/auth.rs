@@ -18,7 +18,7 @@ use super::{
     request::Call,
     response, roles, users,
 };
-use crate::grpc::audited;
+use quorate_api::grpc::audited;
 
 /// Bytes of a body. This also limits the commands of a request. A larger body is refused.
 const BODY_BYTES_MAX: usize = 16 * 1024;

@@ -5,10 +5,16 @@ use quorate_server::metrics::Metrics;
 
 /// What the HTTP endpoints need to know about the member. Implemented by the server.
 pub trait HealthFacts: Send + Sync + 'static {
-    /// Reads one key from this member's own data. The response contains the error's text.
+    /// Reads one key from this member's own data.
+    ///
+    /// # Errors
+    /// If the store cannot be read. The health check's response contains this text.
     fn serializable_read(&self) -> FactFuture<'_>;
-    /// Reads one key with confirmation by the quorum, within the request timeout. The response
-    /// contains the error's text.
+    /// Reads one key with confirmation by the quorum, within the request timeout.
+    ///
+    /// # Errors
+    /// If this member does not serve clients yet, the cluster cannot commit, no quorum confirms the
+    /// read, or the store cannot be read. The health check's response contains this text.
     fn linearizable_read(&self) -> FactFuture<'_>;
     fn has_leader(&self) -> bool;
     fn is_learner(&self) -> bool;

@@ -24,7 +24,7 @@ use super::{
     request::Call,
     response, wait,
 };
-use crate::grpc::{
+use quorate_api::grpc::{
     audited,
     credentials::RequestCredentials,
     reads::{admit_short_read, run_in_turn},

@@ -2,6 +2,8 @@
 
 use std::{future::poll_fn, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
+use crate::health::facts::{AlarmKind, FactFuture, HealthFacts, known};
+use futures_util::future::BoxFuture;
 use http::{Request, Response};
 use http_body_util::BodyExt;
 use quorate_config::{ListenAddress, ListenUrl, ServerConfig};
@@ -10,7 +12,10 @@ use quorate_listener::{
     bind::{ListenError, Listener},
     body::Incoming,
     connection::authority::PREFACE,
-    grpc::call_metrics,
+    grpc::{
+        call_metrics,
+        handler::{GrpcHandler, TonicHandler},
+    },
     http::handler::{Body as HttpBody, HttpHandler},
     limits::connection_limits::ConnectionLimits,
     requests::Serves,
@@ -26,18 +31,11 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 use tonic_health::{
     ServingStatus,
-    pb::{
-        HealthCheckRequest,
-        health_client::HealthClient,
-        health_server::{Health, HealthServer},
-    },
+    pb::{HealthCheckRequest, health_client::HealthClient},
 };
 use tower_service::Service;
 
-use crate::{
-    health::facts::{AlarmKind, FactFuture, HealthFacts, known},
-    http::pages::HttpService,
-};
+use crate::pages::HttpService;
 
 const DEADLINE: Duration = Duration::from_secs(120);
 
@@ -65,14 +63,15 @@ impl HealthFacts for Healthy {
     fn raft_status(&self) -> String {
         "{}".to_owned()
     }
-    fn refresh<'a>(&'a self, _: &'a Metrics) -> futures_util::future::BoxFuture<'a, ()> {
+    fn refresh<'a>(&'a self, _: &'a Metrics) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }
 }
 
 impl HttpHandler for HttpService {
-    async fn handle(self, request: Request<Incoming>) -> Response<HttpBody> {
-        self.answer(&request).await
+    fn handle(&self, request: Request<Incoming>) -> BoxFuture<'static, Response<HttpBody>> {
+        let pages = self.clone();
+        Box::pin(async move { pages.answer(&request.map(drop)).await })
     }
 }
 
@@ -92,12 +91,12 @@ fn local(port: u16) -> ListenUrl {
     }
 }
 
-async fn grpc() -> HealthServer<impl Health> {
+async fn grpc() -> Box<dyn GrpcHandler> {
     let (reporter, service) = tonic_health::server::health_reporter();
     reporter
         .set_service_status("", ServingStatus::Serving)
         .await;
-    service
+    Box::new(TonicHandler(service))
 }
 
 async fn start(serves: Serves) -> TestServer {
@@ -116,7 +115,7 @@ async fn start_with(serves: Serves, config: &ServerConfig) -> TestServer {
         listener,
         serves,
         grpc().await,
-        http,
+        Arc::new(http),
         metrics.clone(),
         limits,
         stop.clone(),
@@ -303,7 +302,7 @@ async fn connections_beyond_the_limit_wait_for_a_free_slot() {
         listener,
         Serves::GrpcAndHttp,
         grpc().await,
-        http,
+        Arc::new(http),
         metrics,
         limits,
         CancellationToken::new(),
@@ -331,11 +330,10 @@ async fn connections_beyond_the_limit_wait_for_a_free_slot() {
 
 #[tokio::test]
 async fn handler_panic_closes_only_its_connection() {
-    #[derive(Clone)]
     struct Panics;
     impl HttpHandler for Panics {
-        async fn handle(self, _: Request<Incoming>) -> Response<HttpBody> {
-            panic!("on purpose")
+        fn handle(&self, _: Request<Incoming>) -> BoxFuture<'static, Response<HttpBody>> {
+            Box::pin(async { panic!("on purpose") })
         }
     }
     let listener =
@@ -351,7 +349,7 @@ async fn handler_panic_closes_only_its_connection() {
         listener,
         Serves::GrpcAndHttp,
         grpc().await,
-        Panics,
+        Arc::new(Panics),
         metrics,
         limits,
         CancellationToken::new(),
@@ -441,7 +439,7 @@ async fn idle_connection_is_closed_for_a_new_one() {
         listener,
         Serves::GrpcAndHttp,
         grpc().await,
-        http,
+        Arc::new(http),
         metrics.clone(),
         limits,
         CancellationToken::new(),

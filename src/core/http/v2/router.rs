@@ -17,7 +17,7 @@ use super::{
     request::{self, Call},
     response,
 };
-use crate::grpc::credentials::RequestCredentials;
+use quorate_api::grpc::credentials::RequestCredentials;
 
 /// Attempts of a request while users or roles change. After the last one it is refused.
 const ATTEMPTS_MAX: usize = 4;

@@ -187,10 +187,10 @@ impl ServerHealth {
             .set(server.progress.index().cast_signed());
         metrics
             .proposals_pending
-            .set(server.pending_requests.len() as i64);
+            .set(server.admission.pending_requests.len() as i64);
         metrics
             .writes_waiting
-            .set(server.write_queue.waiting() as i64);
+            .set(server.admission.write_queue.waiting() as i64);
     }
 
     fn set_watch_gauges(&self, metrics: &Metrics) {
@@ -219,18 +219,23 @@ impl ServerHealth {
             .compact_revision
             .set(server.state.store.compact_revision());
 
-        let sizes = server.flush.disk_sizes();
+        let sizes = server.disk.flush.disk_sizes();
         metrics
             .db_size
-            .set(server.flush.peak_charged().cast_signed());
+            .set(server.disk.flush.peak_charged().cast_signed());
         metrics.db_size_in_use.set(sizes.charged.cast_signed());
         metrics.state_file_bytes.set(sizes.allocated.cast_signed());
         metrics
             .db_open_read_transactions
             .set(server.state.store.backend().state().durable.open_readers() as i64);
-        metrics
-            .disk_usable
-            .set(server.flush.usable_bytes().try_into().unwrap_or(i64::MAX));
+        metrics.disk_usable.set(
+            server
+                .disk
+                .flush
+                .usable_bytes()
+                .try_into()
+                .unwrap_or(i64::MAX),
+        );
         metrics.quota_backend_bytes.set(server.config.quota_bytes());
         if let Some((major, minor)) = self.cluster_version().as_deref().and_then(major_and_minor) {
             metrics.set_cluster_version(&format!("{major}.{minor}"));

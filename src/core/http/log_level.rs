@@ -18,7 +18,7 @@ use serde::Deserialize;
 use tokio::time::timeout;
 use tonic::Code;
 
-use crate::grpc::credentials::RequestCredentials;
+use quorate_api::grpc::credentials::RequestCredentials;
 
 /// Limits for the body. Larger and slower ones are refused.
 const BODY_BYTES_MAX: usize = 1024;

@@ -27,7 +27,7 @@ use super::{
     request::Call,
     response,
 };
-use crate::grpc::{
+use quorate_api::grpc::{
     blocking::run_blocking, credentials::RequestCredentials, reads::admit_long_read,
 };
 

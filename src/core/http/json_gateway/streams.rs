@@ -3,6 +3,7 @@
 //!
 //! The status of the HTTP response depends on the first message, so the response begins with it.
 
+use quorate_listener::grpc::response_body::GrpcBody;
 use std::{
     pin::Pin,
     sync::Arc,
@@ -25,7 +26,7 @@ use super::{
     requests::{self, JsonMessages},
     responses::GrpcMessages,
 };
-use crate::grpc::{reads::run_in_turn, response_body::GrpcBody};
+use quorate_api::grpc::reads::run_in_turn;
 
 /// Why the requests of a stream ended.
 pub(super) enum RequestError {
