@@ -70,7 +70,8 @@ pub mod metadata {
     pub const WAS_REMOVED: &str = "quorate-was-removed-bin";
     /// Present in a `Status` response while the cluster is in etcd mode.
     pub const ETCD_MODE: &str = "quorate-etcd-mode";
-    /// Present in every `Status` response of Quorate, which otherwise reports etcd's version.
+    /// Present in every `Status` response of Quorate, which otherwise reports etcd's version. Its
+    /// value is the release, such as `0.1.0`.
     pub const QUORATE: &str = "quorate-server";
     /// In a `Status` response, the random id that the cluster got when it was founded or restored,
     /// in hexadecimal. A cluster that was converted from etcd has none.

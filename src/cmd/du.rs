@@ -23,6 +23,12 @@ pub(crate) struct Args {
     /// Levels of paths to show below the prefix
     #[arg(long, value_name = "LEVELS", default_value = "1")]
     depth: u32,
+    /// Show the largest keys instead of paths; this visits every key with the prefix
+    #[arg(long, conflicts_with = "depth")]
+    keys: bool,
+    /// Rows to show besides the total, at most 1000
+    #[arg(long, value_name = "COUNT", default_value = "1000", value_parser = clap::value_parser!(u16).range(..=1000))]
+    limit: u16,
 }
 
 impl Args {
@@ -31,13 +37,17 @@ impl Args {
         let request = UsageRequest {
             prefix: key::bytes(self.prefix.unwrap_or_default()),
             depth: self.depth,
+            by_key: self.keys,
         };
-        let usage = call!(session.client, Idempotent, storage.usage(request))
+        let mut usage = call!(session.client, Idempotent, storage.usage(request))
             .await
             .map_err(own_call_error)?;
-        if usage.more {
+        let limit = usize::from(self.limit);
+        if usage.more || usage.paths.len() > limit {
+            usage.paths.truncate(limit);
+            let what = if self.keys { "keys" } else { "prefixes" };
             note(format_args!(
-                "Only the {} largest prefixes are shown.",
+                "Only the {} largest {what} are shown.",
                 usage.paths.len()
             ));
         }

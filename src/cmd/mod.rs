@@ -33,6 +33,7 @@ mod cas;
 mod catalog;
 mod cert;
 mod check;
+mod client;
 mod compaction;
 mod completion;
 mod cp;
@@ -71,6 +72,7 @@ mod recover;
 mod role;
 mod serve;
 mod shell;
+mod slow;
 mod snapshot;
 mod status;
 mod support;
@@ -96,7 +98,6 @@ use catalog::{
 use clap::Parser;
 use support::{
     args::{command_line, global, ignored},
-    client,
     context::Context,
     error::{CliError, Kind, note},
     key, output,
@@ -273,7 +274,7 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     }
     let given = line.clone();
     if !LOCAL.contains(&first) {
-        for name in global::add_environment(&mut line, env::vars_os())? {
+        for name in global::add_environment(personality, &mut line, env::vars_os())? {
             note(format_args!(
                 "Warning: {name} in the environment is not used by this command"
             ));
@@ -292,7 +293,7 @@ fn run_verb(verb: Verb, mut context: Context) -> Result<(), CliError> {
             verb,
             Verb::Version(_) | Verb::Options(_) | Verb::Completion(_)
         ) {
-            client::discover_endpoints(&mut context.global).await?;
+            support::client::discover_endpoints(&mut context.global).await?;
         }
         match verb {
             Verb::Shell(args) => Box::pin(shell::run(args.file.as_deref(), &context)).await,

@@ -156,6 +156,10 @@ fn print_page(
         .unwrap_or_default();
     output::line(&format!("{}: {tally}{revision}{rate}\n", verdict.bold()))?;
     output.rows(&rows)?;
+    let releases = overview::releases(view);
+    if !releases.is_empty() {
+        output::line(&format!("\nRelease: {releases}"))?;
+    }
     if let Some(mode) = overview::etcd_mode(view) {
         output::line(&format!("\nIn {mode}."))?;
     }
@@ -195,6 +199,7 @@ fn member_row(view: &View, member: &MemberView, with_details: bool) -> Row<'stat
             "endpoint" => status.map(|status| status.endpoint.as_str()),
             "errors" => status.map(|status| status.errors.clone()),
             "runs" => status.map(MemberStatus::program),
+            "release" => status.map(|status| status.release.as_str()),
             "etcd_mode" => status.map(|status| status.etcd_mode.is_some()),
             "hidden_faults" => view.hidden_faults(member),
             "problem" => view.problem(member),

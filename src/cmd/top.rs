@@ -25,6 +25,9 @@ pub(crate) struct Args {
     /// Levels of paths in a prefix
     #[arg(long, value_name = "LEVELS", default_value = "2")]
     depth: u32,
+    /// Show single keys instead of prefixes; a range counts for its first key
+    #[arg(long, conflicts_with = "depth")]
+    keys: bool,
     /// Prefixes and clients to show
     #[arg(long, value_name = "COUNT", default_value = "10")]
     limit: usize,
@@ -43,6 +46,7 @@ impl Args {
         let request = ActivityRequest {
             millis: 1000,
             depth: self.depth,
+            by_key: self.keys,
         };
         let mut is_complete = true;
         for _ in 0..self.count.unwrap_or(u64::MAX) {
@@ -62,7 +66,8 @@ impl Args {
                     Err(error) => errors.push(format!("{endpoint} is not counted: {error}")),
                 }
             }
-            let mut rows = self.busiest("prefix", replies.iter().flat_map(|reply| &reply.paths));
+            let kind = if self.keys { "key" } else { "prefix" };
+            let mut rows = self.busiest(kind, replies.iter().flat_map(|reply| &reply.paths));
             rows.extend(self.busiest("client", replies.iter().flat_map(|reply| &reply.clients)));
             if Term::stdout().is_term() && !output.has_layout() {
                 clear_screen()?;

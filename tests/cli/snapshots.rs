@@ -247,3 +247,22 @@ async fn restore_and_defragmentation_work_in_a_limited_address_space() {
         .unwrap();
     assert!(output.status.success(), "{output:?}");
 }
+
+#[tokio::test]
+async fn save_chooses_a_member_that_answers_unless_a_flag_names_one() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    put(&mut cluster.clients().await, "key", "value").await;
+    // The variable names this member first.
+    cluster.members[0].kill();
+    let file = cluster.dir().join("chosen.db");
+    let save = format!("snapshot save {}", file.display());
+    run(&cluster, &save).await.unwrap();
+    let copy = restored(&file, 1).await;
+    let found = range_all(&mut copy.clients().await).await.unwrap();
+    assert_eq!(found.kvs.len(), 1);
+
+    let named = format!("{save} --endpoints={}", cluster.members[1].endpoint());
+    run(&cluster, &named).await.unwrap();
+    let refusal = run(&cluster, &format!("etcdctl {save}")).await.unwrap_err();
+    assert!(refusal.contains("one selected node"), "{refusal}");
+}

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
+use jiff::{Span, SpanRelativeTo, Timestamp, civil::DateTime, tz::TimeZone};
 use quorate_backup::{
     Backup, Millis, Rebuilt, RestorePoint, format_time,
     undo::{Namespace, Selection, Undo, parse_name, parse_root},
@@ -54,7 +54,7 @@ pub(crate) struct Args {
     #[command(flatten)]
     source: Source,
 
-    /// Restore this time, such as 2026-03-01T14:02:59Z; without a zone it is local time
+    /// Restore this time, such as 2026-03-01T14:02:59Z or "20m ago"; without a zone it is local time
     #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "rev")]
     at: Option<Millis>,
 
@@ -272,19 +272,57 @@ fn folder_of(path: &Path) -> &Path {
 }
 
 fn parse_time(text: &str) -> Result<Millis, String> {
+    parse_time_at(text, Timestamp::now())
+}
+
+/// Parses a date and time, or a duration before `now` such as `1h30m ago` or `2 days ago`. A day has
+/// 24 hours.
+fn parse_time_at(text: &str, now: Timestamp) -> Result<Millis, String> {
+    let relative = || {
+        let span = text
+            .parse::<Span>()
+            .ok()
+            .filter(|span| span.is_negative())?;
+        let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
+        now.checked_add(duration).ok()
+    };
     // A local time that a change of the clocks repeats or skips is refused.
     let local = || {
         TimeZone::system()
             .to_ambiguous_timestamp(text.parse::<DateTime>()?)
             .unambiguous()
     };
-    let time = text.parse::<Timestamp>().or_else(|_| local());
+    let time = text.parse::<Timestamp>().or_else(|_| local()).ok();
     let time = time
+        .or_else(relative)
         .map(Timestamp::as_millisecond)
-        .ok()
         .filter(|time| *time > 0);
     time.ok_or_else(|| {
-        "expected a time after 1970, such as 2026-03-01T14:02:59Z or 2026-03-01T15:02:59+01:00"
+        "expected a time after 1970, such as 2026-03-01T14:02:59Z, 2026-03-01T15:02:59+01:00 or \
+         \"20m ago\""
             .into()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn relative_times_lie_in_the_past() {
+        let now: Timestamp = "2026-03-01T12:00:00Z".parse().unwrap();
+        let minutes_before = |text| {
+            let time = parse_time_at(text, now).ok()?;
+            Some((now.as_millisecond() - time) / 60_000)
+        };
+        assert_eq!(minutes_before("20m ago"), Some(20));
+        assert_eq!(minutes_before("1h30m ago"), Some(90));
+        assert_eq!(minutes_before("2 days ago"), Some(2880));
+        assert_eq!(minutes_before("-5m"), Some(5));
+        assert_eq!(minutes_before("2026-03-01T11:00:00Z"), Some(60));
+        // Without "ago", it could mean the future. Months have no fixed length.
+        for text in ["20m", "1 month ago", "30000 days ago", "ago"] {
+            assert_eq!(minutes_before(text), None, "{text}");
+        }
+    }
 }

@@ -124,7 +124,10 @@ fn commands(personality: Personality) -> Command {
         return root;
     }
     let root = extensions::without_commands(&root, |name| {
-        ["shell", "doctor", "status", "du", "top", "quota", "backup"].contains(&name)
+        [
+            "shell", "doctor", "status", "du", "top", "slow", "client", "quota", "backup",
+        ]
+        .contains(&name)
             || KeyVerb::has_subcommand(name)
     });
     let root = root

@@ -8,7 +8,8 @@ use futures_util::future::{LocalBoxFuture, ready};
 use crate::cmd::{
     alarm, auth, backup, cas, check, compaction, completion, cp, defrag, del, diff, discovery,
     doctor, downgrade, du, edit, elect, endpoint, export, get, import, lease, lock, log, ls,
-    make_mirror, member, migrate, move_leader, mv, options, put, quota, role, snapshot, status,
+    make_mirror, member, migrate, move_leader, mv, options, put, quota, role, slow, snapshot,
+    status,
     support::{args::global::Global, context::Context, error::CliError},
     top, tree, txn, user, version, wait, watch,
 };
@@ -52,6 +53,9 @@ pub(crate) enum Verb {
     Defrag(defrag::Args),
     Du(du::Args),
     Top(top::Args),
+    Slow(slow::Args),
+    #[command(subcommand)]
+    Client(crate::cmd::client::Verb),
     #[command(subcommand)]
     Quota(quota::Verb),
     #[command(subcommand)]
@@ -129,6 +133,8 @@ pub(crate) fn dispatch(verb: Verb, context: &Context) -> LocalBoxFuture<'_, Resu
         Verb::Defrag(args) => Box::pin(args.run(context)),
         Verb::Du(args) => Box::pin(args.run(context)),
         Verb::Top(args) => Box::pin(args.run(context)),
+        Verb::Slow(args) => Box::pin(args.run(context)),
+        Verb::Client(verb) => Box::pin(verb.run(context)),
         Verb::Quota(verb) => Box::pin(verb.run(context)),
         Verb::Snapshot(verb) => Box::pin(verb.run(context)),
         Verb::Backup(verb) => Box::pin(verb.run(context)),

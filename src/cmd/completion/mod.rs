@@ -77,7 +77,7 @@ pub(crate) fn respond(root: &clap::Command, text: &str) -> Result<(), CliError> 
 }
 
 fn look_up(operand: Operand, mut line: Line, word: &str) -> Result<Vec<String>, CliError> {
-    global::add_environment(&mut line, env::vars_os())?;
+    global::add_environment(super::Personality::Quorate, &mut line, env::vars_os())?;
     let mut global = lookup_flags(&Global::of_line(&line)?, &line);
     if global.asks_for_password() {
         return Ok(Vec::new());

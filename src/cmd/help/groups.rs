@@ -19,7 +19,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     (
         "Examine a cluster",
         &[
-            "status", "doctor", "endpoint", "du", "top", "check", "bench",
+            "status", "doctor", "endpoint", "du", "top", "slow", "client", "check", "bench",
         ],
     ),
     (

@@ -5,21 +5,24 @@ use std::{ffi::OsString, path::Path};
 use quorate_client::{Retry, rpc_error};
 use quorate_core::offline::{OfflineError, etcd_files::IncomingBackup};
 use quorate_proto::etcdserverpb::SnapshotRequest;
+use quorate_tools::cluster::{overview, status::StatusCollector};
 use tokio::time::timeout_at;
 use tonic::Response;
 
 use crate::cmd::support::{
     backup::{object_at, one_path, progress_bar, restrict_new_files},
     context::Context,
-    error::{CliError, Kind},
+    error::{CliError, Kind, note},
     keys::progress::until_signal,
     output,
+    personality::Personality,
 };
 
 /// Save a snapshot of one member to a file
 ///
 /// The file has the format of etcd's snapshots: it can be restored by quorate and by etcd. It gets
-/// its name when it is complete.
+/// its name when it is complete. With several endpoints, quorate asks the healthy member that has
+/// applied the most; etcdctl needs a single endpoint.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot save <filename>")]
 pub(crate) struct Args {
@@ -33,14 +36,15 @@ impl Args {
         let path = one_path("snapshot save", &self.args)?;
         context.output()?;
         let endpoints = &context.global.endpoints;
-        if endpoints.len() != 1 {
+        if endpoints.len() != 1 && context.personality != Personality::Quorate {
             let text = format!(
                 "snapshot must be requested to one selected node, not multiple [{}]",
                 endpoints.join(" ")
             );
             return Err(interrupted(text));
         }
-        let version = until_signal(Box::pin(save_anywhere(context, &path))).await?;
+        let saving = async { save_anywhere(&with_one_member(context).await?, &path).await };
+        let version = until_signal(Box::pin(saving)).await?;
         if context.global.output.is_some() {
             return context
                 .output()?
@@ -53,6 +57,37 @@ impl Args {
             output::line(&format!("Server version {version}"))
         }
     }
+}
+
+/// Returns the context with a single endpoint. Of several, it chooses the member with the newest
+/// data, and prefers a healthy one. That needs no quorum.
+async fn with_one_member(context: &Context) -> Result<Context, CliError> {
+    let mut context = context.clone();
+    if context.global.endpoints.len() == 1 {
+        return Ok(context);
+    }
+    context.global = context.global.with_password("Password: ")?;
+    let view = overview::view(&mut StatusCollector::new(context.global.client()?)).await?;
+    let answering = view
+        .members
+        .iter()
+        .filter_map(|member| Some((member, member.status()?)));
+    let (member, status) = answering
+        .max_by_key(|(member, status)| (view.is_healthy(member), status.applied))
+        .ok_or_else(|| interrupted("no member reports its status"))?;
+    match view.problem(member) {
+        Some(problem) => note(format_args!(
+            "Warning: no member is healthy, so the snapshot may lack recent writes. {}: {problem}",
+            member.title()
+        )),
+        None => note(format_args!(
+            "Asking {} at {}",
+            member.title(),
+            status.endpoint
+        )),
+    }
+    context.global.endpoints = vec![status.endpoint.clone()];
+    Ok(context)
 }
 
 /// Like [`save`], where `path` may be a URL. Only a complete and checked file is uploaded.

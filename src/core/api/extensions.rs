@@ -1,16 +1,19 @@
-//! The gRPC service `Storage`, which etcd lacks: usage and activity by prefix, prefix quotas, the
-//! directories and TTLs of the v2 API, the repair of members, and the end of etcd mode.
+//! The gRPC service `Storage`, which etcd lacks: usage and activity by prefix, slow requests,
+//! connections, prefix quotas, the directories and TTLs of the v2 API, the repair of members, and
+//! the end of etcd mode.
 
 use std::time::Duration;
 
+use quorate_listener::connection::info::ConnectionInfo;
 use quorate_proto::{
     etcdserverpb::{TxnResponse, alarm_request::AlarmAction},
     metadata::NOT_ALL_QUORATE,
     storage::{
-        ActivityRequest, ActivityResponse, EndEtcdModeRequest, EndEtcdModeResponse,
-        ListQuotasRequest, Quota, Quotas, ReadTreeRequest, ReadTreeResponse, RepairRequest,
-        RepairResponse, TreeChangesRequest, TreeChangesResponse, UsageRequest, UsageResponse,
-        WriteTreeRequest, storage_server,
+        ActivityRequest, ActivityResponse, ClientSelection, CloseClientsResponse,
+        EndEtcdModeRequest, EndEtcdModeResponse, ListClientsResponse, ListQuotasRequest, Quota,
+        Quotas, ReadTreeRequest, ReadTreeResponse, RepairRequest, RepairResponse,
+        SlowRequestsRequest, SlowRequestsResponse, TreeChangesRequest, TreeChangesResponse,
+        UsageRequest, UsageResponse, WriteTreeRequest, storage_server,
     },
 };
 use quorate_security::{audit::Change, users::Caller};
@@ -18,10 +21,12 @@ use quorate_server::{
     ServerHandle,
     api_error::{ApiError, read_result},
     corruption::has_quorum_without,
+    watch::handle::WatchHandle,
 };
 use quorate_state::{
     alarm::AlarmKind,
     apply::Command,
+    key_range::Grouping,
     mvcc::{MvccStore, RevisionRefusal, usage_by_prefix},
     prefix_quota::PrefixQuotaChange,
 };
@@ -29,6 +34,7 @@ use quorate_storage::backend::BackendError;
 use tonic::{Request, Response, Status};
 
 use super::{
+    clients,
     grpc::{
         audited,
         blocking::run_blocking,
@@ -48,11 +54,12 @@ type Read<T> = Result<Result<(T, i64), RevisionRefusal>, BackendError>;
 #[derive(Clone)]
 pub struct ExtensionsService {
     server: ServerHandle,
+    hub: WatchHandle,
 }
 
 impl ExtensionsService {
-    pub fn new(server: ServerHandle) -> Self {
-        Self { server }
+    pub fn new(server: ServerHandle, hub: WatchHandle) -> Self {
+        Self { server, hub }
     }
 
     /// Runs a long read on a blocking thread. It sees every write that was acknowledged before.
@@ -110,6 +117,12 @@ impl ExtensionsService {
     }
 }
 
+/// Returns the connection of a call, which leads to all others.
+fn connection_of(credentials: &RequestCredentials) -> Result<&ConnectionInfo, Status> {
+    let connection = credentials.connection();
+    connection.ok_or_else(|| Status::unimplemented("quorate: this call needs a connection"))
+}
+
 /// Fails with a list of the members that run etcd, or may run it.
 fn check_all_run_quorate(server: &ServerHandle) -> Result<(), Status> {
     let mut problems = Vec::new();
@@ -149,11 +162,18 @@ impl storage_server::Storage for ExtensionsService {
         &self,
         request: Request<UsageRequest>,
     ) -> Result<Response<UsageResponse>, Status> {
-        let (credentials, UsageRequest { prefix, depth }) = accept_request(&self.server, request)?;
+        let (
+            credentials,
+            UsageRequest {
+                prefix,
+                depth,
+                by_key,
+            },
+        ) = accept_request(&self.server, request)?;
         credentials.require_root(&self.server).await?;
         self.read(&credentials, move |store| {
             store.read_at(0, |view| {
-                usage_by_prefix(view.disk()?, &prefix, depth as usize)
+                usage_by_prefix(view.disk()?, &prefix, Grouping::of(depth, by_key))
             })
         })
         .await
@@ -164,8 +184,14 @@ impl storage_server::Storage for ExtensionsService {
         &self,
         request: Request<ActivityRequest>,
     ) -> Result<Response<ActivityResponse>, Status> {
-        let (credentials, ActivityRequest { millis, depth }) =
-            accept_request(&self.server, request)?;
+        let (
+            credentials,
+            ActivityRequest {
+                millis,
+                depth,
+                by_key,
+            },
+        ) = accept_request(&self.server, request)?;
         credentials.require_root(&self.server).await?;
         if millis > ACTIVITY_MILLIS_MAX {
             return Err(Status::invalid_argument(format!(
@@ -180,9 +206,49 @@ impl storage_server::Storage for ExtensionsService {
             self.server
                 .metrics
                 .activity
-                .observe(depth as usize, end)
+                .observe(Grouping::of(depth, by_key), end)
                 .await?,
         ))
+    }
+
+    async fn slow_requests(
+        &self,
+        request: Request<SlowRequestsRequest>,
+    ) -> Result<Response<SlowRequestsResponse>, Status> {
+        let (credentials, _) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        Ok(Response::new(SlowRequestsResponse {
+            requests: self.server.metrics.activity.slow_requests(),
+        }))
+    }
+
+    async fn list_clients(
+        &self,
+        request: Request<ClientSelection>,
+    ) -> Result<Response<ListClientsResponse>, Status> {
+        let (credentials, selection) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        let _turn = admit_long_read(&self.server, &credentials).await?;
+        let listed = clients::list(connection_of(&credentials)?, &self.hub, &selection).await?;
+        Ok(Response::new(listed))
+    }
+
+    async fn close_clients(
+        &self,
+        request: Request<ClientSelection>,
+    ) -> Result<Response<CloseClientsResponse>, Status> {
+        let (credentials, selection) = accept_request(&self.server, request)?;
+        let subject = format!("address={} user={}", selection.address, selection.user);
+        let caller = credentials.clone();
+        let closing = async move { clients::close(connection_of(&caller)?, &selection) };
+        let closed = audited::run(
+            &self.server,
+            &credentials,
+            || Change::of("close connections", subject.clone()),
+            credentials.require_root(&self.server),
+            closing,
+        );
+        closed.await.map(Response::new)
     }
 
     async fn set_quota(&self, request: Request<Quota>) -> Result<Response<Quotas>, Status> {

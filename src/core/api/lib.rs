@@ -7,7 +7,7 @@
 //! | [`coordination`] | Lock and Election |
 //! | [`health`] | the health service of gRPC |
 //! | [`reflection`] | describes the gRPC services to tools |
-//! | [`extensions`] | the service that etcd lacks: `Storage` |
+//! | [`extensions`], [`clients`] | the service that etcd lacks: `Storage` |
 //!
 //! [`grpc`] has the router and what the services share. The crate `quorate-http` serves them as JSON.
 //!
@@ -28,6 +28,7 @@
 )]
 
 pub mod auth;
+mod clients;
 pub mod cluster;
 pub mod coordination;
 pub mod extensions;

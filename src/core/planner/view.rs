@@ -30,6 +30,10 @@ pub struct MemberView {
 
 /// The result of asking a member for its status.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "the large variant is the usual one"
+)]
 pub enum Answer {
     /// There is no status, for this reason.
     Unreachable(String),
@@ -60,6 +64,8 @@ pub struct MemberStatus {
     pub errors: Vec<String>,
     /// Whether the member runs Quorate. Its `version` is that of the etcd that it matches.
     pub is_quorate: bool,
+    /// The release of the program that it runs, such as `0.1.0` of Quorate or `3.6.18` of etcd.
+    pub release: String,
     /// In etcd mode, the cluster version that it keeps.
     pub etcd_mode: Option<String>,
     /// Why it cannot serve linearizable reads, or writes.

@@ -86,7 +86,7 @@ pub use self::{
         space::{run_nospace_recovery, run_space_warnings, space_of_quorum},
     },
     members::{changes::ChangeError, publishing::agree_on_origin, removal::OnRemoved},
-    metrics::stages::{Stage, Stages},
+    metrics::stages::{Stage, Stages, Subject},
     peer_handler::PeerHandler,
     unavailable::Unavailable,
 };

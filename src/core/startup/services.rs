@@ -63,8 +63,11 @@ pub(super) fn grpc_router(
             .max_decoding_message_size(bytes_max),
         maintenance: MaintenanceServer::new(MaintenanceService::new(server.clone()))
             .max_decoding_message_size(bytes_max),
-        storage: StorageServer::new(ExtensionsService::new(server.clone()))
-            .max_decoding_message_size(bytes_max),
+        storage: StorageServer::new(ExtensionsService::new(
+            server.clone(),
+            member.watch().clone(),
+        ))
+        .max_decoding_message_size(bytes_max),
         health: HealthServer::new(HealthCheck::new(reporter)),
         leader_loss,
     }

@@ -16,6 +16,34 @@ pub enum KeyRange {
 /// Paths are cut to this length, which limits the memory of statistics.
 const PATH_BYTES_MAX: usize = 256;
 
+/// Which keys a statistic counts together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Grouping {
+    /// Those with the same [path](parent_path) of up to this many levels.
+    Paths(usize),
+    /// None, except for keys that agree in their first 256 bytes.
+    Keys,
+}
+
+impl Grouping {
+    /// Converts the fields of a request.
+    pub fn of(depth: u32, by_key: bool) -> Self {
+        if by_key {
+            Self::Keys
+        } else {
+            Self::Paths(depth as usize)
+        }
+    }
+
+    /// Returns the start of `key` that names its group. It includes the first `known` bytes.
+    pub fn group_of(self, key: &[u8], known: usize) -> &[u8] {
+        match self {
+            Self::Paths(depth) => parent_path(key, known, depth),
+            Self::Keys => &key[..key.len().min(PATH_BYTES_MAX.max(known))],
+        }
+    }
+}
+
 /// Returns the path that contains `key`, up to `depth` levels below its first `known` bytes. A
 /// level ends with a slash. A slash directly after the known bytes does not count as a level.
 pub fn parent_path(key: &[u8], known: usize, depth: usize) -> &[u8] {

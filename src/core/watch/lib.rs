@@ -58,6 +58,6 @@ pub use quorate_state::mvcc::RevisionChanges;
 pub use self::{
     delivery::{Delivery, Events, Full, Notice, Outlet, Rejection, Reservation, fragments},
     history::{History, HistoryError, Interest, WatchFault},
-    hub::{HubStats, WatchHub},
+    hub::{HubStats, WatchHub, WatcherFacts},
     watcher::{Filters, StreamId, WatchSpec},
 };

@@ -1,6 +1,6 @@
 //! The state of all members, for the commands that report on a whole cluster.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_client::Error;
 use quorate_planner::view::View;
@@ -71,6 +71,26 @@ pub fn alarms(view: &View) -> BTreeSet<(String, String)> {
         Some((kind, member))
     });
     alarms.collect()
+}
+
+/// Describes what the members that answer run, such as `quorate 0.1.0`, or during an upgrade
+/// `quorate 0.1.0 on a, b; quorate 0.2.0 on c`.
+pub fn releases(view: &View) -> String {
+    let mut members = BTreeMap::<String, BTreeSet<&str>>::new();
+    for member in &view.members {
+        if let Some(status) = member.status() {
+            let program = if status.is_quorate { "quorate" } else { "etcd" };
+            let release = format!("{program} {}", status.release);
+            members.entry(release).or_default().insert(&member.name);
+        }
+    }
+    if members.len() == 1 {
+        return members.into_keys().collect();
+    }
+    let each = members
+        .into_iter()
+        .map(|(release, names)| format!("{release} on {}", Vec::from_iter(names).join(", ")));
+    each.collect::<Vec<_>>().join("; ")
 }
 
 /// Describes etcd mode, if a member is in it.

@@ -91,7 +91,8 @@ pub(super) async fn probe_endpoint(
         .call_until(Some(deadline), Retry::AtMostOnce, StatusRequest {}, rpc)
         .await
         .map_err(|error| format!("{url}: {}", reason(&error)))?;
-    let is_quorate = response.metadata().contains_key(QUORATE);
+    let own_release = response.metadata().get(QUORATE);
+    let own_release = own_release.map(|text| String::from_utf8_lossy(text.as_bytes()).into_owned());
     let is_etcd_mode = response.metadata().contains_key(ETCD_MODE);
     let has_slow_disk = response.metadata().contains_key(SLOW_DISK);
     let has_full_disk = response.metadata().contains_key(FULL_DISK);
@@ -119,13 +120,14 @@ pub(super) async fn probe_endpoint(
             term: status.raft_term,
             committed: status.raft_index,
             applied: status.raft_applied_index,
+            is_quorate: own_release.is_some(),
+            release: own_release.unwrap_or_else(|| status.version.clone()),
             version: status.version,
             db_size: status.db_size,
             db_size_in_use: status.db_size_in_use,
             quota: status.db_size_quota,
             revision: header.revision,
             errors: status.errors,
-            is_quorate,
             etcd_mode: is_etcd_mode.then_some(status.storage_version),
             read_error,
             detours,

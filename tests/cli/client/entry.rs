@@ -55,7 +55,12 @@ async fn environment_variables_replace_flags() {
         .env("ETCDCTL_HEX", "true");
     assert_eq!(stdout(&mut get).await, "\\x6b\n\\x76\n");
 
-    let both = output(get.arg("--endpoints=127.0.0.1:1")).await;
+    get.env("ETCDCTL_ENDPOINTS", "127.0.0.1:1");
+    let overridden = stdout(get.args(["--endpoints", &endpoints[0]])).await;
+    assert_eq!(overridden, "\\x6b\n\\x76\n");
+
+    let mut as_etcdctl = etcdctl(&endpoints, &["get", "k"]);
+    let both = output(as_etcdctl.env("ETCDCTL_ENDPOINTS", &endpoints[0])).await;
     assert_eq!(both.status.code(), Some(1));
     assert!(
         String::from_utf8_lossy(&both.stderr).contains("ETCDCTL_ENDPOINTS"),

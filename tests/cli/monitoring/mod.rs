@@ -7,9 +7,11 @@
 //! | `logs` | slow requests, and changes of the log level |
 //! | `overload` | which requests wait, and which are refused |
 
+mod clients;
 mod logs;
 mod metrics;
 mod overload;
+mod slow_requests;
 #[cfg(feature = "traces")]
 mod traces;
 

@@ -48,6 +48,42 @@ async fn du_counts_keys_and_versions_by_path() {
 }
 
 #[tokio::test]
+async fn du_names_the_key_with_the_largest_history_among_many() {
+    let cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    for _ in 0..5 {
+        put(&mut clients, "/a/3-busy", "12345678901").await;
+    }
+    // More keys than the server keeps in memory, before and after that one.
+    for batch in 0..90 {
+        let puts = (0..100).map(|at| put_op(format!("/a/{batch}-{at}"), vec![0; 20]));
+        txn(&mut clients, puts).await.unwrap();
+    }
+    let shown = run(&cluster, "du /a/ --keys --limit=1 -o csv")
+        .await
+        .unwrap();
+    let rows: Vec<_> = shown.lines().skip(1).collect();
+    assert_eq!(rows[0], "/a/3-busy,1,20,5,100");
+    assert!(rows[1].starts_with("(total),9001,"), "{shown}");
+}
+
+#[tokio::test]
+async fn top_names_the_busy_key() {
+    let cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    let load = async {
+        loop {
+            put(&mut clients, "/busy/a/key", "v").await;
+        }
+    };
+    let shown = tokio::select! {
+        shown = run(&cluster, "top --keys --count=2 -o csv") => shown.unwrap(),
+        never = load => never,
+    };
+    assert!(shown.contains("key,/busy/a/key,0,"), "{shown}");
+}
+
+#[tokio::test]
 async fn top_shows_the_busy_prefix_and_client() {
     let cluster = Cluster::single().await;
     let mut clients = cluster.clients().await;
@@ -167,7 +203,7 @@ async fn activity_is_not_counted_for_a_shorter_time_than_requested() {
     let status = storage
         .activity(ActivityRequest {
             millis: 60_001,
-            depth: 1,
+            ..Default::default()
         })
         .await
         .unwrap_err();

@@ -354,11 +354,12 @@ pub(crate) fn for_program(personality: Personality, arg: Arg) -> Arg {
 }
 
 /// Adds the `ETCDCTL_` variables to a line as if their flags had been given. Returns the names of
-/// unknown variables.
+/// unknown variables. Under the name `quorate`, a flag overrides its variable.
 ///
 /// # Errors
-/// A flag that is also set by its variable: exit code 1.
+/// As `etcdctl`, a flag that is also set by its variable: exit code 1.
 pub(crate) fn add_environment(
+    personality: Personality,
     line: &mut Line,
     variables: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<Vec<String>, CliError> {
@@ -380,6 +381,9 @@ pub(crate) fn add_environment(
         if !names_flag || has_lowercase {
             unknown.push(name.into_owned());
         } else if line.has(&flag) {
+            if personality == Personality::Quorate {
+                continue;
+            }
             return Err(CliError::new(
                 Kind::General,
                 format!("{name} in the environment and --{flag} are both set"),
@@ -427,6 +431,7 @@ mod tests {
     fn variables_replace_missing_flags() {
         let mut line = line(&[("hex", "true")]);
         let unknown = add_environment(
+            Personality::Quorate,
             &mut line,
             variables(&[
                 ("ETCDCTL_ENDPOINTS", "a:1,b:2"),
@@ -444,10 +449,13 @@ mod tests {
     }
 
     #[test]
-    fn flag_and_variable_together_are_refused() {
+    fn flag_overrides_its_variable_except_for_etcdctl() {
         let mut line = line(&[("endpoints", "a")]);
-        let refused =
-            add_environment(&mut line, variables(&[("ETCDCTL_ENDPOINTS", "b")])).unwrap_err();
+        let variable = || variables(&[("ETCDCTL_ENDPOINTS", "b")]);
+        add_environment(Personality::Quorate, &mut line, variable()).unwrap();
+        assert_eq!(line.flags, [("endpoints".to_owned(), OsString::from("a"))]);
+
+        let refused = add_environment(Personality::Etcdctl, &mut line, variable()).unwrap_err();
         assert_eq!(refused.kind(), Kind::General);
         assert!(
             refused.to_string().contains("ETCDCTL_ENDPOINTS"),

@@ -1,6 +1,7 @@
 //! Makes a client of [`quorate_client`] from the global flags.
 
 mod discovery;
+pub(crate) mod each_member;
 pub(crate) mod endpoints;
 mod errors;
 mod patience;

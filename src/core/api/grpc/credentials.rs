@@ -18,7 +18,7 @@ use quorate_net::tls::PeerCertificate;
 use quorate_runtime::background::spawn_task;
 use quorate_security::users::{Caller, Source};
 use quorate_server::{
-    Account, Charge, ServerHandle, Stage, Unavailable, Writer,
+    Account, Charge, ServerHandle, Stage, Subject, Unavailable, Writer,
     api_error::ApiError,
     login::{Credentials, identify},
 };
@@ -195,6 +195,12 @@ impl RequestCredentials {
             None if !server.state.auth.is_enabled() => Author::default(),
             None => self.unless_gone(identify(server, credentials)).await??,
         };
+        if !author.is_anonymous() {
+            Subject::set_user(&author.user);
+            if let Some(usage) = self.usage() {
+                usage.client.set_user(&author.user);
+            }
+        }
         Ok(Caller {
             author,
             ..self.anonymous_caller(server)
@@ -218,6 +224,11 @@ impl RequestCredentials {
     /// What the client uses over its connection. `None` for calls inside this process.
     pub fn usage(&self) -> Option<&Arc<ConnectionUsage>> {
         self.connection.as_ref().map(|connection| &connection.usage)
+    }
+
+    /// The connection of the call. `None` for calls inside this process.
+    pub(crate) fn connection(&self) -> Option<&ConnectionInfo> {
+        self.connection.as_deref()
     }
 
     /// Runs work for a stream of this client. In HTTP/2 it runs in the task of the connection, and

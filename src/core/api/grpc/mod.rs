@@ -1,7 +1,8 @@
 //! What all gRPC services share.
 //!
 //! - [`router`] passes each call to its service. [`unary`] and [`streaming`] serve the frequent
-//!   calls without tonic, and share [`framing`]. [`response_body`] encodes unary responses.
+//!   calls without tonic, and share [`framing`]. [`response_body`] encodes unary responses,
+//!   and [`unary_request`] names the keys of a request.
 //! - Before the work, [`credentials`] checks the metadata and identifies the user, and
 //!   [`space_quota`] checks that a write fits. [`watch_permission`] checks watchers and events.
 //! - Around the work, [`audited`] writes the audit log, [`reads`] waits for memory and turns,
@@ -22,4 +23,5 @@ pub mod router;
 pub mod space_quota;
 pub(crate) mod streaming;
 pub mod unary;
+mod unary_request;
 pub(crate) mod watch_permission;

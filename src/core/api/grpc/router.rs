@@ -223,8 +223,8 @@ fn call_lease(
     }
 }
 
-/// Whether a learner may serve the method. It serves only its own, possibly outdated data, and its
-/// status.
+/// Whether a learner may serve the method. It serves only its own, possibly outdated data, its
+/// status, and what concerns its own clients.
 ///
 /// [`range`] refuses linearizable ranges on a learner. Source: etcd 3.7,
 /// `server/etcdserver/api/v3rpc/util.go`.
@@ -234,6 +234,9 @@ fn may_serve_as_learner(path: &str) -> bool {
         "/etcdserverpb.KV/Range"
             | "/etcdserverpb.Maintenance/Status"
             | "/etcdserverpb.Maintenance/Snapshot"
+            | "/quorate.storage.Storage/SlowRequests"
+            | "/quorate.storage.Storage/ListClients"
+            | "/quorate.storage.Storage/CloseClients"
     )
 }
 

@@ -13,7 +13,7 @@ use http_body::Body;
 use prost::{DecodeError, Message};
 use quorate_listener::grpc::request_body::RequestBody;
 use quorate_proto::{etcdserverpb::RequestOp, nested_txn::count_elements};
-use quorate_server::{Account, Phase, ServerHandle, Stage, Work, api_error::ApiError};
+use quorate_server::{Account, Phase, ServerHandle, Stage, Subject, Work, api_error::ApiError};
 use tonic::{Status, codegen::StdError};
 
 use super::{
@@ -23,6 +23,7 @@ use super::{
     },
     reads::run_in_turn,
     response_body::{UnaryResponse, respond},
+    unary_request::UnaryRequest,
 };
 
 /// A larger message that may contain any number of others, such as a transaction, is decoded on a
@@ -51,7 +52,7 @@ pub(crate) fn serve_unary<Q, A, F>(
     handler: impl FnOnce(ServerHandle, RequestCredentials, Q) -> F + Send + 'static,
 ) -> GrpcFuture
 where
-    Q: Message + Default + 'static,
+    Q: UnaryRequest + Default + 'static,
     A: UnaryResponse + 'static,
     F: Future<Output = Result<A, Status>> + Send + 'static,
 {
@@ -65,7 +66,11 @@ where
             let charge = is_charged
                 .then(|| memory.charge_request(bytes.len()).map(Arc::new))
                 .transpose()?;
+            Subject::set_request_bytes(bytes.len() - PREFIX_BYTES);
             let request = decode(&server, memory, bytes, kind).await?;
+            if let Some((key, range_end)) = request.keys() {
+                Subject::set_keys(key, range_end);
+            }
             Stage::Check.begin();
             let credentials = RequestCredentials::of_connection(
                 &server,

@@ -171,7 +171,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
         });
         response.metadata_mut().insert(
             quorate_proto::metadata::QUORATE,
-            MetadataValue::from_static("1"),
+            MetadataValue::from_static(env!("CARGO_PKG_VERSION")),
         );
         if node.slow_disk {
             response.metadata_mut().insert(

@@ -32,6 +32,7 @@ use super::{
     bind::Listener,
     connection::{
         calls::CallQueue,
+        client::Client,
         info::{AfterUpgrade, ConnectionInfo},
         serve::{STOP_GRACE, handle_requests},
         socket::{ClientStream, Protocol},
@@ -153,24 +154,24 @@ impl ConnectionServer {
             }
             Err(OpenError::Disconnected) => return,
         };
-        let (usage, close_requested) = limits.connections.add();
+        let address: Arc<str> = remote.into();
+        let certificate = stream.get_ref().peer_certificate();
+        let name = certificate.as_ref().map(|it| Arc::clone(&it.common_name));
+        let client = Client::new(Arc::clone(&address), name.unwrap_or_default());
+        let (usage, close_requested) = limits.connections.add(client);
         let handler = RequestHandler {
             serves,
             grpc: Mutex::new(grpc),
             http,
             is_tls: matches!(stream.get_ref(), Stream::Tls(_)),
             connection: Arc::new(ConnectionInfo {
-                address: remote.into(),
+                address,
                 source,
                 usage,
                 after_upgrade: AfterUpgrade::default(),
                 calls: (protocol == Protocol::Http2).then(CallQueue::default),
                 input_ended: (protocol == Protocol::Http1).then(CancellationToken::new),
-                certificate: if limits.pass_certificate {
-                    stream.get_ref().peer_certificate()
-                } else {
-                    None
-                },
+                certificate: certificate.filter(|_| limits.pass_certificate),
                 metrics,
                 limits,
             }),

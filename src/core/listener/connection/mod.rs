@@ -8,10 +8,11 @@
 //! calls       run these calls in the task of the connection
 //! ```
 //!
-//! [`info`] is what a request knows about its connection.
+//! [`info`] is what a request knows about its connection, and [`client`] what an operator sees of it.
 
 pub mod authority;
 pub(crate) mod calls;
+pub mod client;
 mod http2;
 pub mod info;
 pub mod serve;

@@ -168,7 +168,7 @@ impl<E: Into<BoxError>> From<Result<(), E>> for Ended {
 /// |---|---|
 /// | the server stops | may finish, new ones are refused |
 /// | [`CloseReason::Idle`] | may finish within [`STOP_GRACE`] |
-/// | [`CloseReason::Unread`] | are cut off |
+/// | [`CloseReason::Unread`], [`CloseReason::Operator`] | are cut off |
 async fn run_until_closed<C, E>(
     mut connection: Pin<&mut C>,
     stop: &CancellationToken,

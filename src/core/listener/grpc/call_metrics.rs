@@ -120,6 +120,7 @@ impl Call {
 
     fn count_sent(&mut self, data: &[u8]) {
         let metrics = &self.connection.metrics;
+        self.report.response_bytes += data.len();
         metrics.client_sent_bytes.inc_by(data.len() as u64);
         metrics.grpc.methods[self.method]
             .messages_sent
@@ -141,7 +142,9 @@ impl Call {
         let method = &metrics.grpc.methods[self.method];
         method.handled(code).inc();
         let code = Code::from_i32(code as i32);
-        let took = limits.reports.end(&mut self.report, method, address, code);
+        let took = limits
+            .reports
+            .end(&mut self.report, method, address, code, metrics);
         if let Some(histogram) = &method.handling_seconds {
             histogram.observe(took.as_secs_f64());
         }
@@ -259,7 +262,7 @@ mod tests {
         Arc::new(ConnectionInfo {
             address: "client".into(),
             source: Default::default(),
-            usage: limits.connections.add().0,
+            usage: limits.connections.add(Default::default()).0,
             after_upgrade: Default::default(),
             calls: None,
             input_ended: None,

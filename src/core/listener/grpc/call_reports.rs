@@ -1,18 +1,22 @@
-//! Reports calls when they end: slow ones to the log, and sampled ones as
+//! Reports calls when they end: slow ones to the log and to `quorate slow`, and sampled ones as
 //! [`traces`](crate::traces).
 
 use std::{sync::Arc, time::Duration};
 
 use http::HeaderMap;
 use quorate_net::log_limiter::LogLimiter;
+use quorate_proto::storage::{SlowRequest, slow_request};
 use quorate_runtime::clock;
 use quorate_server::{
     Stage, Stages,
-    metrics::{CallKind, MethodMetrics},
+    metrics::{CallKind, MethodMetrics, Metrics},
 };
 use tonic::Code;
 
-use crate::traces::{CallSpan, Traces};
+use crate::{
+    body::PREFIX_BYTES,
+    traces::{CallSpan, Traces},
+};
 
 /// Methods that wait for other clients. They are never slow.
 const WAITING_METHODS: [&str; 2] = ["v3lockpb.Lock/Lock", "v3electionpb.Election/Campaign"];
@@ -31,6 +35,8 @@ pub struct CallReports {
 /// The report of a call in progress.
 pub struct CallReport {
     pub stages: Stages,
+    /// The bytes of the response so far, with the prefixes of its messages.
+    pub response_bytes: usize,
     span: Option<Box<CallSpan>>,
 }
 
@@ -58,6 +64,7 @@ impl CallReports {
             .map(Box::new);
         CallReport {
             stages: Stages::new(clock::now()),
+            response_bytes: 0,
             span,
         }
     }
@@ -73,68 +80,63 @@ impl CallReports {
     /// Reports the end of a call, and returns how long it took.
     pub fn end(
         &self,
-        CallReport { stages, span }: &mut CallReport,
+        report: &mut CallReport,
         method: &MethodMetrics,
         client: &str,
         code: Code,
+        metrics: &Metrics,
     ) -> Duration {
         let end = clock::now();
-        let took = end - stages.start();
-        if let Some(span) = span.take() {
+        let took = end - report.stages.start();
+        if let Some(span) = report.span.take() {
             let durations = if method.kind == CallKind::Unary {
-                stages.durations(end)
+                report.stages.durations(end)
             } else {
                 Vec::new()
             };
             span.end(code, &durations);
         }
-        if self.is_slow(method, took) {
-            self.log_slow(&method.name, client, code, took, &stages.durations(end));
+        if took <= self.slow_after.min(self.slow_read_after) {
+            return took;
         }
-        if took > self.slow_read_after {
-            self.log_slow_read(&method.name, client, took, &stages.durations(end));
+
+        let stages = report.stages.durations(end);
+        let is_slow = self.is_slow(method, took);
+        let slow_read = kind_of_read(&method.name, &stages).filter(|_| took > self.slow_read_after);
+        if is_slow || slow_read.is_some() {
+            let request = describe(report, &method.name, client, code, took, &stages);
+            if is_slow {
+                self.log_slow(&request, took, &stages);
+            }
+            if let Some(kind) = slow_read {
+                self.log_slow_read(&request, took, kind);
+            }
+            metrics.activity.add_slow_request(request);
         }
         took
     }
 
-    /// Logs a slow call if it is a range or a transaction that only reads.
-    fn log_slow_read(
-        &self,
-        method: &str,
-        client: &str,
-        took: Duration,
-        stages: &[(Stage, Duration)],
-    ) {
-        let prefix = match method {
-            "etcdserverpb.KV/Range" => "read-only range ",
-            "etcdserverpb.KV/Txn" if stages.iter().any(|(stage, _)| *stage == Stage::Read) => {
-                "read-only txn "
-            }
-            _ => return,
-        };
+    /// Logs a slow read with etcd's message. Above a limit per second, it is only counted.
+    fn log_slow_read(&self, request: &SlowRequest, took: Duration, kind: &str) {
         let Some(left_out) = self.read_lines.admit() else {
             return;
         };
-        let expected = self.slow_read_after;
         tracing::warn!(
             ?took,
-            "expected-duration" = ?expected,
-            prefix,
-            "remote-addr" = client,
+            "expected-duration" = ?self.slow_read_after,
+            prefix = kind,
+            key = printable(&request.key),
+            "range-end" = printable(&request.range_end),
+            user = printable(request.user.as_bytes()),
+            "response-bytes" = request.response_bytes,
+            "remote-addr" = request.client,
             left_out,
             "apply request took too long"
         );
     }
 
     /// Logs a slow request with its slowest stage. Above a limit per second, it is only counted.
-    fn log_slow(
-        &self,
-        method: &str,
-        client: &str,
-        code: Code,
-        took: Duration,
-        stages: &[(Stage, Duration)],
-    ) {
+    fn log_slow(&self, request: &SlowRequest, took: Duration, stages: &[(Stage, Duration)]) {
         let Some(left_out) = self.lines.admit() else {
             return;
         };
@@ -147,9 +149,14 @@ impl CallReports {
             .map(|(stage, took)| format!("{} {took:.1?}", stage.name()))
             .collect();
         tracing::warn!(
-            "remote-addr" = client,
-            method = format!("/{method}"),
-            ?code,
+            "remote-addr" = request.client,
+            method = format!("/{}", request.method),
+            key = printable(&request.key),
+            "range-end" = printable(&request.range_end),
+            user = printable(request.user.as_bytes()),
+            "request-bytes" = request.request_bytes,
+            "response-bytes" = request.response_bytes,
+            code = request.code,
             ?took,
             expected = ?self.slow_after,
             "slowest-stage" = slowest,
@@ -158,4 +165,48 @@ impl CallReports {
             "request took too long"
         );
     }
+}
+
+/// Returns etcd's name for a range or for a transaction that only reads, and `None` for other calls.
+fn kind_of_read(method: &str, stages: &[(Stage, Duration)]) -> Option<&'static str> {
+    let has_read = stages.iter().any(|(stage, _)| *stage == Stage::Read);
+    match method {
+        "etcdserverpb.KV/Range" => Some("read-only range "),
+        "etcdserverpb.KV/Txn" if has_read => Some("read-only txn "),
+        _ => None,
+    }
+}
+
+/// Returns the record of a call that has just ended.
+fn describe(
+    report: &CallReport,
+    method: &str,
+    client: &str,
+    code: Code,
+    took: Duration,
+    stages: &[(Stage, Duration)],
+) -> SlowRequest {
+    let subject = report.stages.subject.clone();
+    let stages = stages.iter().map(|(stage, took)| slow_request::Stage {
+        name: stage.name().to_owned(),
+        micros: took.as_micros() as u64,
+    });
+    SlowRequest {
+        end_millis: clock::unix_millis(),
+        micros: took.as_micros() as u64,
+        method: method.to_owned(),
+        code: format!("{code:?}"),
+        key: subject.key.into(),
+        range_end: subject.range_end.into(),
+        user: subject.user,
+        client: client.to_owned(),
+        request_bytes: subject.request_bytes as u64,
+        response_bytes: report.response_bytes.saturating_sub(PREFIX_BYTES) as u64,
+        stages: stages.collect(),
+    }
+}
+
+/// Escapes bytes for the log. Empty ones give `None`, which leaves their field out.
+fn printable(bytes: &[u8]) -> Option<String> {
+    (!bytes.is_empty()).then(|| bytes.escape_ascii().to_string())
 }

@@ -5,7 +5,7 @@
 //! | connection slots | the one that has been idle for longest, at least 5 seconds |
 //! | memory for responses | slow readers, largest first, until it is not short any more |
 //!
-//! No connection is closed while there is enough for all. A client whose connection is closed can
+//! While there is enough for all, only an operator closes connections. A client whose connection is closed can
 //! connect again at once.
 
 use std::{
@@ -20,6 +20,8 @@ use http::{HeaderMap, HeaderValue};
 use parking_lot::Mutex;
 use quorate_server::{Account, Charge, MemoryBudget, Phase, Unavailable, WriteAccount};
 use tokio::{sync::oneshot, time::sleep};
+
+use crate::connection::client::Client;
 
 /// Period of the checks.
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
@@ -45,6 +47,8 @@ pub enum CloseReason {
     Idle,
     #[error("it did not read its responses, and memory for responses was short")]
     Unread,
+    #[error("an operator has closed it")]
+    Operator,
 }
 
 impl CloseReason {
@@ -53,6 +57,7 @@ impl CloseReason {
         match self {
             Self::Idle => "idle",
             Self::Unread => "unread",
+            Self::Operator => "operator",
         }
     }
 }
@@ -103,10 +108,11 @@ impl Connections {
 
     /// Adds a connection. It has ended when the receiver is dropped, and must be closed when the
     /// receiver gets a reason.
-    pub fn add(&self) -> (Arc<ConnectionUsage>, oneshot::Receiver<CloseReason>) {
+    pub fn add(&self, client: Client) -> (Arc<ConnectionUsage>, oneshot::Receiver<CloseReason>) {
         let usage = Arc::new(ConnectionUsage {
             memory: self.budget.account(),
             writes: WriteAccount::default(),
+            client,
         });
         let (close, close_requested) = oneshot::channel();
         let connection = OpenConnection {
@@ -118,6 +124,24 @@ impl Connections {
         };
         self.open.lock().push(connection);
         (usage, close_requested)
+    }
+
+    /// Returns the open connections.
+    pub fn list(&self) -> Vec<Arc<ConnectionUsage>> {
+        let open = self.open.lock();
+        open.iter()
+            .filter(|connection| !connection.close.is_closed())
+            .map(|connection| Arc::clone(&connection.usage))
+            .collect()
+    }
+
+    /// Closes the selected connections, which ends their calls at once. Returns their number.
+    pub fn close_selected(&self, is_selected: &dyn Fn(&Arc<ConnectionUsage>) -> bool) -> usize {
+        let mut open = self.open.lock();
+        open.retain(|connection| !connection.close.is_closed());
+        open.extract_if(.., |connection| is_selected(&connection.usage))
+            .map(|connection| connection.close(CloseReason::Operator))
+            .count()
     }
 
     /// Closes the connection that has been idle for longest, if there is one.
@@ -174,6 +198,7 @@ impl Connections {
 pub struct ConnectionUsage {
     pub memory: Arc<Account>,
     writes: WriteAccount,
+    pub client: Client,
 }
 
 impl fmt::Debug for ConnectionUsage {
@@ -190,7 +215,7 @@ impl ConnectionUsage {
     }
 
     /// The memory that is freed when the client has read its responses.
-    fn unread_bytes(&self) -> usize {
+    pub fn unread_bytes(&self) -> usize {
         self.memory.held(Phase::Result) + self.memory.held(Phase::Unread)
     }
 
@@ -200,6 +225,7 @@ impl ConnectionUsage {
     /// [`Unavailable::TooManyRequests`] if the connection's requests fill its share of the memory;
     /// see [`Account::charge_request`].
     pub fn begin_call(&self, headers: &HeaderMap) -> Result<Charge, Unavailable> {
+        self.client.count_call();
         let header_bytes: usize = headers.values().map(HeaderValue::len).sum();
         self.memory.charge_request(CALL_BYTES + header_bytes)
     }
@@ -267,7 +293,11 @@ mod tests {
     #[test]
     fn longest_idle_connection_is_closed() {
         let connections = Connections::new(MemoryBudget::with_limits(1 << 30, 1 << 20));
-        let mut added = [connections.add(), connections.add(), connections.add()];
+        let mut added = [
+            connections.add(Client::default()),
+            connections.add(Client::default()),
+            connections.add(Client::default()),
+        ];
         let _call = added[2].0.begin_call(&HeaderMap::new());
         check(&connections, 1);
         added[0]
@@ -301,7 +331,7 @@ mod tests {
     fn trickling_reader_is_closed_only_if_the_memory_is_used_up() {
         for (unread_max, expected) in [(2_000_000, None), (1_000_000, Some(CloseReason::Unread))] {
             let connections = Connections::new(MemoryBudget::with_limits(1 << 30, unread_max));
-            let mut added = [connections.add()];
+            let mut added = [connections.add(Client::default())];
             let mut unread = added[0].0.count_unread(vec![7; 1_000_000].into());
             for _ in 0..SLOW_CHECKS_MIN {
                 unread.advance(5_000);
@@ -314,7 +344,11 @@ mod tests {
     #[test]
     fn largest_slow_readers_are_closed_while_memory_is_short() {
         let connections = Connections::new(MemoryBudget::with_limits(1 << 30, 20_000_000));
-        let mut added = [connections.add(), connections.add(), connections.add()];
+        let mut added = [
+            connections.add(Client::default()),
+            connections.add(Client::default()),
+            connections.add(Client::default()),
+        ];
         let unread = |at: usize, bytes| added[at].0.count_unread(Bytes::from(vec![7; bytes]));
         let _small = unread(0, 1_000_000);
         check(&connections, 100);

@@ -1,7 +1,9 @@
-//! Counts reads and writes by path and by client, only while `quorate top` asks for it.
+//! What clients do: the last slow requests, and reads and writes by path and by client.
+//!
+//! Reads and writes are counted only while `quorate top` asks for it. No value is recorded.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, VecDeque},
     sync::atomic::{AtomicBool, Ordering},
 };
 
@@ -9,9 +11,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use quorate_proto::{
     etcdserverpb::{TxnRequest, request_op::Request},
-    storage::{ActivityResponse, Traffic},
+    storage::{ActivityResponse, SlowRequest, Traffic},
 };
-use quorate_state::key_range::parent_path;
+use quorate_state::key_range::Grouping;
 use slab::Slab;
 
 use crate::unavailable::Unavailable;
@@ -21,29 +23,45 @@ const OBSERVERS_MAX: usize = 8;
 /// Paths or clients of one observation. Further ones count as [`OTHERS`].
 const NAMES_MAX: usize = 4096;
 const OTHERS: &[u8] = b"(others)";
+/// Slow requests that are kept. A further one replaces the oldest.
+const SLOW_REQUESTS_MAX: usize = 256;
 
-/// The counts of the observations in progress.
+/// The slow requests, and the counts of the observations in progress.
 #[derive(Default)]
 pub struct Activity {
     is_observed: AtomicBool,
     observers: Mutex<Slab<Observer>>,
+    slow: Mutex<VecDeque<SlowRequest>>,
 }
 
-#[derive(Default)]
 struct Observer {
-    depth: usize,
+    grouping: Grouping,
     paths: HashMap<Bytes, Traffic>,
     clients: HashMap<Bytes, Traffic>,
 }
 
 impl Activity {
-    /// Counts the requests until `end`, with paths of `depth` levels.
+    /// Records a request that has taken too long.
+    pub fn add_slow_request(&self, request: SlowRequest) {
+        let mut slow = self.slow.lock();
+        if slow.len() == SLOW_REQUESTS_MAX {
+            slow.pop_front();
+        }
+        slow.push_back(request);
+    }
+
+    /// Returns the last 256 slow requests, the oldest first.
+    pub fn slow_requests(&self) -> Vec<SlowRequest> {
+        self.slow.lock().iter().cloned().collect()
+    }
+
+    /// Counts the requests until `end`.
     ///
     /// # Errors
     /// [`Unavailable::TooManyRequests`] if 8 observations are already running.
     pub async fn observe(
         &self,
-        depth: usize,
+        grouping: Grouping,
         end: impl Future<Output = ()>,
     ) -> Result<ActivityResponse, Unavailable> {
         let slot = self.change(|observers| {
@@ -51,17 +69,18 @@ impl Activity {
                 return Err(Unavailable::TooManyRequests);
             }
             Ok(observers.insert(Observer {
-                depth,
-                ..Observer::default()
+                grouping,
+                paths: HashMap::new(),
+                clients: HashMap::new(),
             }))
         })?;
         // The observation also ends if its request is cancelled.
         scopeguard::defer! { self.change(|observers| observers.remove(slot)); }
         end.await;
-        let observer = std::mem::take(&mut self.observers.lock()[slot]);
+        let observer = &mut self.observers.lock()[slot];
         Ok(ActivityResponse {
-            paths: named_traffic(observer.paths),
-            clients: named_traffic(observer.clients),
+            paths: named_traffic(std::mem::take(&mut observer.paths)),
+            clients: named_traffic(std::mem::take(&mut observer.clients)),
         })
     }
 
@@ -98,7 +117,7 @@ impl Activity {
             return;
         }
         for (_, observer) in self.observers.lock().iter_mut() {
-            let path = parent_path(key, 0, observer.depth);
+            let path = observer.grouping.group_of(key, 0);
             add(traffic_of(&mut observer.paths, path));
             add(traffic_of(&mut observer.clients, client.as_bytes()));
         }
@@ -129,4 +148,22 @@ fn named_traffic(counts: HashMap<Bytes, Traffic>) -> Vec<Traffic> {
         .into_iter()
         .map(|(name, traffic)| Traffic { name, ..traffic })
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_newest_slow_requests_are_kept() {
+        let activity = Activity::default();
+        for end_millis in 0..1000 {
+            activity.add_slow_request(SlowRequest {
+                end_millis,
+                ..SlowRequest::default()
+            });
+        }
+        let kept = activity.slow_requests();
+        assert!(kept.iter().map(|request| request.end_millis).eq(744..1000));
+    }
 }

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | [`grpc`] | calls and messages of each gRPC method |
 //! | [`requests`], [`stages`] | durations of requests and of their stages |
-//! | [`activity`] | reads and writes by path and client, for `quorate top` |
+//! | [`activity`] | slow requests, and reads and writes by path and client |
 //! | [`applied`] | commands that the apply thread has applied |
 //! | [`peers`], [`snapshots`] | links to other members, and snapshot transfers |
 //! | [`process`] | CPU time, memory and file descriptors |

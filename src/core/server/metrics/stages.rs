@@ -1,4 +1,5 @@
-//! Records the stages of a request, such as waiting for capacity and being applied.
+//! Records the stages of a request, such as waiting for capacity and being applied, and its
+//! [`Subject`].
 //!
 //! The stages appear in traces and in the log of slow requests. Their record is thread-local while
 //! the request runs, so code at any depth can call [`Stage::begin`]. Outside of a request that call
@@ -16,10 +17,55 @@ use tokio::task::JoinError;
 
 /// Stages that are recorded for one request. Later ones count towards the last of these.
 const STAGES_MAX: usize = 32;
+/// Bytes that are recorded of a key or of the name of a user.
+const NAME_BYTES_MAX: usize = 256;
 
 thread_local! {
     /// The stages of the request that this thread is running. Empty outside of a request.
-    static CURRENT: RefCell<Stages> = const { RefCell::new(Stages(Vec::new())) };
+    static CURRENT: RefCell<Stages> = const { RefCell::new(Stages::NONE) };
+}
+
+/// What a request is about, for reports on slow ones.
+#[derive(Clone, Debug, Default)]
+pub struct Subject {
+    /// Both are cut to 256 bytes. They are copies, so that the request's memory can be freed.
+    pub key: Vec<u8>,
+    pub range_end: Vec<u8>,
+    /// Cut to 256 bytes too.
+    pub user: String,
+    pub request_bytes: usize,
+}
+
+impl Subject {
+    /// Records the keys that the current request names.
+    pub fn set_keys(key: &[u8], range_end: &[u8]) {
+        let cut = |bytes: &[u8]| bytes[..bytes.len().min(NAME_BYTES_MAX)].to_vec();
+        Self::change(|subject| {
+            subject.key = cut(key);
+            subject.range_end = cut(range_end);
+        });
+    }
+
+    /// Records the user of the current request.
+    pub fn set_user(user: &str) {
+        Self::change(|subject| {
+            user[..user.floor_char_boundary(NAME_BYTES_MAX)].clone_into(&mut subject.user);
+        });
+    }
+
+    /// Records the size of the current request's message.
+    pub fn set_request_bytes(bytes: usize) {
+        Self::change(|subject| subject.request_bytes = bytes);
+    }
+
+    /// Changes the subject of the current request, if there is one.
+    fn change(change: impl FnOnce(&mut Self)) {
+        CURRENT.with_borrow_mut(|current| {
+            if current.is_of_request() {
+                change(&mut current.subject);
+            }
+        });
+    }
 }
 
 /// A stage of a request. It lasts until the next one begins.
@@ -46,10 +92,9 @@ impl Stage {
 
     /// Records that this stage of the current request began earlier, on another thread.
     pub fn began_at(self, time: Instant) {
-        CURRENT.with_borrow_mut(|Stages(stages)| {
-            let is_in_request = !stages.is_empty();
-            if is_in_request && stages.len() < STAGES_MAX {
-                stages.push((self, time));
+        CURRENT.with_borrow_mut(|current| {
+            if current.is_of_request() && current.starts.len() < STAGES_MAX {
+                current.starts.push((self, time));
             }
         });
     }
@@ -69,21 +114,43 @@ impl Stage {
     }
 }
 
-/// The stages of one request with their start times.
-pub struct Stages(Vec<(Stage, Instant)>);
+/// The record of one request.
+pub struct Stages {
+    /// The stages with their start times.
+    starts: Vec<(Stage, Instant)>,
+    pub subject: Subject,
+}
 
 impl Stages {
+    /// The record of a thread that runs no request.
+    const NONE: Self = Self {
+        starts: Vec::new(),
+        subject: Subject {
+            key: Vec::new(),
+            range_end: Vec::new(),
+            user: String::new(),
+            request_bytes: 0,
+        },
+    };
+
     /// Creates the record of a request whose header arrived at `start`.
     pub fn new(start: Instant) -> Self {
         // A write has seven stages.
-        let mut stages = Vec::with_capacity(8);
-        stages.push((Stage::Receive, start));
-        Self(stages)
+        let mut starts = Vec::with_capacity(8);
+        starts.push((Stage::Receive, start));
+        Self {
+            starts,
+            subject: Subject::default(),
+        }
+    }
+
+    fn is_of_request(&self) -> bool {
+        !self.starts.is_empty()
     }
 
     /// Returns when the header of the request arrived.
     pub fn start(&self) -> Instant {
-        let (_, received) = self.0[0];
+        let (_, received) = self.starts[0];
         received
     }
 
@@ -104,7 +171,7 @@ impl Stages {
     pub async fn spawn<T: Send + 'static>(
         work: impl Future<Output = T> + Send + 'static,
     ) -> Result<T, JoinError> {
-        let (result, Self(stages)) = spawn_task(async move {
+        let (result, of_task) = spawn_task(async move {
             let mut work = pin!(work);
             let mut stages = Self::new(clock::now());
             let result = poll_fn(|cx| stages.record(|| work.as_mut().poll(cx))).await;
@@ -112,16 +179,24 @@ impl Stages {
         })
         .await?;
         // The first stage only marks the start of the task.
-        for (stage, time) in stages.into_iter().skip(1) {
+        for (stage, time) in of_task.starts.into_iter().skip(1) {
             stage.began_at(time);
+        }
+        if !of_task.subject.user.is_empty() {
+            Subject::set_user(&of_task.subject.user);
         }
         Ok(result)
     }
 
     /// Returns the stages in order, with their durations. The last one lasts until `end`.
     pub fn durations(&self, end: Instant) -> Vec<(Stage, Duration)> {
-        let ends = self.0.iter().skip(1).map(|(_, start)| *start).chain([end]);
-        self.0
+        let ends = self
+            .starts
+            .iter()
+            .skip(1)
+            .map(|(_, start)| *start)
+            .chain([end]);
+        self.starts
             .iter()
             .zip(ends)
             .map(|((stage, start), end)| (*stage, end.saturating_duration_since(*start)))

@@ -10,16 +10,17 @@ use quorate_config::{
     MemoryShares,
     limits::{WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT},
 };
-use quorate_watch::{History, HubStats, Interest, RevisionChanges, WatchHub};
-use tokio::sync::Semaphore;
+use quorate_watch::{History, HubStats, Interest, RevisionChanges, StreamId, WatchHub};
+use tokio::sync::{Semaphore, oneshot};
 use tonic::Status;
 
 use super::{
-    mailbox::{Input, Request, Shared, stopped},
+    mailbox::{Input, Listing, Request, Shared, stopped},
     queue::{QueuedEvents, WatchQueue},
     stream::{WatchRequests, WatchResponses},
     watch_loop::WatchLoop,
 };
+use crate::Account;
 
 /// Sends revisions and requests to the watch thread. It is cheap to clone.
 #[derive(Clone)]
@@ -142,6 +143,29 @@ impl WatchHandle {
             queue,
         };
         (requests, responses)
+    }
+
+    /// Returns the open streams of clients, each with the account of its connection.
+    pub fn client_streams(&self) -> Vec<(StreamId, Arc<Account>)> {
+        let streams = self.shared.mailbox.lock().streams.clone();
+        streams
+            .into_iter()
+            .filter_map(|(id, queue)| Some((id, queue.account()?)))
+            .collect()
+    }
+
+    /// Describes the watchers of these streams.
+    ///
+    /// # Errors
+    /// `Unavailable` if the member stops.
+    pub async fn list(&self, streams: Vec<StreamId>) -> Result<Listing, Status> {
+        let (reply, listed) = oneshot::channel();
+        self.shared.update_mailbox(|mailbox| {
+            if !mailbox.stop {
+                mailbox.listings.push((streams, reply));
+            }
+        });
+        listed.await.map_err(|_| stopped())
     }
 
     /// The number of responses with events that wait for their clients.

@@ -11,8 +11,10 @@ use std::{
 };
 
 use parking_lot::{Condvar, Mutex};
-use quorate_watch::{HubStats, Interest, Rejection, RevisionChanges, StreamId, WatchSpec};
-use tokio::sync::OwnedSemaphorePermit;
+use quorate_watch::{
+    HubStats, Interest, Rejection, RevisionChanges, StreamId, WatchSpec, WatcherFacts,
+};
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tonic::Status;
 
 use super::queue::{QueuedEvents, WatchQueue};
@@ -38,8 +40,20 @@ pub(crate) struct Mailbox {
     pub inputs: VecDeque<Input>,
     /// All open streams, to end them when the thread stops.
     pub streams: HashMap<StreamId, Arc<WatchQueue>>,
+    /// Requests of operators. The calls that wait for them are limited.
+    pub listings: Vec<(Vec<StreamId>, oneshot::Sender<Listing>)>,
     pub stop: bool,
 }
+
+/// The watchers of some streams.
+pub struct Listing {
+    /// The number of watchers in each stream, in the order of the request.
+    pub counts: Vec<usize>,
+    /// At most [`LISTED_WATCHERS_MAX`], those with the largest lag first.
+    pub watchers: Vec<WatcherFacts>,
+}
+
+pub(super) const LISTED_WATCHERS_MAX: usize = 1000;
 
 /// A request of a stream to the hub.
 pub(crate) struct Input {
@@ -81,6 +95,7 @@ impl Shared {
         let mut mailbox = self.mailbox.lock();
         mailbox.stop = true;
         mailbox.inputs.clear();
+        mailbox.listings.clear();
         mailbox.changes = Vec::new();
         let streams = std::mem::take(&mut mailbox.streams);
         drop(mailbox);
@@ -92,7 +107,8 @@ impl Shared {
 
 impl Mailbox {
     pub(super) fn is_empty(&self) -> bool {
-        self.changes.is_empty() && self.inputs.is_empty() && !self.overflowed && !self.stop
+        let has_requests = !self.inputs.is_empty() || !self.listings.is_empty();
+        self.changes.is_empty() && !has_requests && !self.overflowed && !self.stop
     }
 }
 

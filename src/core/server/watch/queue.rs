@@ -121,6 +121,11 @@ impl WatchQueue {
         self.state.lock().memory = Some(memory);
     }
 
+    /// Returns the account of the client's connection. The member's own streams have none.
+    pub(super) fn account(&self) -> Option<Arc<Account>> {
+        self.state.lock().memory.clone()
+    }
+
     /// Returns whether the empty queue has refused events since the last call. The caller must
     /// then notify the hub when the connection may hold more results.
     pub fn take_refusal(&self) -> bool {

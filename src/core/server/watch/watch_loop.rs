@@ -8,7 +8,7 @@ use std::{io, panic::AssertUnwindSafe, sync::Arc};
 use quorate_runtime::background::{RETURN_INTERVAL, return_free_memory};
 use quorate_watch::{WatchFault, WatchHub};
 
-use super::mailbox::{Input, Request, Shared};
+use super::mailbox::{Input, LISTED_WATCHERS_MAX, Listing, Request, Shared};
 
 /// Requests handled in one turn. This limits how long events wait when many watchers are created at
 /// once.
@@ -80,6 +80,8 @@ impl WatchLoop {
         let overflowed = std::mem::take(&mut mailbox.overflowed);
         let count = mailbox.inputs.len().min(REQUESTS_PER_TURN);
         let inputs: Vec<Input> = mailbox.inputs.drain(..count).collect();
+        // A listing may visit all watchers, so each turn makes only one.
+        let listing = mailbox.listings.pop();
         drop(mailbox);
 
         if overflowed {
@@ -106,6 +108,13 @@ impl WatchLoop {
         }
         hub.remove_closed_watchers();
         hub.catch_up()?;
+        if let Some((streams, reply)) = listing.filter(|(_, reply)| !reply.is_closed()) {
+            // An error means that the operator has given up.
+            let _ = reply.send(Listing {
+                counts: streams.iter().map(|id| hub.watcher_count(*id)).collect(),
+                watchers: hub.slowest_watchers(&streams, LISTED_WATCHERS_MAX),
+            });
+        }
         *self.shared.facts.lock() = hub.facts();
         Ok(())
     }

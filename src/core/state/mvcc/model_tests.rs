@@ -14,7 +14,7 @@ use quorate_testing::MemoryStore;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use super::*;
-use crate::key_range::{KeyRange, parent_path, prefix_end};
+use crate::key_range::{Grouping, KeyRange, parent_path, prefix_end};
 
 /// Each key with the revisions of its changes, and the size of each value or `None` for a delete.
 type Model = BTreeMap<Bytes, Vec<(Revision, Option<usize>)>>;
@@ -266,6 +266,7 @@ impl World {
         let disk = self.disk.read().unwrap();
         let key = self.key();
         let depth = self.random.random_range(0..4);
+        let grouping = Grouping::Paths(depth);
         let prefix = key.slice(..self.random.random_range(0..key.len().min(9)));
         let mut expected = BTreeMap::<Bytes, PrefixUsage>::new();
         for (key, entry) in AllVersions::new(&*disk)
@@ -285,7 +286,7 @@ impl World {
             path.versions += 1;
             path.version_bytes += bytes;
         }
-        let mut found = usage_by_prefix(&*disk, &prefix, depth).unwrap().paths;
+        let mut found = usage_by_prefix(&*disk, &prefix, grouping).unwrap().paths;
         found.sort_by(|a, b| a.prefix.cmp(&b.prefix));
         assert!(
             found.into_iter().eq(expected.into_values()),

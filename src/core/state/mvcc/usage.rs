@@ -10,23 +10,23 @@ use quorate_storage::backend::{
     index::{Cursor, IndexTree, Item, Subtree, Summary, Visit},
 };
 
-use crate::key_range::{parent_path, prefix_end};
+use crate::key_range::{Grouping, parent_path, prefix_end};
 
 /// The largest paths are reported, up to this number. The total includes all.
 const PATHS_MAX: usize = 1000;
 
-/// Counts the keys on disk below `prefix`, by their paths up to `depth` levels deeper.
+/// Counts the keys on disk below `prefix`, by their paths below it or one by one.
 ///
 /// # Errors
 /// If the state file cannot be read, or its index is damaged.
 pub fn usage_by_prefix(
     disk: &dyn DurableRead,
     prefix: &Bytes,
-    depth: usize,
+    grouping: Grouping,
 ) -> Result<UsageResponse> {
     let mut parts = [
-        Parts::new(disk, IndexTree::Current, prefix, depth)?,
-        Parts::new(disk, IndexTree::History, prefix, depth)?,
+        Parts::new(disk, IndexTree::Current, prefix, grouping)?,
+        Parts::new(disk, IndexTree::History, prefix, grouping)?,
     ];
     let mut usage = UsageResponse {
         total: Some(PrefixUsage {
@@ -69,7 +69,7 @@ struct Parts<'a> {
     cursor: Cursor<'a>,
     tree: IndexTree,
     prefix_bytes: usize,
-    depth: usize,
+    grouping: Grouping,
     /// That of the part at the cursor. `None` at the end.
     summary: Option<Summary>,
     /// The length of its path, with which the cursor's key begins.
@@ -81,7 +81,7 @@ impl<'a> Parts<'a> {
         disk: &'a dyn DurableRead,
         tree: IndexTree,
         prefix: &[u8],
-        depth: usize,
+        grouping: Grouping,
     ) -> Result<Self> {
         // Only records that raise the revision have the empty key.
         let cursor = Cursor::new(disk, tree, prefix.max(&[0]), prefix_end(prefix).as_deref())?;
@@ -89,7 +89,7 @@ impl<'a> Parts<'a> {
             cursor,
             tree,
             prefix_bytes: prefix.len(),
-            depth,
+            grouping,
             summary: None,
             path_bytes: 0,
         };
@@ -130,10 +130,10 @@ impl<'a> Parts<'a> {
     /// Moves to the next entry or subtree. At the end, `self.summary` becomes `None`.
     fn advance(&mut self) -> Result<()> {
         let known = self.prefix_bytes;
-        let depth = self.depth;
+        let grouping = self.grouping;
         let item = self
             .cursor
-            .next(|subtree| match common_path(subtree, known, depth) {
+            .next(|subtree| match common_path(subtree, known, grouping) {
                 Some(path_bytes) => {
                     self.path_bytes = path_bytes;
                     Visit::Take
@@ -141,7 +141,7 @@ impl<'a> Parts<'a> {
                 None => Visit::Enter,
             })?;
         if let Some(Item::Entry(_)) = item {
-            self.path_bytes = parent_path(self.cursor.key(), known, depth).len();
+            self.path_bytes = grouping.group_of(self.cursor.key(), known).len();
         }
         self.summary = item.map(|item| match item {
             Item::Entry(entry) => Summary::of(self.cursor.key(), &entry),
@@ -153,7 +153,10 @@ impl<'a> Parts<'a> {
 
 /// Returns the length of the path that all keys of a subtree have, if its bounds and summary show
 /// that.
-fn common_path(subtree: &Subtree<'_>, known: usize, depth: usize) -> Option<usize> {
+fn common_path(subtree: &Subtree<'_>, known: usize, grouping: Grouping) -> Option<usize> {
+    let Grouping::Paths(depth) = grouping else {
+        return None;
+    };
     let mut common = subtree.common_prefix();
     if !subtree.is_inside || common.len() < known {
         return None;

@@ -13,6 +13,7 @@
 
 mod cancel_compacted;
 mod catch_up;
+mod listing;
 mod new_revisions;
 mod progress;
 mod registration;
@@ -23,6 +24,7 @@ use std::{
     sync::Arc,
 };
 
+pub use listing::WatcherFacts;
 use slab::Slab;
 
 use super::{

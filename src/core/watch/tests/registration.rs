@@ -150,3 +150,29 @@ fn closing_a_stream_removes_its_watchers_in_every_state() {
     rig.commit(&[put("a", "6")]);
     assert_eq!(rig.sent(0), ["0@4 created", "0@5 a=5@5", "0@6 a=6@6"]);
 }
+
+#[test]
+fn listing_has_the_watchers_with_the_largest_lag() {
+    let mut rig = Rig::with_stream();
+    let other = rig.open(1000);
+    for value in ["1", "2", "3"] {
+        rig.history.commit(&[put("a", value)]);
+    }
+    rig.hub.create(0, on("a"));
+    rig.hub.create(0, since(4, on("a")));
+    rig.hub.create(0, since(3, on("a")));
+    rig.hub.create(other, since(2, on("a")));
+    let listed = |rig: &Rig, count_max| {
+        let watchers = rig.hub.slowest_watchers(&[0], count_max).into_iter();
+        watchers
+            .map(|it| (it.id, it.lag, it.state))
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(
+        listed(&rig, 2),
+        [(2, 2, "catching up"), (1, 1, "catching up")]
+    );
+    assert_eq!(rig.hub.watcher_count(0), 3);
+    rig.catch_up();
+    assert_eq!(listed(&rig, 1), [(0, 0, "current")]);
+}

@@ -210,6 +210,8 @@ metrics! {
         "Part of the quota that is in use";
     state_disk_available: IntGauge("quorate_state_disk_available_bytes"),
         "Free space on the disk of the data; -1 if unknown";
+    build_info: IntGaugeVec("quorate_build_info", ["release"]),
+        "1 for the release of Quorate that this member runs";
     known_format: IntGauge("quorate_known_format"),
         "The newest format of the cluster that this build knows";
     disk_lagging: IntGauge("quorate_disk_lagging"),
@@ -518,6 +520,9 @@ impl Metrics {
     /// Sets initial values that are not zero, and creates series that dashboards expect.
     fn seed(&self) {
         self.compact_revision.set(-1);
+        self.build_info
+            .with_label_values(&[env!("CARGO_PKG_VERSION")])
+            .set(1);
         self.known_format
             .set(quorate_state::membership::FORMAT.into());
         self.server_version

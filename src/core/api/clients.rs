@@ -1,0 +1,120 @@
+//! Lists and closes the connections of this member's clients, for `quorate client`.
+
+use std::{cmp::Reverse, collections::HashMap, sync::Arc};
+
+use bytes::Bytes;
+use quorate_listener::{connection::info::ConnectionInfo, limits::connections::ConnectionUsage};
+use quorate_proto::storage::{
+    ClientConnection, ClientSelection, ClientWatcher, CloseClientsResponse, ListClientsResponse,
+};
+use quorate_server::watch::handle::WatchHandle;
+use quorate_state::key_range::KeyRange;
+use quorate_watch::WatcherFacts;
+use tonic::Status;
+
+/// Connections in a response. Further ones are only counted.
+const LISTED_CONNECTIONS_MAX: usize = 10_000;
+/// Bytes of a key in a response.
+const KEY_BYTES_MAX: usize = 256;
+
+/// Describes the selected connections and their watchers. The connection `own`, which asks, is left
+/// out.
+pub(crate) async fn list(
+    own: &ConnectionInfo,
+    hub: &WatchHandle,
+    selection: &ClientSelection,
+) -> Result<ListClientsResponse, Status> {
+    let mut selected = own.limits.connections.list();
+    selected.retain(|usage| is_selected(usage, own, selection));
+    let mut connections: Vec<_> = selected
+        .iter()
+        .map(|usage| describe_connection(usage))
+        .collect();
+
+    // A stream knows its connection only by the account of memory that they share.
+    let places: HashMap<_, _> = (0..)
+        .zip(&selected)
+        .map(|(place, usage)| (Arc::as_ptr(&usage.memory).addr(), place))
+        .collect();
+    let place_of_stream: HashMap<_, usize> = hub
+        .client_streams()
+        .into_iter()
+        .filter_map(|(stream, account)| Some((stream, *places.get(&Arc::as_ptr(&account).addr())?)))
+        .collect();
+    let streams: Vec<_> = place_of_stream.keys().copied().collect();
+    let listing = hub.list(streams.clone()).await?;
+    for (stream, count) in streams.iter().zip(&listing.counts) {
+        connections[place_of_stream[stream]].watchers += *count as u64;
+    }
+    let watchers = listing
+        .watchers
+        .iter()
+        .map(|watcher| describe_watcher(watcher, &connections[place_of_stream[&watcher.stream]]))
+        .collect();
+
+    connections.sort_unstable_by_key(|it| Reverse((it.unread_bytes, it.calls)));
+    connections.truncate(LISTED_CONNECTIONS_MAX);
+    Ok(ListClientsResponse {
+        connections,
+        watchers,
+        connection_count: selected.len() as u64,
+        watcher_count: listing.counts.iter().sum::<usize>() as u64,
+    })
+}
+
+/// Closes the selected connections, except `own`. Refuses an empty selection, which would close all.
+pub(crate) fn close(
+    own: &ConnectionInfo,
+    selection: &ClientSelection,
+) -> Result<CloseClientsResponse, Status> {
+    if *selection == ClientSelection::default() {
+        return Err(Status::invalid_argument(
+            "quorate: name the address or the user of the connections to close",
+        ));
+    }
+    let connections = &own.limits.connections;
+    let closed = connections.close_selected(&|usage| is_selected(usage, own, selection));
+    Ok(CloseClientsResponse {
+        closed: closed as u64,
+    })
+}
+
+fn is_selected(
+    usage: &Arc<ConnectionUsage>,
+    own: &ConnectionInfo,
+    selection: &ClientSelection,
+) -> bool {
+    !Arc::ptr_eq(usage, &own.usage) && usage.client.is_selected_by(selection)
+}
+
+fn describe_connection(usage: &ConnectionUsage) -> ClientConnection {
+    let client = &usage.client;
+    ClientConnection {
+        address: client.address.to_string(),
+        user: client.user(),
+        certificate: client.certificate.to_string(),
+        opened_millis: client.opened_millis,
+        calls: client.calls(),
+        unread_bytes: usage.unread_bytes() as u64,
+        watchers: 0,
+    }
+}
+
+fn describe_watcher(watcher: &WatcherFacts, connection: &ClientConnection) -> ClientWatcher {
+    let cut = |key: &[u8]| Bytes::copy_from_slice(&key[..key.len().min(KEY_BYTES_MAX)]);
+    let (key, range_end) = match &watcher.keys {
+        KeyRange::One(key) => (cut(key), Bytes::new()),
+        KeyRange::From(start) => (cut(start), Bytes::from_static(&[0])),
+        KeyRange::Between(start, end) => (cut(start), cut(end)),
+    };
+    ClientWatcher {
+        address: connection.address.clone(),
+        user: connection.user.clone(),
+        certificate: connection.certificate.clone(),
+        watch_id: watcher.id,
+        key,
+        range_end,
+        lag: watcher.lag,
+        state: watcher.state.to_owned(),
+    }
+}
