@@ -3,7 +3,11 @@
 mod abandoned;
 mod cut_off;
 mod failover;
+#[cfg(target_os = "linux")]
+mod frozen_thread;
 mod leases;
+#[cfg(target_os = "linux")]
+mod long_write;
 mod old_leader;
 
 use crate::common::{
