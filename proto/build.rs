@@ -51,7 +51,7 @@ fn share_unary_calls(code: &str) -> String {
         ),
         (
             "self.inner.unary(req, path, codec).await",
-            "crate::unary::decode_response(self.inner.unary(req.map(crate::unary::encode), path, codec).await?)",
+            "crate::unary::decode_response(self.inner.unary(crate::unary::encode_request(req), path, codec).await?)",
         ),
     ];
     let mut methods = code.split(CODEC);

@@ -16,7 +16,7 @@
 pub mod json;
 pub mod nested_txn;
 pub mod tree_path;
-mod unary;
+pub mod unary;
 
 pub use unary::Encoded;
 

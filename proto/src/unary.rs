@@ -52,7 +52,19 @@ impl UnaryService<Bytes> for Method {
     }
 }
 
-pub(crate) fn encode(message: impl Message) -> Bytes {
+/// The size of a client's encoded request. Interceptors find it in the extensions.
+#[derive(Clone, Copy, Debug)]
+pub struct RequestBytes(pub usize);
+
+/// Encodes the request that a client sends.
+pub(crate) fn encode_request(request: Request<impl Message>) -> Request<Bytes> {
+    let mut request = request.map(encode);
+    let bytes = RequestBytes(request.get_ref().len());
+    request.extensions_mut().insert(bytes);
+    request
+}
+
+fn encode(message: impl Message) -> Bytes {
     message.encode_to_vec().into()
 }
 

@@ -9,12 +9,15 @@ use quorate_proto::{
         watch_client::WatchClient,
     },
     storage::storage_client::StorageClient,
+    unary::RequestBytes,
     v3electionpb::election_client::ElectionClient,
     v3lockpb::lock_client::LockClient,
 };
 use tokio::time::{sleep, timeout};
 use tonic::{
-    Request, Status, metadata::MetadataValue, service::interceptor::InterceptedService,
+    Request, Status,
+    metadata::MetadataValue,
+    service::{Interceptor, interceptor::InterceptedService},
     transport::Channel,
 };
 
@@ -40,12 +43,39 @@ pub struct Connection {
     pub(crate) response_bytes_max: usize,
 }
 
+/// Refuses a unary request that is too large, and adds the credentials to all others.
+#[derive(Clone, Debug)]
+pub struct BeforeSending {
+    login: Login,
+    request_bytes_max: usize,
+}
+
+impl Interceptor for BeforeSending {
+    fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
+        // tonic has the same limit, but reports it as a broken stream. The text is that of gRPC for
+        // Go.
+        match request.extensions().get() {
+            Some(RequestBytes(bytes)) if *bytes > self.request_bytes_max => {
+                Err(Status::resource_exhausted(format!(
+                    "trying to send message larger than max ({bytes} vs. {})",
+                    self.request_bytes_max
+                )))
+            }
+            _ => self.login.call(request),
+        }
+    }
+}
+
 macro_rules! services {
     ($($(#[$doc:meta])* $name:ident: $client:ident),+ $(,)?) => {
         impl Connection {
             $($(#[$doc])*
-            pub fn $name(self) -> $client<InterceptedService<Channel, Login>> {
-                $client::with_interceptor(self.channel, self.login)
+            pub fn $name(self) -> $client<InterceptedService<Channel, BeforeSending>> {
+                let before_sending = BeforeSending {
+                    login: self.login,
+                    request_bytes_max: self.request_bytes_max,
+                };
+                $client::with_interceptor(self.channel, before_sending)
                     .max_encoding_message_size(self.request_bytes_max)
                     .max_decoding_message_size(self.response_bytes_max)
             })+

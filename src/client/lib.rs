@@ -63,7 +63,7 @@ pub mod watcher;
 
 pub use address::address;
 pub use client::{Client, Retry};
-pub use connection::{Connection, require_leader};
+pub use connection::{BeforeSending, Connection, require_leader};
 pub use error::{Diagnosis, Error, Stage};
 pub use http_page::fetch_page;
 pub use lease::Lease;

@@ -100,10 +100,21 @@ impl Options {
     pub fn needs_tls(&self) -> Result<bool, Error> {
         let mut needs_tls = false;
         for endpoint in &self.endpoints {
-            let url = address(endpoint, self.tls_by_default)?;
-            needs_tls |= url.starts_with("https:") || url.starts_with("unixs:");
+            needs_tls |= self.uses_tls(endpoint)?;
         }
         Ok(needs_tls)
+    }
+
+    /// Whether a call to `url` would send the credentials in clear text, although all endpoints use
+    /// TLS. A client must not follow such a URL that a member advertises.
+    pub fn would_expose_credentials(&self, url: &str) -> bool {
+        let uses_tls = |url: &str| matches!(self.uses_tls(url), Ok(true));
+        self.credentials.is_some() && self.endpoints.iter().all(|it| uses_tls(it)) && !uses_tls(url)
+    }
+
+    fn uses_tls(&self, endpoint: &str) -> Result<bool, Error> {
+        let url = address(endpoint, self.tls_by_default)?;
+        Ok(url.starts_with("https:") || url.starts_with("unixs:"))
     }
 
     /// Reads the certificates, if an endpoint needs them.

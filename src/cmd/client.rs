@@ -1,6 +1,10 @@
 //! `client`: lists the connections and watchers of all members, and closes connections.
 
-use std::{cmp::Reverse, time::Duration};
+use std::{
+    cmp::Reverse,
+    net::{IpAddr, SocketAddr},
+    time::Duration,
+};
 
 use quorate_client::{call, gotext::format_duration};
 use quorate_net::clock;
@@ -37,8 +41,8 @@ pub(crate) enum Verb {
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Selection {
-    /// Only connections from this IP address, or from this address and port
-    #[arg(long, value_name = "ADDRESS")]
+    /// Only connections from this IP address, or from this address and port; or "unix"
+    #[arg(long, value_name = "ADDRESS", value_parser = parse_address)]
     from: Option<String>,
     /// Only connections of this user, or with this common name in their certificate
     #[arg(long, value_name = "NAME")]
@@ -49,7 +53,7 @@ pub(crate) struct Selection {
 pub(crate) struct ListArgs {
     #[command(flatten)]
     selection: Selection,
-    /// Rows to show
+    /// Rows to show; each member reports at most 10,000 connections and 1,000 watchers
     #[arg(long, value_name = "COUNT", default_value = "50")]
     limit: usize,
 }
@@ -69,8 +73,8 @@ impl Verb {
 impl Selection {
     fn request(&self) -> Result<ClientSelection, CliError> {
         // An empty variable in a script must not widen the selection.
-        if [&self.from, &self.name].contains(&&Some(String::new())) {
-            return Err(CliError::bad_args("--from and --name must not be empty"));
+        if self.name.as_deref() == Some("") {
+            return Err(CliError::bad_args("--name must not be empty"));
         }
         Ok(ClientSelection {
             address: self.from.clone().unwrap_or_default(),
@@ -148,6 +152,17 @@ impl ListArgs {
             .map(|(member, one)| watcher_row(member, one, output.has_layout()));
         print(output, rows.take(self.limit).collect(), count, "watchers")?;
         replies.finish()
+    }
+}
+
+/// Checks an address, and returns it in the form that members report.
+fn parse_address(text: &str) -> Result<String, String> {
+    if let Ok(address) = text.parse::<SocketAddr>() {
+        Ok(address.to_string())
+    } else if text == "unix" || text.parse::<IpAddr>().is_ok() {
+        Ok(text.to_owned())
+    } else {
+        Err("expected an IP address such as 10.0.0.7, with or without a port".to_owned())
     }
 }
 

@@ -56,13 +56,17 @@ impl Args {
             ..usage.total.unwrap_or_default()
         };
         let rows = usage.paths.into_iter().chain([total]).map(|path| {
-            row![
-                "prefix" => Cell::Key(path.prefix),
+            let mut row = vec![(
+                if self.keys { "key" } else { "prefix" },
+                Cell::Key(path.prefix),
+            )];
+            row.extend(row![
                 "keys" => path.keys,
                 "bytes" => Cell::Size(path.bytes.cast_signed()),
                 "versions" => path.versions,
                 "version_bytes" => Cell::Size(path.version_bytes.cast_signed()),
-            ]
+            ]);
+            row
         });
         session.output.rows(&rows.collect::<Vec<_>>())
     }

@@ -44,11 +44,11 @@ impl Args {
         for (member, reply) in &replies.received {
             requests.extend(reply.requests.iter().map(|one| (member, one.clone())));
         }
-        requests.sort_by_key(|(_, request)| request.end_millis);
-        let newest = requests.split_off(requests.len().saturating_sub(self.limit));
-        if newest.is_empty() && !output.has_layout() {
+        if requests.is_empty() && !output.has_layout() {
             note("No slow requests");
         }
+        requests.sort_by_key(|(_, request)| request.end_millis);
+        let newest = requests.split_off(requests.len().saturating_sub(self.limit));
         let rows = newest.into_iter().map(|(member, request)| {
             if output.has_layout() {
                 full_row(member, request)

@@ -318,7 +318,11 @@ async fn too_large_request_is_not_sent() {
     let rpc = client.call(Retry::AtMostOnce, request, async |connection, request| {
         connection.kv().put(request).await
     });
-    assert!(rpc.await.is_err());
+    assert_eq!(
+        rpc.await.unwrap_err().to_string(),
+        "rpc error: code = ResourceExhausted desc = trying to send message larger than max \
+         (203 vs. 100)"
+    );
     assert_eq!(fake.requests(), 0);
 }
 

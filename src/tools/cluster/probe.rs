@@ -45,7 +45,13 @@ pub(super) async fn probe_member(
     };
     let mut probes = FuturesUnordered::new();
     for url in &member.client_ur_ls {
-        probes.push(probe_endpoint(client, url, role, deadline));
+        if !client.options().would_expose_credentials(url) {
+            probes.push(probe_endpoint(client, url, role, deadline));
+        }
+    }
+    if probes.is_empty() {
+        let reason = "advertises no URL with TLS, which the password needs; add one to --endpoints";
+        return Answer::Unreachable(reason.to_owned());
     }
 
     let mut reasons = Vec::new();

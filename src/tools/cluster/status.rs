@@ -181,7 +181,8 @@ impl StatusCollector {
             .flat_map(|member| &member.client_ur_ls)
         {
             let known = endpoints.iter().any(|endpoint| names_url(endpoint, url));
-            if !known && self.client.for_endpoint(url).is_ok() {
+            let is_safe = !self.client.options().would_expose_credentials(url);
+            if !known && is_safe && self.client.for_endpoint(url).is_ok() {
                 endpoints.push(url.clone());
             }
         }

@@ -11,7 +11,7 @@ use quorate_client::{
     Client, Error,
     gotext::quote,
     keys::{
-        requests::{self, BATCH_KEYS_MAX},
+        requests::{self, BATCH_BYTES_MAX, BATCH_KEYS_MAX},
         scan::Scan,
     },
 };
@@ -239,7 +239,8 @@ impl Check<'_> {
             batch.push((kv, target));
         }
         if !self.job.overwrite {
-            let mut parts = Parts::new(&batch, BATCH_KEYS_MAX);
+            let mut parts = Parts::new(&batch, BATCH_KEYS_MAX)
+                .with_bytes_max(BATCH_BYTES_MAX, |(_, target)| target.len());
             while let Some(part) = parts.current() {
                 parts.record(self.job.check_targets(part).await)?;
             }

@@ -202,6 +202,8 @@ impl<'a> KeyWriter<'a> {
 
     fn request_for(&self, part: &[Write]) -> Write {
         let mut all = part.iter().cloned().fold(Write::default(), Write::and);
+        // Each condition counts against the server's limit of operations.
+        all.conditions.dedup();
         if let Some(expiring) = self.expiring {
             all.entries.extend(expiring.guards(all.keys.iter()));
         }

@@ -19,6 +19,8 @@ use crate::keys::{
 /// The size of a transaction of the first copy, well below a server's limit. A larger key is sent
 /// alone.
 const FIRST_COPY_BYTES_MAX: usize = 256 * 1024;
+/// The keys in such a transaction. A server refuses more than 8,192 TTLs in one.
+const FIRST_COPY_KEYS_MAX: usize = 1000;
 
 pub(super) struct Destination {
     pub client: Client,
@@ -73,7 +75,10 @@ impl Destination {
 
     /// Writes keys of the first copy.
     pub(super) async fn write_page(&self, writes: &[Write]) -> Result<(), Error> {
-        self.write_keys(writes, FIRST_COPY_BYTES_MAX).await
+        for batch in writes.chunks(FIRST_COPY_KEYS_MAX) {
+            self.write_keys(batch, FIRST_COPY_BYTES_MAX).await?;
+        }
+        Ok(())
     }
 
     /// Writes keys, and then the source's directories under their new names. The last key shares

@@ -93,7 +93,12 @@ async fn only_root_closes_the_connections_of_a_user_at_all_members() {
         assert!(refusal.contains("permission denied"), "{refusal}");
     }
     let as_root = |line: &str| format!("client {line} --user=root:{PASSWORD}");
-    for unselective in ["close", "close --name=", "close --name=nobody"] {
+    for unselective in [
+        "close",
+        "close --name=",
+        "close --name=nobody",
+        "list --from=localhost",
+    ] {
         run(&cluster, &as_root(unselective)).await.unwrap_err();
     }
     assert_eq!(

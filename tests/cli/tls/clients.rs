@@ -309,3 +309,33 @@ async fn cert_check_prints_text_and_json() {
         (Some(false), Some("server"))
     );
 }
+
+/// Regression: commands that ask each member logged in at its advertised URL, also without TLS.
+#[tokio::test]
+async fn password_is_not_sent_to_an_advertised_url_without_tls() {
+    let plain = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    plain.set_nonblocking(true).unwrap();
+    let advertised = format!(
+        "--advertise-client-urls=http://{}",
+        plain.local_addr().unwrap()
+    );
+    let kit = Kit::new();
+    let cluster = kit.serve(&[advertised]).await;
+    let endpoints = format!("--endpoints=https://{}", cluster.endpoints()[0]);
+    let connects_in_clear = async |flags: &[&str]| {
+        let mut status = quorate(&["status", &endpoints]);
+        let run = status
+            .args(kit.client_flags())
+            .args(flags)
+            .output()
+            .await
+            .unwrap();
+        assert!(
+            !flags.contains(&"--user=root:secret") || run.status.success(),
+            "{run:?}"
+        );
+        plain.accept().is_ok()
+    };
+    assert!(!connects_in_clear(&["--user=root:secret", "--command-timeout=1m"]).await);
+    assert!(connects_in_clear(&[]).await);
+}

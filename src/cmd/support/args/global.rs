@@ -364,6 +364,7 @@ pub(crate) fn add_environment(
     variables: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<Vec<String>, CliError> {
     let definitions = definitions();
+    let given = line.clone();
     let mut unknown = Vec::new();
     for (name, value) in variables {
         let name = name.to_string_lossy();
@@ -380,10 +381,9 @@ pub(crate) fn add_environment(
         let has_lowercase = rest.chars().any(|c| c.is_ascii_lowercase());
         if !names_flag || has_lowercase {
             unknown.push(name.into_owned());
+        } else if personality == Personality::Quorate && overrides(&given, &flag) {
+            // The variable is not used.
         } else if line.has(&flag) {
-            if personality == Personality::Quorate {
-                continue;
-            }
             return Err(CliError::new(
                 Kind::General,
                 format!("{name} in the environment and --{flag} are both set"),
@@ -395,6 +395,16 @@ pub(crate) fn add_environment(
     }
     unknown.sort();
     Ok(unknown)
+}
+
+/// Whether a command line has this flag, or another one that serves the same purpose.
+fn overrides(given: &Line, flag: &str) -> bool {
+    let is_user_with_password = |(name, value): &(String, OsString)| {
+        name == "user" && value.as_encoded_bytes().contains(&b':')
+    };
+    given.has(flag)
+        || (flag == "discovery-srv" && given.has("endpoints"))
+        || (flag == "password" && given.flags.iter().any(is_user_with_password))
 }
 
 #[cfg(test)]
@@ -461,6 +471,21 @@ mod tests {
             refused.to_string().contains("ETCDCTL_ENDPOINTS"),
             "{refused}"
         );
+    }
+
+    #[test]
+    fn flag_overrides_other_variables_with_its_purpose() {
+        let environment = [
+            ("ETCDCTL_DISCOVERY_SRV", "example.com"),
+            ("ETCDCTL_PASSWORD", "other"),
+        ];
+        let added = |flags| {
+            let mut line = line(flags);
+            add_environment(Personality::Quorate, &mut line, variables(&environment)).unwrap();
+            ["discovery-srv", "password"].map(|flag| line.has(flag))
+        };
+        assert_eq!(added(&[("endpoints", "a"), ("user", "ann")]), [false, true]);
+        assert_eq!(added(&[("user", "ann:own")]), [true, false]);
     }
 
     #[test]

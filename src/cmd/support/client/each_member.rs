@@ -52,10 +52,12 @@ pub(crate) async fn ask_each_member<T>(
         if let Some(status) = member.status() {
             calls.push(call(collector.client_of(&status.endpoint)?));
             asked.push(member);
-        } else {
+        } else if !member.name.is_empty() {
+            // A member without a name was never started, so it has no clients.
             problems.push(format!(
-                "{} is left out: it does not answer",
-                member.title()
+                "{} is left out: {}",
+                member.title(),
+                view.problem(member).unwrap_or_default()
             ));
         }
     }

@@ -234,6 +234,7 @@ fn may_serve_as_learner(path: &str) -> bool {
         "/etcdserverpb.KV/Range"
             | "/etcdserverpb.Maintenance/Status"
             | "/etcdserverpb.Maintenance/Snapshot"
+            | "/quorate.storage.Storage/Activity"
             | "/quorate.storage.Storage/SlowRequests"
             | "/quorate.storage.Storage/ListClients"
             | "/quorate.storage.Storage/CloseClients"

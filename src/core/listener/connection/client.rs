@@ -55,13 +55,14 @@ impl Client {
 
     /// Records the user of a call.
     pub fn set_user(&self, user: &str) {
-        user[..user.floor_char_boundary(USER_BYTES_MAX)].clone_into(&mut self.user.lock());
+        cut(user).clone_into(&mut self.user.lock());
     }
 
     /// Whether it matches all fields of the selection that are not empty.
     pub fn is_selected_by(&self, ClientSelection { address, user }: &ClientSelection) -> bool {
         let has_address = address.is_empty() || **address == *self.address || self.is_on(address);
-        let has_user = user.is_empty() || **user == *self.certificate || *user == *self.user.lock();
+        let has_user =
+            user.is_empty() || **user == *self.certificate || cut(user) == *self.user.lock();
         has_address && has_user
     }
 
@@ -72,6 +73,10 @@ impl Client {
             _ => false,
         }
     }
+}
+
+fn cut(user: &str) -> &str {
+    &user[..user.floor_char_boundary(USER_BYTES_MAX)]
 }
 
 #[cfg(test)]
@@ -93,5 +98,8 @@ mod tests {
         assert!(is_selected("", "alice") && is_selected("10.0.0.12", "node-1"));
         assert!(!is_selected("10.0.0.1", "") && !is_selected("[::ffff:10.0.0.12]:4123", ""));
         assert!(!is_selected("", "ali") && !is_selected("10.0.0.12", "bob"));
+        let long = "x".repeat(1000);
+        client.set_user(&long);
+        assert!(is_selected("", &long));
     }
 }
