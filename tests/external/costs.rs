@@ -1,7 +1,7 @@
 //! Counts the instructions and allocations of a request with Valgrind, so that the server stays
 //! fast.
 //!
-//! Unlike times, these hardly vary. They are those of the debug build, in the
+//! Unlike times, these hardly vary. They are those of the incremental build of `cargo test`, in the
 //! tasks of connections and in the threads "raft" and "apply". The thread "flush" is left out,
 //! because its work depends on the time.
 
@@ -15,13 +15,13 @@ use crate::{
 /// The loads, each with its instructions and allocations per request. If a change needs more for a
 /// good reason, or needs fewer, commit the new values.
 const COSTS: [(&str, [f64; 2]); 4] = [
-    ("range --key-space-size 1000", [547_200.0, 14.6]),
-    ("put --val-size 256", [677_600.0, 30.5]),
+    ("range --key-space-size 1000", [85_100.0, 15.3]),
+    ("put --val-size 256", [122_900.0, 31.3]),
     (
         "txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys",
-        [1_342_000.0, 77.1],
+        [276_200.0, 76.4],
     ),
-    ("lease --ttl 3600", [594_500.0, 22.1]),
+    ("lease --ttl 3600", [80_700.0, 21.1]),
 ];
 const TOLERANCE: f64 = 0.05;
 /// The functions that allocate, each with its own instructions. Valgrind would also count their
