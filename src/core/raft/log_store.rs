@@ -269,3 +269,21 @@ pub trait LogStore: Send + Sync + 'static {
     /// no more writes. After a failure, any part of the writes may be on disk.
     fn write(&self, writes: &[LogWrite]) -> Result<(), LogFault>;
 }
+
+#[cfg(test)]
+mod tests {
+    use std::panic::catch_unwind;
+
+    use super::*;
+
+    #[test]
+    fn broken_promises_stop_the_member() {
+        let state = |term, vote, commit| HardState { term, vote, commit };
+        let is_allowed = |next| catch_unwind(|| state(5, 1, 9).assert_allows(next)).is_ok();
+        assert!(is_allowed(state(5, 1, 10)) && is_allowed(state(6, 2, 9)));
+        assert!(!is_allowed(state(5, 2, 9)), "a second vote in a term");
+        assert!(!is_allowed(state(5, 0, 9)), "a forgotten vote");
+        assert!(!is_allowed(state(4, 1, 9)), "an earlier term");
+        assert!(!is_allowed(state(6, 1, 8)), "a lower commit index");
+    }
+}

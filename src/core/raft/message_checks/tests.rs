@@ -31,6 +31,11 @@ fn members_agree_again_after_a_forged_term_at_the_limit() {
         );
     }
     assert_eq!(
+        check(&of_term(NOW), 2, 0, NOW),
+        Ok(()),
+        "a member that missed the forged message follows the others"
+    );
+    assert_eq!(
         check(&of_term(NOW + 1), NOW, 0, NOW - 3_600_000),
         Ok(()),
         "the clock was set back"

@@ -16,6 +16,7 @@
 //! transfer 1 2           member 1 hands leadership to 2
 //! deliver                messages are delivered until none are left
 //! deliver once           only the messages that wait now
+//! duplicate              each message that waits now arrives twice
 //! cut 1 2                no messages pass between 1 and the others that are named
 //! heal                   all links work
 //! stall 1                the disk of member 1 syncs nothing
@@ -180,6 +181,7 @@ impl Cluster {
                 let proposal = (number(2), Bytes::copy_from_slice(words[3].as_bytes()));
                 self.node(number(1)).forward(std::iter::once(proposal));
             }
+            "duplicate" => self.messages.extend(self.messages.clone()),
             "heal" => self.cut.clear(),
             "stall" => self.member(number(1)).is_stalled = true,
             "pause" => _ = self.paused.insert(number(1), Vec::new()),

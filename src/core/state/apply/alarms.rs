@@ -120,3 +120,34 @@ fn may_exclude(state: &SharedState, configuration: &Configuration, member: u64) 
         .filter(|id| **id != member && !alarms.has(AlarmKind::Damaged, **id));
     configuration.has(member) && others.count() >= quorum(configuration.voters.len())
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use quorate_storage::backend::Backend;
+    use quorate_testing::MemoryStore;
+
+    use super::*;
+
+    #[test]
+    fn member_is_excluded_only_if_the_undamaged_others_are_a_quorum() {
+        let backend = Backend::open(Arc::new(MemoryStore::default())).unwrap();
+        let state = SharedState::load(Arc::new(backend)).unwrap();
+        let voters = |count| Configuration {
+            voters: (1..=count).collect(),
+            ..Configuration::default()
+        };
+        assert!(may_exclude(&state, &voters(3), 1));
+        assert!(!may_exclude(&state, &voters(2), 1));
+        assert!(!may_exclude(&state, &voters(3), 4), "it is no member");
+
+        let generation = state.generation();
+        state
+            .alarms
+            .write()
+            .raise(AlarmKind::Damaged, 2, &generation);
+        assert!(!may_exclude(&state, &voters(3), 1));
+        assert!(may_exclude(&state, &voters(5), 1));
+    }
+}
