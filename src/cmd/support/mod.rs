@@ -8,7 +8,7 @@
 //! | output and progress for many keys | [`keys`] |
 //! | backup files | [`backup`] |
 //! | printing results | [`output`] |
-//! | servers and proxies | [`logging`], [`notify`], [`proxy`] |
+//! | servers and proxies | [`notify`], [`proxy`] |
 
 pub(crate) mod args;
 pub(crate) mod backup;

@@ -1,4 +1,4 @@
-//! The cluster's status at one moment, and its votes. Pure: [`super::status`] fills
+//! The cluster's status at one moment, and its votes. Pure: `quorate-tools` fills
 //! it.
 //!
 //! The assessment is cautious. A voter counts as healthy only if it answered, follows the leader

@@ -1,7 +1,7 @@
 //! Reads of the store, and the limits around them.
 //!
-//! A read waits here for [memory](quorate_server::admission::memory) and for its
-//! [turn](quorate_server::admission::turns). It waits until its client cancels the call, or fails
+//! A read waits here for [memory](quorate_server::Account) and for its
+//! [turn](Turn). It waits until its client cancels the call, or fails
 //! with [`Unavailable::Timeout`] after [`WAIT_MAX`].
 
 use std::time::Duration;

@@ -69,7 +69,7 @@ pub fn check_last_record(disk: &dyn DurableRead) -> Result<()> {
 /// `None` after the last node.
 ///
 /// # Errors
-/// [`BackendError::Damaged`](super::super::BackendError::Damaged) with the id of a node that is
+/// [`BackendError::Damaged`] with the id of a node that is
 /// wrong.
 pub fn check_from(
     disk: &dyn DurableRead,
