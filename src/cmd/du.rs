@@ -24,7 +24,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "LEVELS", default_value = "1")]
     depth: u32,
     /// Show the largest keys instead of paths; this visits every key with the prefix
-    #[arg(long, conflicts_with = "depth")]
+    #[arg(long)]
     keys: bool,
     /// Rows to show besides the total, at most 1000
     #[arg(long, value_name = "COUNT", default_value = "1000", value_parser = clap::value_parser!(u16).range(..=1000))]
