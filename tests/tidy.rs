@@ -70,6 +70,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "alarm",
             "auth",
             "tree",
+            "user_rate",
             "prefix_quota",
             "apply",
             "etcd",
@@ -141,7 +142,7 @@ const USERS: &[(&str, &[&str])] = &[
     (
         "rcgen",
         &[
-            "src/core/net/tls/authority.rs",
+            "src/core/net/tls/authority/",
             "src/core/net/tls/self_signed.rs",
             "src/bench/suite/credentials.rs",
         ],
@@ -149,7 +150,7 @@ const USERS: &[(&str, &[&str])] = &[
     (
         "time",
         &[
-            "src/core/net/tls/authority.rs",
+            "src/core/net/tls/authority/",
             "src/core/net/tls/self_signed.rs",
         ],
     ),

@@ -88,6 +88,14 @@ pub mod metadata {
     pub const NOT_ALL_QUORATE: &str = "quorate: etcd mode continues, because ";
 }
 
+/// Formats a lease as it follows the name and a slash in the key of a lock or an election: in
+/// hexadecimal, with a sign, without leading zeros. Source: etcd 3.7,
+/// `client/v3/concurrency/mutex.go`.
+pub fn lease_in_lock_key(lease: i64) -> String {
+    let sign = if lease < 0 { "-" } else { "" };
+    format!("{sign}{:x}", lease.unsigned_abs())
+}
+
 /// The client API as an encoded `FileDescriptorSet`, for the reflection service.
 pub const PUBLIC_DESCRIPTORS: &[u8] =
     include_bytes!(concat!(env!("OUT_DIR"), "/public_descriptors.bin"));

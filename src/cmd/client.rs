@@ -1,25 +1,28 @@
-//! `client`: lists the connections and watchers of all members, and closes connections.
+//! `client`: lists the connections, watchers, leases and locks of all members, and closes
+//! connections.
 
 use std::{
-    cmp::Reverse,
+    ffi::OsString,
     net::{IpAddr, SocketAddr},
-    time::Duration,
 };
 
-use quorate_client::{call, gotext::format_duration};
 use quorate_net::clock;
-use quorate_proto::storage::{
-    ClientConnection, ClientSelection, ClientWatcher, ListClientsResponse,
-};
+use quorate_proto::storage::{ClientSelection, ListLeasesRequest};
+use quorate_tools::activity::{Listing, clients, leases, locks::locks};
 
 use super::support::{
-    client::each_member::{Replies, ask_each_member},
+    client::{each_member, own_call_error},
     context::Context,
     error::{CliError, Kind, note},
-    output::{Cell, Output, Row, row},
+    key,
+    output::{Output, Row, row},
+    rows::{
+        clients::{connection_row, connections_summary, watcher_row},
+        leases::{contender_row, lease_row, summary},
+    },
 };
 
-/// See who is connected and watches what, and close connections
+/// See who is connected, watches and holds what, and close connections
 #[derive(Clone, Debug, clap::Subcommand)]
 pub(crate) enum Verb {
     /// List the connections of all members; first those with unread responses, then the busiest
@@ -32,6 +35,17 @@ pub(crate) enum Verb {
     /// The lag counts the revisions of the store that a watcher has not passed yet. The exit code
     /// is 1 if a member does not answer.
     Watches(ListArgs),
+    /// List leases with their times, keys and last renewers; first those of the client with the most
+    ///
+    /// A member forgets its renewers when it restarts, and etcd reports none. Of more than 10,000
+    /// leases, those with the lowest ids are examined. The exit code is 1 if a member does not answer.
+    Leases(LeaseArgs),
+    /// List who holds and who waits for each lock and election, the longest queue first
+    ///
+    /// It finds the locks of `quorate lock` and `quorate elect`, of etcdctl, and of etcd's clients. A
+    /// key that "blocks" is no contender, but the oldest key below the name of the lock. To release a
+    /// lock, revoke the lease of its holder. The exit code is 1 if a member does not answer.
+    Locks(LockArgs),
     /// Close connections at all members, with their watches and requests
     ///
     /// A write in progress may still be applied. Most clients connect again at once. To keep one
@@ -44,7 +58,7 @@ pub(crate) struct Selection {
     /// Only connections from this IP address, or from this address and port; or "unix"
     #[arg(long, value_name = "ADDRESS", value_parser = parse_address)]
     from: Option<String>,
-    /// Only connections of this user, or with this common name in their certificate
+    /// Only connections of this user, or with this common name in their certificate, as `top` names it
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
 }
@@ -58,6 +72,27 @@ pub(crate) struct ListArgs {
     limit: usize,
 }
 
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct LeaseArgs {
+    /// Only leases with a key that has this prefix
+    prefix: Option<OsString>,
+    /// Only leases that this user, certificate or host has last granted or renewed
+    #[arg(long, value_name = "NAME")]
+    name: Option<String>,
+    /// Rows to show
+    #[arg(long, value_name = "COUNT", default_value = "50")]
+    limit: usize,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct LockArgs {
+    /// Only locks whose names have this prefix
+    prefix: Option<OsString>,
+    /// Rows to show
+    #[arg(long, value_name = "COUNT", default_value = "50")]
+    limit: usize,
+}
+
 impl Verb {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let output = context.output()?;
@@ -65,6 +100,8 @@ impl Verb {
         match self {
             Self::List(args) => args.list_connections(context, &output).await,
             Self::Watches(args) => args.list_watchers(context, &output).await,
+            Self::Leases(args) => args.list(context, &output).await,
+            Self::Locks(args) => args.list(context, &output).await,
             Self::Close(selection) => selection.close(context, &output).await,
         }
     }
@@ -88,18 +125,16 @@ impl Selection {
             return Err(CliError::bad_args("no connections are selected")
                 .hint("Give --from or --name. `quorate client list` shows what they select."));
         }
-        let replies = ask_each_member(context, |client| {
-            let request = request.clone();
-            Box::pin(async move { call!(client, AtMostOnce, storage.close_clients(request)).await })
-        })
-        .await?;
-        let closed: u64 = replies.received.iter().map(|(_, reply)| reply.closed).sum();
+        let members = each_member::find(context).await?;
+        let (closed, problems) = clients::close(&members, &request)
+            .await
+            .map_err(own_call_error)?;
         let plural = if closed == 1 { "" } else { "s" };
         output.result(
             &format!("Closed {closed} connection{plural}"),
             row!["closed" => closed],
         )?;
-        replies.finish()?;
+        each_member::report(&problems)?;
         if closed == 0 {
             return Err(CliError::already_reported(Kind::Unmet));
         }
@@ -108,50 +143,73 @@ impl Selection {
 }
 
 impl ListArgs {
-    async fn ask(&self, context: &Context) -> Result<Replies<ListClientsResponse>, CliError> {
-        let request = self.selection.request()?;
-        ask_each_member(context, |client| {
-            let request = request.clone();
-            Box::pin(async move { call!(client, Idempotent, storage.list_clients(request)).await })
-        })
-        .await
-    }
-
     async fn list_connections(&self, context: &Context, output: &Output) -> Result<(), CliError> {
-        let replies = self.ask(context).await?;
-        let mut all = Vec::new();
-        let mut count = 0;
-        for (member, reply) in &replies.received {
-            all.extend(reply.connections.iter().map(|one| (member, one)));
-            count += reply.connection_count;
+        let request = self.selection.request()?;
+        let members = each_member::find(context).await?;
+        let listing = clients::connections(&members, &request)
+            .await
+            .map_err(own_call_error)?;
+        if let Some(summary) = connections_summary(&listing.items).filter(|_| !output.has_layout())
+        {
+            note(summary);
         }
-        all.sort_by_key(|(_, one)| Reverse((one.unread_bytes, one.calls)));
-        let rows = all
-            .into_iter()
-            .map(|(member, one)| connection_row(member, one, output.has_layout()));
+        let now = clock::unix_millis();
         print(
             output,
-            rows.take(self.limit).collect(),
-            count,
+            &listing,
+            self.limit,
             "connections",
-        )?;
-        replies.finish()
+            |(member, one)| connection_row(member, one, now, output.has_layout()),
+        )
     }
 
     async fn list_watchers(&self, context: &Context, output: &Output) -> Result<(), CliError> {
-        let replies = self.ask(context).await?;
-        let mut all = Vec::new();
-        let mut count = 0;
-        for (member, reply) in &replies.received {
-            all.extend(reply.watchers.iter().map(|one| (member, one)));
-            count += reply.watcher_count;
+        let request = self.selection.request()?;
+        let members = each_member::find(context).await?;
+        let listing = clients::watchers(&members, &request)
+            .await
+            .map_err(own_call_error)?;
+        print(output, &listing, self.limit, "watchers", |(member, one)| {
+            watcher_row(member, one, output.has_layout())
+        })
+    }
+}
+
+impl LeaseArgs {
+    async fn list(self, context: &Context, output: &Output) -> Result<(), CliError> {
+        if self.name.as_deref() == Some("") {
+            return Err(CliError::bad_args("--name must not be empty"));
         }
-        all.sort_by_key(|(_, one)| Reverse(one.lag));
-        let rows = all
-            .into_iter()
-            .map(|(member, one)| watcher_row(member, one, output.has_layout()));
-        print(output, rows.take(self.limit).collect(), count, "watchers")?;
-        replies.finish()
+        let request = ListLeasesRequest {
+            prefix: key::bytes(self.prefix.unwrap_or_default()),
+            of_locks: false,
+        };
+        let members = each_member::find(context).await?;
+        let mut listing = leases::leases(&members, &request).await?;
+        if let Some(name) = &self.name {
+            leases::keep_those_of(&mut listing, name);
+        } else if let Some(summary) = summary(&listing.items).filter(|_| !output.has_layout()) {
+            note(summary);
+        }
+        let now = clock::unix_millis();
+        print(output, &listing, self.limit, "leases", |lease| {
+            lease_row(lease, now, output.has_layout())
+        })
+    }
+}
+
+impl LockArgs {
+    async fn list(self, context: &Context, output: &Output) -> Result<(), CliError> {
+        let members = each_member::find(context).await?;
+        let listing = locks(&members, key::bytes(self.prefix.unwrap_or_default())).await?;
+        let now = clock::unix_millis();
+        print(
+            output,
+            &listing,
+            self.limit,
+            "holders and waiters",
+            |contender| contender_row(contender, now, output.has_layout()),
+        )
     }
 }
 
@@ -166,64 +224,21 @@ fn parse_address(text: &str) -> Result<String, String> {
     }
 }
 
-/// Prints rows, and says so if they are not all of the `count` that exist.
-fn print(output: &Output, rows: Vec<Row<'_>>, count: u64, what: &str) -> Result<(), CliError> {
+/// Prints the first `limit` items, and says so if they are not all.
+fn print<T>(
+    output: &Output,
+    listing: &Listing<T>,
+    limit: usize,
+    what: &str,
+    row_of: impl Fn(&T) -> Row<'static>,
+) -> Result<(), CliError> {
+    let rows: Vec<_> = listing.items.iter().take(limit).map(row_of).collect();
     output.rows(&rows)?;
+    let count = listing.count;
     if (rows.len() as u64) < count {
         note(format_args!("{} of {count} {what} are shown.", rows.len()));
     } else if count == 0 && !output.has_layout() {
         note(format_args!("No {what}"));
     }
-    Ok(())
-}
-
-fn connection_row(member: &str, connection: &ClientConnection, with_details: bool) -> Row<'static> {
-    let mut row = row!["member" => member, "address" => connection.address.as_str()];
-    row.extend(name_cells(
-        &connection.user,
-        &connection.certificate,
-        with_details,
-    ));
-    let age_seconds = clock::unix_millis().saturating_sub(connection.opened_millis) / 1000;
-    row.extend(if with_details {
-        row!["age_seconds" => age_seconds]
-    } else {
-        row!["age" => format_duration(Duration::from_secs(age_seconds))]
-    });
-    row.extend(row![
-        "calls" => connection.calls,
-        "watchers" => connection.watchers,
-        "unread" => Cell::Size(connection.unread_bytes.cast_signed()),
-    ]);
-    row
-}
-
-fn watcher_row(member: &str, watcher: &ClientWatcher, with_details: bool) -> Row<'static> {
-    let mut row = row!["member" => member, "address" => watcher.address.as_str()];
-    row.extend(name_cells(
-        &watcher.user,
-        &watcher.certificate,
-        with_details,
-    ));
-    row.extend(row![
-        "key" => Cell::Key(watcher.key.clone()),
-        "lag" => watcher.lag,
-        "state" => watcher.state.as_str(),
-    ]);
-    if with_details {
-        row.extend(row![
-            "range_end" => Cell::Key(watcher.range_end.clone()),
-            "watch_id" => watcher.watch_id,
-        ]);
-    }
-    row
-}
-
-/// Names a client. Without details, one cell has its user, or else its certificate.
-fn name_cells(user: &str, certificate: &str, with_details: bool) -> Row<'static> {
-    if with_details {
-        row!["user" => user, "certificate" => certificate]
-    } else {
-        row!["name" => if user.is_empty() { certificate } else { user }]
-    }
+    each_member::report(&listing.problems)
 }

@@ -10,7 +10,7 @@ use super::support::{
     context::Context,
     error::{CliError, note},
     key,
-    output::{Cell, row},
+    rows::keys::usage_row,
 };
 
 /// Show keys, bytes and versions by prefix, the largest first
@@ -55,19 +55,8 @@ impl Args {
             prefix: "(total)".into(),
             ..usage.total.unwrap_or_default()
         };
-        let rows = usage.paths.into_iter().chain([total]).map(|path| {
-            let mut row = vec![(
-                if self.keys { "key" } else { "prefix" },
-                Cell::Key(path.prefix),
-            )];
-            row.extend(row![
-                "keys" => path.keys,
-                "bytes" => Cell::Size(path.bytes.cast_signed()),
-                "versions" => path.versions,
-                "version_bytes" => Cell::Size(path.version_bytes.cast_signed()),
-            ]);
-            row
-        });
-        session.output.rows(&rows.collect::<Vec<_>>())
+        let paths = usage.paths.iter().chain([&total]);
+        let rows: Vec<_> = paths.map(|path| usage_row(path, self.keys)).collect();
+        session.output.rows(&rows)
     }
 }

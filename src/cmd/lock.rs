@@ -16,7 +16,7 @@ use quorate_client::{
 use tokio::process::Command;
 
 use super::support::{
-    args::extensions,
+    args::{contexts, extensions},
     context::{Context, Session},
     error::{CliError, Kind, note},
     key, output,
@@ -91,9 +91,7 @@ impl Args {
             }
             acquired => acquired?,
         };
-        let held = self
-            .hold(&session, context.personality, &mut lock, &mut signals)
-            .await;
+        let held = self.hold(&session, context, &mut lock, &mut signals).await;
         let ended = lock.release().await.map_err(CliError::from);
         held.and(ended)
     }
@@ -102,7 +100,7 @@ impl Args {
     async fn hold(
         &self,
         session: &Session,
-        personality: Personality,
+        context: &Context,
         lock: &mut Lock,
         signals: &mut Signals,
     ) -> Result<(), CliError> {
@@ -129,8 +127,11 @@ impl Args {
         }
         if let Some((program, args)) = self.args.split_first() {
             variables.extend(guard.iter().flat_map(Guard::variables));
+            variables.extend(contexts::variable_for_child(
+                context.global.context.as_deref(),
+            ));
             run(program, args, variables, &mut lock.lease).await?;
-            let fails_on_loss = self.fenced || personality == Personality::Quorate;
+            let fails_on_loss = self.fenced || context.personality == Personality::Quorate;
             if !fails_on_loss {
                 return Ok(());
             }

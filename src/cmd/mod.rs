@@ -36,6 +36,7 @@ mod check;
 mod client;
 mod compaction;
 mod completion;
+mod context;
 mod cp;
 mod defrag;
 mod del;
@@ -50,6 +51,7 @@ mod elect;
 mod endpoint;
 mod etcdutl;
 mod export;
+mod find;
 mod gateway;
 mod generate;
 mod get;
@@ -79,6 +81,7 @@ mod support;
 mod top;
 mod tree;
 mod txn;
+mod ui;
 mod user;
 mod version;
 mod wait;
@@ -87,6 +90,7 @@ mod watch;
 use std::{
     env,
     ffi::{OsStr, OsString},
+    io::{self, IsTerminal},
     path::Path,
     process::ExitCode,
 };
@@ -97,7 +101,7 @@ use catalog::{
 };
 use clap::Parser;
 use support::{
-    args::{command_line, global, ignored},
+    args::{command_line, contexts, global, ignored},
     context::Context,
     error::{CliError, Kind, note},
     key, output,
@@ -106,7 +110,7 @@ use support::{
 };
 
 /// Commands that connect to no server, and so ignore the `ETCDCTL_` variables.
-const LOCAL: [&str; 3] = ["version", "options", "completion"];
+const LOCAL: [&str; 4] = ["version", "options", "completion", "context"];
 
 /// Runs a command line; the first argument is the program's name.
 pub(crate) fn run(mut args: impl Iterator<Item = OsString>) -> ExitCode {
@@ -279,6 +283,12 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
                 "Warning: {name} in the environment is not used by this command"
             ));
         }
+        // Nothing on the command line shows which cluster this is.
+        if let Some(name) = contexts::add_context(personality, &mut line)?
+            && io::stderr().is_terminal()
+        {
+            note(format_args!("Context: {name}"));
+        }
     }
     let cli: Cli = line.fill(&root)?;
     ignored::check(personality, &root, &given, &line)?;
@@ -291,7 +301,7 @@ fn run_verb(verb: Verb, mut context: Context) -> Result<(), CliError> {
     let result = runtime.block_on(async {
         if !matches!(
             verb,
-            Verb::Version(_) | Verb::Options(_) | Verb::Completion(_)
+            Verb::Version(_) | Verb::Options(_) | Verb::Completion(_) | Verb::Context(_)
         ) {
             support::client::discover_endpoints(&mut context.global).await?;
         }

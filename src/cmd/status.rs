@@ -5,18 +5,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-use console::{Color, style};
+use console::style;
 use quorate_client::gotext::{format_duration, parse_duration};
-use quorate_tools::cluster::{
-    overview,
-    status::StatusCollector,
-    view::{MemberStatus, MemberView, View},
-};
+use quorate_tools::cluster::{overview, status::StatusCollector, view::View};
 
 use super::support::{
     context::Context,
     error::{CliError, Kind, note},
-    output::{self, Cell, Row, row},
+    output,
+    rows::members::{by_name, member_row, problems, revision, verdict},
     signals::Signals,
 };
 
@@ -106,48 +103,23 @@ impl Args {
     }
 }
 
-/// The highest revision that a member reports.
-fn revision(view: &View) -> Option<i64> {
-    view.members
-        .iter()
-        .filter_map(|member| Some(member.status()?.revision))
-        .max()
-}
-
 fn print_page(
     context: &Context,
     view: &View,
     writes_per_second: Option<f64>,
 ) -> Result<(), CliError> {
     let output = context.output()?;
-    let mut members: Vec<_> = view.members.iter().collect();
-    members.sort_by_key(|member| &member.name);
-    let rows: Vec<_> = members
+    let rows: Vec<_> = by_name(view)
         .iter()
         .map(|member| member_row(view, member, output.has_layout()))
         .collect();
     if output.has_layout() {
         return output.rows(&rows);
     }
-    let problems = members.iter().flat_map(|member| {
-        let all = view
-            .problem(member)
-            .into_iter()
-            .chain(view.hidden_faults(member));
-        all.map(|problem| format!("{}: {problem}", member.title()))
-    });
-    let alarms = overview::alarms(view)
-        .into_iter()
-        .map(|(kind, member)| format!("alarm {kind} of member {member}"));
-    let problems: Vec<_> = problems.chain(alarms).collect();
+    let problems = problems(view);
     let tally = view.tally();
-    let verdict = if !overview::has_quorum(view) {
-        style("No quorum").red()
-    } else if problems.is_empty() {
-        style("Healthy").green()
-    } else {
-        style("Degraded").yellow()
-    };
+    let (verdict, colour) = verdict(view);
+    let verdict = style(verdict).fg(colour);
     let revision = revision(view)
         .map(|revision| format!("; revision {revision}"))
         .unwrap_or_default();
@@ -171,39 +143,4 @@ fn print_page(
             problems.join("\n")
         ))
     }
-}
-
-/// Describes a member. Without details, the row fits 80 columns.
-fn member_row(view: &View, member: &MemberView, with_details: bool) -> Row<'static> {
-    let status = member.status();
-    let role = view.role(member);
-    let colour = if view.is_healthy(member) {
-        Color::Green
-    } else {
-        Color::Red
-    };
-    let size = |bytes: Option<i64>| bytes.map_or(Cell::NULL, Cell::Size);
-    let mut row = row![
-        "name" => member.name.as_str(),
-        "id" => Cell::member(member.id),
-        "role" => Cell::Coloured(colour, role.to_owned()),
-        "version" => status.map(|status| status.version.as_str()),
-        "term" => status.map(|status| status.term),
-        "lag" => view.lag(member),
-        "size" => size(status.map(|status| status.db_size)),
-        "in_use" => size(status.map(|status| status.db_size_in_use)),
-    ];
-    if with_details {
-        row.extend(row![
-            "revision" => status.map(|status| status.revision),
-            "endpoint" => status.map(|status| status.endpoint.as_str()),
-            "errors" => status.map(|status| status.errors.clone()),
-            "runs" => status.map(MemberStatus::program),
-            "release" => status.map(|status| status.release.as_str()),
-            "etcd_mode" => status.map(|status| status.etcd_mode.is_some()),
-            "hidden_faults" => view.hidden_faults(member),
-            "problem" => view.problem(member),
-        ]);
-    }
-    row
 }

@@ -1,92 +1,80 @@
-//! `top`: shows the busiest prefixes and clients of each second.
+//! `top`: shows the busiest prefixes, clients and calls.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{ffi::OsString, time::Duration};
 
 use console::Term;
-use futures_util::future::join_all;
-use quorate_client::call;
-use quorate_proto::storage::{ActivityRequest, Traffic};
-
-use super::support::{
-    client::{endpoints::endpoints, own_call_error},
-    context::Context,
-    error::{CliError, Kind, note},
-    output::{Cell, Row, clear_screen, row},
+use quorate_client::gotext::{format_duration, parse_duration};
+use quorate_proto::storage::ActivityRequest;
+use quorate_tools::{
+    activity::traffic::{Busiest, observe},
+    cluster::members::Members,
 };
 
-/// Show the busiest prefixes and clients, with their operations and bytes per second
+use super::support::{
+    client::{each_member, own_call_error},
+    context::Context,
+    error::{CliError, Kind, note},
+    key,
+    output::{self, clear_screen},
+    rows::traffic::{client_row, detailed_rows, method_row, path_row},
+};
+
+/// Lines of the screen besides the rows: the title, the cursor, and two for each table.
+const OTHER_LINES: usize = 8;
+
+/// Show the busiest prefixes, clients and calls of all members
 ///
-/// Each member counts its own clients. A transaction counts as if its compares hold.
+/// A client is named by its user, or else its certificate, or else its host. A transaction counts as
+/// if its compares hold. For the order, 10 kB count as one operation. The exit code is 1 if a member
+/// is not counted.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Ask all members of the cluster
-    #[arg(long)]
-    cluster: bool,
-    /// Levels of paths in a prefix
+    /// Count only the keys with this prefix
+    prefix: Option<OsString>,
+    /// Count only this client
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    name: Option<String>,
+    /// Levels of paths to show below the prefix
     #[arg(long, value_name = "LEVELS", default_value = "2")]
     depth: u32,
     /// Show single keys instead of prefixes; a range counts for its first key
     #[arg(long, conflicts_with = "depth")]
     keys: bool,
-    /// Prefixes and clients to show
+    /// Prefixes, clients and calls to show
     #[arg(long, value_name = "COUNT", default_value = "10")]
     limit: usize,
+    /// Time that each update covers, up to 1m; a longer one shows periodic clients
+    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = parse_interval)]
+    interval: Duration,
     /// End after this number of updates
-    #[arg(long, value_name = "COUNT")]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
 }
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let endpoints = endpoints(context, self.cluster).await?;
-        let clients = endpoints
-            .iter()
-            .map(|endpoint| context.global.client_of(endpoint))
-            .collect::<Result<Vec<_>, _>>()?;
+        context.output()?.check_rows()?;
         let request = ActivityRequest {
-            millis: 1000,
+            millis: self.interval.as_millis() as u32,
             depth: self.depth,
             by_key: self.keys,
+            prefix: key::bytes(self.prefix.clone().unwrap_or_default()),
+            client: self.name.clone().unwrap_or_default(),
         };
+        let mut collector = each_member::collector(context)?;
         let mut is_complete = true;
         for _ in 0..self.count.unwrap_or(u64::MAX) {
+            let members = Members::find(&mut collector).await?;
+            let counted = observe(&members, &request).await.map_err(own_call_error)?;
+            let busiest = Busiest::of(counted.items);
             let output = context.output()?;
-            let calls = clients
-                .iter()
-                .map(|client| call!(client, Idempotent, storage.activity(request)));
-            let mut replies = Vec::new();
-            let mut errors = Vec::new();
-            for (endpoint, reply) in endpoints.iter().zip(join_all(calls).await) {
-                match reply {
-                    Ok(reply) => replies.push(reply),
-                    // All endpoints have failed.
-                    Err(error) if errors.len() + 1 == endpoints.len() => {
-                        return Err(own_call_error(error));
-                    }
-                    Err(error) => errors.push(format!("{endpoint} is not counted: {error}")),
-                }
+            if output.is_for_person() {
+                self.print_screen(context, &busiest, counted.problems.len())?;
+            } else {
+                output.rows(&detailed_rows(&busiest, self.keys, self.limit))?;
             }
-            let kind = if self.keys { "key" } else { "prefix" };
-            let mut rows = self.busiest(kind, replies.iter().flat_map(|reply| &reply.paths));
-            rows.extend(self.busiest("client", replies.iter().flat_map(|reply| &reply.clients)));
-            if Term::stdout().is_term() && !output.has_layout() {
-                clear_screen()?;
-                let (height, _) = Term::stdout().size();
-                // Two lines are for titles, and one is for the cursor.
-                let other_lines = 3 + errors.len();
-                rows.truncate(usize::from(height).saturating_sub(other_lines).max(1));
-                let title = if rows.is_empty() {
-                    "No requests"
-                } else {
-                    "Requests"
-                };
-                note(format_args!("{title} in the last second. Ctrl-C ends."));
-            }
-            output.rows(&rows)?;
-            for error in &errors {
-                note(error);
-            }
-            is_complete &= errors.is_empty();
+            counted.problems.iter().for_each(note);
+            is_complete &= counted.problems.is_empty();
         }
         if is_complete {
             Ok(())
@@ -95,37 +83,44 @@ impl Args {
         }
     }
 
-    /// Adds up the traffic of all members by name. Returns those with the most operations.
-    fn busiest<'a>(
+    /// Replaces the screen by three tables, which share its height.
+    fn print_screen(
         &self,
-        kind: &str,
-        of_members: impl Iterator<Item = &'a Traffic>,
-    ) -> Vec<Row<'static>> {
-        let mut sums = BTreeMap::<_, Traffic>::new();
-        for traffic in of_members {
-            let sum = sums.entry(&traffic.name).or_default();
-            sum.reads += traffic.reads;
-            sum.writes += traffic.writes;
-            sum.read_bytes += traffic.read_bytes;
-            sum.written_bytes += traffic.written_bytes;
+        context: &Context,
+        busiest: &Busiest,
+        problems: usize,
+    ) -> Result<(), CliError> {
+        clear_screen()?;
+        let title = if busiest.clients.is_empty() {
+            "No requests"
+        } else {
+            "Requests"
+        };
+        let time = format_duration(self.interval);
+        note(format_args!("{title} in the last {time}. Ctrl-C ends."));
+        let (height, _) = Term::stdout().size();
+        let lines = usize::from(height).saturating_sub(OTHER_LINES + problems);
+        let limit = self.limit.min((lines / 3).max(1));
+        let tables: [Vec<_>; 3] = [
+            busiest
+                .paths
+                .iter()
+                .take(limit)
+                .map(|path| path_row(path, self.keys))
+                .collect(),
+            busiest.clients.iter().take(limit).map(client_row).collect(),
+            busiest.methods.iter().take(limit).map(method_row).collect(),
+        ];
+        for rows in tables.iter().filter(|rows| !rows.is_empty()) {
+            output::line("")?;
+            context.output()?.rows(rows)?;
         }
-        let mut sums: Vec<_> = sums.into_iter().collect();
-        sums.sort_by_key(|(_, sum)| Reverse(sum.reads + sum.writes));
-        let rows = sums.into_iter().take(self.limit).map(|(name, sum)| {
-            let name = if name.is_empty() {
-                "(no prefix)".into()
-            } else {
-                name.clone()
-            };
-            row![
-                "kind" => kind,
-                "name" => Cell::Key(name),
-                "reads" => sum.reads,
-                "writes" => sum.writes,
-                "read_bytes" => Cell::Size(sum.read_bytes.cast_signed()),
-                "written_bytes" => Cell::Size(sum.written_bytes.cast_signed()),
-            ]
-        });
-        rows.collect()
+        Ok(())
     }
+}
+
+fn parse_interval(text: &str) -> Result<Duration, String> {
+    let permitted = Duration::from_millis(100)..=Duration::from_secs(60);
+    let interval = Some(parse_duration(text)?).filter(|interval| permitted.contains(interval));
+    interval.ok_or_else(|| "the time must be between 100ms and 1m".to_owned())
 }

@@ -3,9 +3,11 @@
 //! | task | module |
 //! |---|---|
 //! | the status of all members | [`cluster`] |
+//! | what clients do, and which leases and locks they hold | [`activity`] |
 //! | finding problems and their remedies | [`doctor`] |
 //! | adding, removing and replacing members | [`membership`] |
-//! | listing, copying and renaming directories of keys | [`keys`] |
+//! | replacing the certificate authority | [`rotation`] |
+//! | listing, searching, copying and renaming directories of keys | [`keys`] |
 //! | keeping a copy in another cluster | [`mirror`] |
 //! | showing values, also those of Kubernetes | [`values`] |
 //!
@@ -16,9 +18,11 @@
     reason = "deadlines need the clock, and a client is never simulated"
 )]
 
+pub mod activity;
 pub mod cluster;
 pub mod doctor;
 pub mod keys;
 pub mod membership;
 pub mod mirror;
+pub mod rotation;
 pub mod values;

@@ -159,6 +159,7 @@ async fn backup_keeps_prefix_quotas_and_a_raised_revision() {
     let first = Cluster::single().await;
     let revision = put(&mut first.clients().await, "/a/1", "v").await;
     run(&first, "quota set /a/ --keys=2").await.unwrap();
+    run(&first, "quota set --name=ann --rate=7").await.unwrap();
     let path = first.dir().join("first.db");
     run(&first, &format!("snapshot save {}", path.display()))
         .await
@@ -213,6 +214,8 @@ async fn backup_keeps_prefix_quotas_and_a_raised_revision() {
             .unwrap_err()
             .contains("prefix quota exceeded")
     );
+    let quotas = run(&second, "quota list -o csv").await.unwrap();
+    assert!(quotas.ends_with(",ann,7\n"), "{quotas}");
 }
 
 /// Regression test: the first state file reserved nearly all of the address space.

@@ -125,7 +125,8 @@ fn commands(personality: Personality) -> Command {
     }
     let root = extensions::without_commands(&root, |name| {
         [
-            "shell", "doctor", "status", "du", "top", "slow", "client", "quota", "backup",
+            "shell", "doctor", "status", "du", "top", "slow", "client", "quota", "backup", "ui",
+            "context",
         ]
         .contains(&name)
             || KeyVerb::has_subcommand(name)

@@ -7,11 +7,11 @@ use futures_util::future::{LocalBoxFuture, ready};
 
 use crate::cmd::{
     alarm, auth, backup, cas, check, compaction, completion, cp, defrag, del, diff, discovery,
-    doctor, downgrade, du, edit, elect, endpoint, export, get, import, lease, lock, log, ls,
+    doctor, downgrade, du, edit, elect, endpoint, export, find, get, import, lease, lock, log, ls,
     make_mirror, member, migrate, move_leader, mv, options, put, quota, role, slow, snapshot,
     status,
     support::{args::global::Global, context::Context, error::CliError},
-    top, tree, txn, user, version, wait, watch,
+    top, tree, txn, ui, user, version, wait, watch,
 };
 
 /// The client's commands.
@@ -51,6 +51,7 @@ pub(crate) enum Verb {
     #[command(subcommand)]
     Alarm(alarm::Verb),
     Defrag(defrag::Args),
+    Ui(ui::Args),
     Du(du::Args),
     Top(top::Args),
     Slow(slow::Args),
@@ -79,6 +80,8 @@ pub(crate) enum Verb {
     Elect(elect::Args),
     #[command(subcommand)]
     Check(check::Verb),
+    #[command(subcommand)]
+    Context(crate::cmd::context::Verb),
     Version(version::Args),
     Options(options::Args),
     Completion(completion::Args),
@@ -89,6 +92,7 @@ pub(crate) enum Verb {
 pub(crate) enum KeyVerb {
     Ls(ls::Args),
     Tree(tree::Args),
+    Find(find::Args),
     Edit(edit::Args),
     Cas(cas::Args),
     Cp(cp::Args),
@@ -131,6 +135,7 @@ pub(crate) fn dispatch(verb: Verb, context: &Context) -> LocalBoxFuture<'_, Resu
         Verb::MoveLeader(args) => Box::pin(args.run(context)),
         Verb::Alarm(verb) => Box::pin(verb.run(context)),
         Verb::Defrag(args) => Box::pin(args.run(context)),
+        Verb::Ui(args) => Box::pin(args.run(context)),
         Verb::Du(args) => Box::pin(args.run(context)),
         Verb::Top(args) => Box::pin(args.run(context)),
         Verb::Slow(args) => Box::pin(args.run(context)),
@@ -149,6 +154,7 @@ pub(crate) fn dispatch(verb: Verb, context: &Context) -> LocalBoxFuture<'_, Resu
         Verb::Lock(args) => Box::pin(args.run(context)),
         Verb::Elect(args) => Box::pin(args.run(context)),
         Verb::Check(verb) => Box::pin(verb.run(context)),
+        Verb::Context(verb) => Box::pin(ready(verb.run(context))),
         Verb::Version(_) => Box::pin(ready(version::print(context))),
         Verb::Options(_) => Box::pin(ready(options::print(context.personality))),
         Verb::Completion(args) => Box::pin(ready(args.run(context.personality.program()))),
@@ -162,6 +168,7 @@ impl KeyVerb {
         match self {
             Self::Ls(args) => args.run(session).await,
             Self::Tree(args) => args.run(session).await,
+            Self::Find(args) => args.run(session).await,
             Self::Edit(args) => args.run(session, &context.global.endpoints).await,
             Self::Cas(args) => args.run(session).await,
             Self::Cp(args) => args.run(session).await,

@@ -39,7 +39,7 @@ impl Args {
         }
         let subjects = self.subjects()?;
         self.issue_all(&Authority::create(&self.dir)?, &subjects)?;
-        note("Use https:// in all URLs. Keep ca.key safe: only `quorate cert issue` needs it.");
+        note("Use https:// in all URLs. Keep ca.key safe: only `quorate cert` needs it.");
         Ok(ExitCode::SUCCESS)
     }
 

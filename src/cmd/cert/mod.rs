@@ -2,6 +2,8 @@
 
 mod check;
 mod issue;
+mod revoke;
+mod rotate;
 
 use std::process::ExitCode;
 
@@ -11,7 +13,7 @@ use super::support::error::CliError;
 
 /// Make and check TLS files
 ///
-/// These commands work on files, without a connection to a server. A running server
+/// These commands work on files, and only `rotate` connects to servers. A running server
 /// reports in its metric quorate_tls_expiry_timestamp_seconds when its files expire.
 #[derive(Parser, Debug)]
 #[command(
@@ -37,6 +39,8 @@ enum Verb {
     /// No file is overwritten: renewed files get a number, as in member-a+2.pem. Copy them over the
     /// files that a server uses, and it loads them without a restart.
     Issue(issue::Args),
+    Revoke(revoke::Args),
+    Rotate(rotate::Args),
     Check(check::Args),
 }
 
@@ -45,6 +49,8 @@ impl Cli {
         match self.verb {
             Verb::Init(args) => args.init(),
             Verb::Issue(args) => args.issue(),
+            Verb::Revoke(args) => args.run(),
+            Verb::Rotate(args) => args.run(),
             Verb::Check(args) => args.run(),
         }
     }

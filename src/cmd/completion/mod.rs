@@ -14,6 +14,7 @@ pub(crate) use shells::SHELLS;
 use super::support::{
     args::{
         command_line::Line,
+        contexts,
         global::{self, Global},
         operands::Operand,
     },
@@ -78,6 +79,7 @@ pub(crate) fn respond(root: &clap::Command, text: &str) -> Result<(), CliError> 
 
 fn look_up(operand: Operand, mut line: Line, word: &str) -> Result<Vec<String>, CliError> {
     global::add_environment(super::Personality::Quorate, &mut line, env::vars_os())?;
+    contexts::add_context(super::Personality::Quorate, &mut line)?;
     let mut global = lookup_flags(&Global::of_line(&line)?, &line);
     if global.asks_for_password() {
         return Ok(Vec::new());

@@ -5,7 +5,7 @@
 mod report;
 
 use quorate_core::config::limits::ETCD_HASH_BYTES_MAX;
-use quorate_tools::doctor::{Finding, Hashing, Severity, examine, examine_ports};
+use quorate_tools::doctor::{Finding, Hashing, Severity, examine_all};
 pub(super) use report::print;
 
 use super::support::{
@@ -16,7 +16,7 @@ use super::support::{
 /// Examine the cluster, and report each problem with its evidence and remedy
 ///
 /// Checks quorum, links, versions, lag, hashes, alarms, space, disk and network latency, clocks,
-/// certificates, file limits and timeouts. No data is changed. The exit code is 0 without problems,
+/// certificates, new connections between members, file limits and timeouts. No data is changed. The exit code is 0 without problems,
 /// 1 for warnings and 2 for critical findings.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate doctor [options]")]
@@ -59,8 +59,7 @@ impl Args {
             self.hash_etcd.hashing()
         };
         let client = context.global.client()?;
-        let (view, mut findings) = examine(&client, hashing).await?;
-        findings.extend(examine_ports(&client, &view).await?);
+        let findings = examine_all(&client, hashing).await?;
         print(&output, &findings)?;
         outcome(&findings)
     }

@@ -1,11 +1,12 @@
 //! Prints findings: as a report with the worst ones last, or as rows.
 
-use console::{Color, Term, style};
+use console::{Term, style};
 use quorate_tools::doctor::{Finding, Severity};
 
 use crate::cmd::support::{
     error::CliError,
-    output::{self, Cell, Output, Row, row},
+    output::{self, Output},
+    rows::findings::{appearance, finding_row},
 };
 
 /// Width of the columns for severity and check.
@@ -39,17 +40,6 @@ pub(crate) fn print(output: &Output, findings: &[Finding]) -> Result<(), CliErro
     output::line(&format!("\nFindings: {}", counts.join(", ")))
 }
 
-fn finding_row(finding: &Finding) -> Row<'static> {
-    let (name, colour) = appearance(finding.verdict.severity);
-    row![
-        "severity" => Cell::Coloured(colour, name.to_owned()),
-        "check" => finding.check,
-        "member" => finding.member.clone(),
-        "evidence" => finding.verdict.evidence.clone(),
-        "remedy" => finding.verdict.remedy.clone(),
-    ]
-}
-
 fn print_finding(finding: &Finding) -> Result<(), CliError> {
     let Finding {
         check,
@@ -67,15 +57,6 @@ fn print_finding(finding: &Finding) -> Result<(), CliError> {
         output::line(&format!("{:INDENT$}{}", "", style(wrap(remedy)).bold()))?;
     }
     Ok(())
-}
-
-fn appearance(severity: Severity) -> (&'static str, Color) {
-    match severity {
-        Severity::Ok => ("ok", Color::Green),
-        Severity::Note => ("note", Color::Cyan),
-        Severity::Warning => ("warning", Color::Yellow),
-        Severity::Critical => ("critical", Color::Red),
-    }
 }
 
 /// Breaks the text of the last column at the terminal's edge.

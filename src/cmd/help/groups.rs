@@ -11,7 +11,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     (
         "Read and write keys",
         &[
-            "put", "get", "del", "ls", "tree", "edit", "cas", "txn", "cp", "mv", "shell",
+            "put", "get", "del", "ls", "tree", "find", "edit", "cas", "txn", "cp", "mv", "shell",
         ],
     ),
     ("Follow changes", &["watch", "wait", "log", "diff"]),
@@ -19,7 +19,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     (
         "Examine a cluster",
         &[
-            "status", "doctor", "endpoint", "du", "top", "slow", "client", "check", "bench",
+            "ui", "status", "doctor", "endpoint", "du", "top", "slow", "client", "check", "bench",
         ],
     ),
     (
@@ -50,7 +50,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Control access", &["auth", "user", "role"]),
     (
         "Other commands",
-        &["version", "options", "completion", "generate"],
+        &["context", "version", "options", "completion", "generate"],
     ),
 ];
 

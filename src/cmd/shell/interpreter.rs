@@ -20,7 +20,7 @@ use crate::cmd::{
     catalog::{Cli, TOOLS, Verb, dispatch, print_help, run_help},
     help,
     support::{
-        args::{command_line, command_line::Line, global, global::Global, ignored},
+        args::{command_line, command_line::Line, contexts, global, global::Global, ignored},
         client,
         context::{Context, ShellLink},
         error::{CliError, note},
@@ -46,7 +46,7 @@ pub(crate) const BUILT_IN: [(&str, &str); 11] = [
     ("quit", "quit"),
 ];
 /// Commands that handle Ctrl-C themselves, and need time to clean up after it.
-const HANDLE_SIGNALS: [&str; 5] = ["lock", "elect", "edit", "check", "migrate"];
+const HANDLE_SIGNALS: [&str; 6] = ["lock", "elect", "edit", "check", "migrate", "ui"];
 /// Global flags that do not affect the connection.
 const OUTPUT_FLAGS: [&str; 4] = ["output", "write-out", "decode", "hex"];
 
@@ -278,7 +278,17 @@ impl Interpreter {
         let shares_client = global::flags_of(&line)
             .iter()
             .all(|(name, _)| OUTPUT_FLAGS.contains(&name.as_str()));
+        let has_own_context = line.has("context");
+        if has_own_context {
+            contexts::add_context(Personality::Quorate, &mut line)?;
+        }
+        // The credentials of the shell's context are not sent to other endpoints.
+        let has_context = self.flags.iter().any(|(name, _)| name == "context");
+        let leaves_context = has_own_context || (has_context && contexts::names_endpoints(&line));
         let is_replaced = |name: &str| match name {
+            _ if leaves_context && (name == "context" || contexts::is_connection_flag(name)) => {
+                true
+            }
             "password" | "auth-jwt-token" if line.has("user") => true,
             "discovery-srv" if line.has("endpoints") => true,
             "output" | "decode" if line.has("write-out") => true,
@@ -328,7 +338,7 @@ fn check_usable(line: &Line) -> Result<(), CliError> {
         "user add" | "user passwd" if !has_password && !io::stdin().is_terminal() => {
             "there is no terminal to ask for the password"
         }
-        name if name == "shell" || TOOLS.contains(&name) => {
+        name if name == "shell" || name.starts_with("context ") || TOOLS.contains(&name) => {
             "this command cannot run inside the shell"
         }
         _ => return Ok(()),

@@ -112,7 +112,7 @@ impl Scope {
                 "--from-key would reach beyond the prefix; leave it with cd first",
             ));
         }
-        if line.args.is_empty() && operand(&line.path, 0) == Some(Operand::Prefix) {
+        if operand(&line.path, line.args.len()) == Some(Operand::Prefix) {
             line.args.push(OsString::new());
         }
         let operands = match line.before_dashes {

@@ -7,7 +7,7 @@
 //! | talking to a cluster | [`client`], [`name_server`] |
 //! | output and progress for many keys | [`keys`] |
 //! | backup files | [`backup`] |
-//! | printing results | [`output`] |
+//! | printing results | [`output`], and [`rows`] for those that the console shows too |
 //! | servers and proxies | [`notify`], [`proxy`] |
 
 pub(crate) mod args;
@@ -23,6 +23,7 @@ pub(crate) mod open_files;
 pub(crate) mod output;
 pub(crate) mod personality;
 pub(crate) mod proxy;
+pub(crate) mod rows;
 pub(crate) mod runtime;
 pub(crate) mod signals;
 pub(crate) mod terminal;

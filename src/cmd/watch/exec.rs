@@ -18,6 +18,7 @@ use crate::cmd::support::error::{CliError, Kind, note};
 /// # Errors
 /// The command cannot be started, or fails: exit code 1.
 pub(crate) async fn run(
+    context: Option<&str>,
     command: &[OsString],
     revision: i64,
     event: &Event,
@@ -28,6 +29,9 @@ pub(crate) async fn run(
     let status = Command::new(program)
         .args(args)
         .envs(variables(revision, event))
+        .envs(crate::cmd::support::args::contexts::variable_for_child(
+            context,
+        ))
         .stdin(Stdio::null())
         .status()
         .await;
@@ -84,7 +88,9 @@ mod tests {
         let event = Event::default();
         let run = async |words: &[&str]| {
             let words: Vec<OsString> = words.iter().map(Into::into).collect();
-            run(&words, 1, &event).await.map_err(|error| error.kind())
+            run(None, &words, 1, &event)
+                .await
+                .map_err(|error| error.kind())
         };
         assert_eq!(run(&[]).await, Ok(()));
         assert_eq!(run(&["true"]).await, Ok(()));

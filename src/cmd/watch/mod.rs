@@ -69,7 +69,7 @@ impl Args {
         };
         environment.check()?;
         if self.interactive {
-            return interactive(&context.session()?, &environment, context.personality).await;
+            return interactive(&context.session()?, &environment, context).await;
         }
         let WatchCommand { watch, command } = args::from_arguments(
             self.args,
@@ -83,7 +83,7 @@ impl Args {
         watcher.add(watch);
         while watcher.is_watching() {
             let (_, reply) = watcher.next().await;
-            show(&session, &command, &reply).await?;
+            show(context, &session, &command, &reply).await?;
         }
         Err(CliError::new(
             Kind::Interrupted,
@@ -96,7 +96,7 @@ impl Args {
 async fn interactive(
     session: &Session,
     environment: &args::Environment,
-    personality: Personality,
+    context: &Context,
 ) -> Result<(), CliError> {
     let mut lines = BufReader::new(tokio::io::stdin()).split(b'\n');
     let mut watcher = Watcher::new(&session.client);
@@ -109,9 +109,9 @@ async fn interactive(
                     let text = "error reading watch request line: EOF";
                     return Err(CliError::new(Kind::InvalidInput, text));
                 };
-                command(&line, &mut watcher, &mut commands, environment, personality)?;
+                command(&line, &mut watcher, &mut commands, environment, context.personality)?;
             }
-            (watch, reply) = watcher.next() => show(session, &commands[&watch], &reply).await?,
+            (watch, reply) = watcher.next() => show(context, session, &commands[&watch], &reply).await?,
         }
     }
 }
@@ -157,6 +157,7 @@ fn command(
 
 /// Prints one reply and runs the command for its events.
 async fn show(
+    context: &Context,
     session: &Session,
     command: &[OsString],
     reply: &WatchResponse,
@@ -177,7 +178,7 @@ async fn show(
     }
     session.output.print(Reply::Watch(reply))?;
     for event in &reply.events {
-        exec::run(command, revision, event).await?;
+        exec::run(context.global.context.as_deref(), command, revision, event).await?;
     }
     Ok(())
 }

@@ -3,7 +3,10 @@
 use std::{cmp::Reverse, collections::HashMap, sync::Arc};
 
 use bytes::Bytes;
-use quorate_listener::{connection::info::ConnectionInfo, limits::connections::ConnectionUsage};
+use quorate_listener::{
+    connection::{client::cut_name, info::ConnectionInfo},
+    limits::connections::ConnectionUsage,
+};
 use quorate_proto::storage::{
     ClientConnection, ClientSelection, ClientWatcher, CloseClientsResponse, ListClientsResponse,
 };
@@ -84,14 +87,14 @@ fn is_selected(
     own: &ConnectionInfo,
     selection: &ClientSelection,
 ) -> bool {
-    !Arc::ptr_eq(usage, &own.usage) && usage.client.is_selected_by(selection)
+    !Arc::ptr_eq(usage, &own.usage) && usage.client.is_selected_by(selection, &usage.user())
 }
 
 fn describe_connection(usage: &ConnectionUsage) -> ClientConnection {
     let client = &usage.client;
     ClientConnection {
         address: client.address.to_string(),
-        user: client.user(),
+        user: cut_name(&usage.user()).to_owned(),
         certificate: client.certificate.to_string(),
         opened_millis: client.opened_millis,
         calls: client.calls(),

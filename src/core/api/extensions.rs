@@ -1,5 +1,5 @@
 //! The gRPC service `Storage`, which etcd lacks: usage and activity by prefix, slow requests,
-//! connections, prefix quotas, the directories and TTLs of the v2 API, the repair of members, and
+//! connections, leases, quotas, the directories and TTLs of the v2 API, the repair of members, and
 //! the end of etcd mode.
 
 use std::time::Duration;
@@ -10,17 +10,19 @@ use quorate_proto::{
     metadata::NOT_ALL_QUORATE,
     storage::{
         ActivityRequest, ActivityResponse, ClientSelection, CloseClientsResponse,
-        EndEtcdModeRequest, EndEtcdModeResponse, ListClientsResponse, ListQuotasRequest, Quota,
-        Quotas, ReadTreeRequest, ReadTreeResponse, RepairRequest, RepairResponse,
-        SlowRequestsRequest, SlowRequestsResponse, TreeChangesRequest, TreeChangesResponse,
+        EndEtcdModeRequest, EndEtcdModeResponse, ListClientsResponse, ListLeasesRequest,
+        ListLeasesResponse, ListQuotasRequest, Quota, Quotas, ReadTreeRequest, ReadTreeResponse,
+        RepairRequest, RepairResponse, SlowRequestsRequest, SlowRequestsResponse,
+        TreeChangesRequest, TreeChangesResponse, TryHandshakesRequest, TryHandshakesResponse,
         UsageRequest, UsageResponse, WriteTreeRequest, storage_server,
     },
 };
 use quorate_security::{audit::Change, users::Caller};
 use quorate_server::{
-    ServerHandle,
+    ServerHandle, Work,
     api_error::{ApiError, read_result},
     corruption::has_quorum_without,
+    list_leases,
     watch::handle::WatchHandle,
 };
 use quorate_state::{
@@ -29,6 +31,7 @@ use quorate_state::{
     key_range::Grouping,
     mvcc::{MvccStore, RevisionRefusal, usage_by_prefix},
     prefix_quota::PrefixQuotaChange,
+    user_rate::is_rate,
 };
 use quorate_storage::backend::BackendError;
 use tonic::{Request, Response, Status};
@@ -39,13 +42,15 @@ use super::{
         audited,
         blocking::run_blocking,
         credentials::{RequestCredentials, accept_request},
-        reads::admit_long_read,
+        reads::{admit_long_read, run_with_turn},
     },
     kv::tree,
 };
 
 /// Longest time for which activity is counted.
 const ACTIVITY_MILLIS_MAX: u32 = 60_000;
+/// Longest prefix below which it is counted. The record of a call has no more of its key.
+const ACTIVITY_PREFIX_BYTES_MAX: usize = 256;
 
 /// The result of [`MvccStore::read_at`].
 type Read<T> = Result<Result<(T, i64), RevisionRefusal>, BackendError>;
@@ -81,9 +86,10 @@ impl ExtensionsService {
     }
 
     fn quotas(&self) -> Response<Quotas> {
-        Response::new(Quotas {
-            quotas: self.server.state.quotas.read().iter().cloned().collect(),
-        })
+        let state = &self.server.state;
+        let mut quotas: Vec<_> = state.quotas.read().iter().cloned().collect();
+        quotas.extend(state.rates.read().iter());
+        Response::new(Quotas { quotas })
     }
 
     /// Checks that the caller is root, and that the connected voters are a quorum without `member`.
@@ -184,18 +190,17 @@ impl storage_server::Storage for ExtensionsService {
         &self,
         request: Request<ActivityRequest>,
     ) -> Result<Response<ActivityResponse>, Status> {
-        let (
-            credentials,
-            ActivityRequest {
-                millis,
-                depth,
-                by_key,
-            },
-        ) = accept_request(&self.server, request)?;
+        let (credentials, request) = accept_request(&self.server, request)?;
+        let millis = request.millis;
         credentials.require_root(&self.server).await?;
         if millis > ACTIVITY_MILLIS_MAX {
             return Err(Status::invalid_argument(format!(
                 "quorate: millis is {millis}, and the limit is {ACTIVITY_MILLIS_MAX}"
+            )));
+        }
+        if request.prefix.len() > ACTIVITY_PREFIX_BYTES_MAX {
+            return Err(Status::invalid_argument(format!(
+                "quorate: the prefix is longer than {ACTIVITY_PREFIX_BYTES_MAX} bytes"
             )));
         }
         let end = self
@@ -203,11 +208,7 @@ impl storage_server::Storage for ExtensionsService {
             .clock
             .sleep(Duration::from_millis(millis.into()));
         Ok(Response::new(
-            self.server
-                .metrics
-                .activity
-                .observe(Grouping::of(depth, by_key), end)
-                .await?,
+            self.server.metrics.activity.observe(request, end).await?,
         ))
     }
 
@@ -251,6 +252,30 @@ impl storage_server::Storage for ExtensionsService {
         closed.await.map(Response::new)
     }
 
+    async fn list_leases(
+        &self,
+        request: Request<ListLeasesRequest>,
+    ) -> Result<Response<ListLeasesResponse>, Status> {
+        let (credentials, request) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        let turn = admit_long_read(&self.server, &credentials).await?;
+        let server = self.server.clone();
+        let listing = run_with_turn(turn, move || Ok(list_leases(&server, &request)));
+        listing.await.map(Response::new)
+    }
+
+    async fn try_handshakes(
+        &self,
+        request: Request<TryHandshakesRequest>,
+    ) -> Result<Response<TryHandshakesResponse>, Status> {
+        let (credentials, _) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        // The turn limits the connections that such calls open at a time.
+        let _turn = credentials.memory(&self.server).turn(Work::LongScan).await;
+        let handshakes = self.server.transport.try_handshakes().await;
+        Ok(Response::new(TryHandshakesResponse { handshakes }))
+    }
+
     async fn set_quota(&self, request: Request<Quota>) -> Result<Response<Quotas>, Status> {
         let (credentials, quota) = accept_request(&self.server, request)?;
         let caller = audited::check(
@@ -261,7 +286,7 @@ impl storage_server::Storage for ExtensionsService {
         )
         .await?;
         let removes_quota = quota.keys_max == 0 && quota.bytes_max == 0;
-        let change = if removes_quota {
+        let change = if removes_quota || is_rate(&quota) {
             PrefixQuotaChange {
                 quota,
                 counted_at: 0,

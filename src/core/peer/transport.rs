@@ -2,7 +2,8 @@
 
 use std::{sync::Arc, time::Instant};
 
-use quorate_proto::peer as wire;
+use futures_util::future::{BoxFuture, ready};
+use quorate_proto::{peer as wire, storage::Handshake};
 
 use super::routing::routes::Detour;
 
@@ -32,6 +33,12 @@ pub trait Transport: Send + Sync + 'static {
     /// Returns whether two other members report that they need a relay between them.
     fn is_link_cut(&self, _one: u64, _other: u64) -> bool {
         false
+    }
+
+    /// Opens a new connection to each other member, and closes it again. A link that is up proves
+    /// nothing about TLS files that have changed since.
+    fn try_handshakes(&self) -> BoxFuture<'static, Vec<Handshake>> {
+        Box::pin(ready(Vec::new()))
     }
 }
 

@@ -4,7 +4,7 @@
 use quorate_state::{
     apply::Reply,
     mvcc::RevisionRefusal,
-    refusal::{AuthRefusal, PrefixQuotaRefusal, Refusal},
+    refusal::{AuthRefusal, QuotaRefusal, Refusal},
 };
 use quorate_storage::backend::BackendError;
 use tonic::{Code, Status};
@@ -87,7 +87,7 @@ pub enum ApiError {
     NotProposed,
     Withdrawn,
     ClientGone,
-    Quota(PrefixQuotaRefusal),
+    Quota(QuotaRefusal),
 }
 
 impl ApiError {
@@ -381,31 +381,36 @@ impl From<RevisionRefusal> for ApiError {
     }
 }
 
-const fn quota_code_and_text(refusal: PrefixQuotaRefusal) -> (Code, &'static str) {
+const fn quota_code_and_text(refusal: QuotaRefusal) -> (Code, &'static str) {
     match refusal {
-        PrefixQuotaRefusal::TooManyKeys => (
+        QuotaRefusal::TooManyKeys => (
             Code::ResourceExhausted,
             "quorate: prefix quota exceeded: too many keys; see `quorate quota list`",
         ),
-        PrefixQuotaRefusal::TooManyBytes => (
+        QuotaRefusal::TooManyBytes => (
             Code::ResourceExhausted,
             "quorate: prefix quota exceeded: too many bytes; see `quorate quota list`",
         ),
-        PrefixQuotaRefusal::BelowUsage => (
+        QuotaRefusal::BelowUsage => (
             Code::FailedPrecondition,
             "quorate: the prefix uses more than this quota; see `quorate du PREFIX`",
         ),
-        PrefixQuotaRefusal::UnknownPrefix => (
-            Code::NotFound,
-            "quorate: no key has this prefix; check it, or put a key first",
-        ),
-        PrefixQuotaRefusal::NotFound => (
+        QuotaRefusal::NotFound => (
             Code::NotFound,
             "quorate: this prefix has no quota; see `quorate quota list`",
         ),
-        PrefixQuotaRefusal::Invalid => (
+        QuotaRefusal::Invalid => (
             Code::InvalidArgument,
             "quorate: there can be 256 quotas, each for a prefix of 1 to 256 bytes",
+        ),
+        QuotaRefusal::NoRate => (
+            Code::NotFound,
+            "quorate: this user has no quota; see `quorate quota list`",
+        ),
+        QuotaRefusal::InvalidRate => (
+            Code::InvalidArgument,
+            "quorate: 10000 users can have a rate, each with a name of 1 to 256 bytes and no other \
+             limit",
         ),
     }
 }

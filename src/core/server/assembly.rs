@@ -25,7 +25,7 @@ use quorate_storage::backend::{Backend, BackendError};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::{
-    admission::{memory::MemoryBudget, write_queue::WriteQueue},
+    admission::{memory::MemoryBudget, users::Users, write_queue::WriteQueue},
     apply::{
         apply_loop::{ApplyLoop, InstallReceived},
         apply_progress::ApplyProgress,
@@ -194,6 +194,7 @@ impl Assembly {
             auth: Arc::clone(&auth),
             admission: AdmissionParts {
                 memory,
+                users: Users::default(),
                 write_queue: WriteQueue::default(),
                 pending_requests: Arc::clone(&pending_requests),
             },

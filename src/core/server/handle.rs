@@ -34,6 +34,7 @@ use scopeguard::ScopeGuard;
 use super::{
     admission::{
         memory::Account,
+        users::Users,
         write_deposit::Deposit,
         write_queue::{WritePermit, WriteQueue, Writer},
     },
@@ -88,9 +89,17 @@ pub struct ServerParts {
 pub struct AdmissionParts {
     /// The account for work without a connection. It leads to the budget of all clients.
     pub memory: Arc<Account>,
+    pub users: Users,
     pub write_queue: WriteQueue,
     /// The proposals that wait for their outcome.
     pub pending_requests: Arc<PendingRequests>,
+}
+
+impl AdmissionParts {
+    /// Returns the number of writes that wait for capacity.
+    pub fn waiting_writes(&self) -> usize {
+        self.write_queue.waiting() + self.users.waiting_writes()
+    }
 }
 
 /// The work on the state file, and the space for it.
@@ -165,6 +174,7 @@ impl ServerHandle {
             return Ok(Err(refusal));
         }
         let deposit = Deposit::of(&command, &self.state.store);
+        let user = author.user.as_str();
 
         let mut author = author.clone();
         let mut nested = None;
@@ -191,7 +201,7 @@ impl ServerHandle {
         // etcd 3.4 serves clients of the v2 API that have closed their sending side.
         let needs_client = !matches!(command, Command::Tree(_));
         drop(command);
-        let permit = self.admit_write(deposit, writer).await?;
+        let permit = self.admit_write(deposit, user, writer).await?;
         if needs_client && writer.has_gone() {
             return Err(Unavailable::ClientGone);
         }
@@ -243,24 +253,92 @@ impl ServerHandle {
     async fn admit_write(
         &self,
         deposit: Option<Deposit>,
+        user: &str,
         writer: Writer<'_>,
     ) -> Result<Option<WritePermit>, Unavailable> {
         let admitted = if let Some(deposit) = deposit {
             if deposit.bytes > self.config.max_request_bytes {
                 return Err(Unavailable::TooLarge);
             }
-            let timeout = self.config.request_timeout();
-            self.admission
-                .write_queue
-                .admit(deposit, writer, &self.clock, timeout)
-                .await
-                .map(Some)
+            let admitted = if user.is_empty() {
+                let timeout = self.config.request_timeout();
+                let queue = &self.admission.write_queue;
+                queue.admit(deposit, writer, &self.clock, timeout).await
+            } else {
+                // The future is boxed, so that it does not enlarge the future of every write.
+                Box::pin(self.admit_write_of_user(deposit, user, writer)).await
+            };
+            admitted.map(Some)
         } else if self.node.status().committed > self.progress.index() + limits::APPLY_BACKLOG_MAX {
             Err(Unavailable::TooManyRequests)
         } else {
             Ok(None)
         };
         admitted.inspect_err(|_| self.metrics.writes_refused.inc())
+    }
+
+    /// Waits for the user's rate, then behind its other connections, and then behind other users.
+    async fn admit_write_of_user(
+        &self,
+        deposit: Deposit,
+        name: &str,
+        writer: Writer<'_>,
+    ) -> Result<WritePermit, Unavailable> {
+        let AdmissionParts {
+            users, write_queue, ..
+        } = &self.admission;
+        let clock = &self.clock;
+        let user = users.get(name);
+        let start = clock.now();
+        let wait_max = writer.wait_max(self.config.request_timeout());
+        let time_left = || wait_max.saturating_sub(clock.now() - start);
+        self.wait_for_rate(name, writer, wait_max).await?;
+
+        user.write_queue
+            .set_capacity(users.write_capacity(&user.account, start));
+        let of_user = user
+            .write_queue
+            .admit(deposit, writer, clock, time_left())
+            .await?;
+        let as_user = Writer {
+            account: Some(&user.write_account),
+            ..writer
+        };
+        let permit = write_queue
+            .admit(deposit, as_user, clock, time_left())
+            .await?;
+        Ok(permit.with_permit_of_user(of_user))
+    }
+
+    /// Waits until the rate of a user permits one more request. Most users have no limit.
+    ///
+    /// # Errors
+    /// [`Unavailable::TooManyRequests`] after `wait_max`, or if the client has gone.
+    pub async fn wait_for_rate(
+        &self,
+        name: &str,
+        client: Writer<'_>,
+        wait_max: Duration,
+    ) -> Result<(), Unavailable> {
+        let rate = || self.state.rates.read().of(name);
+        let Some(present_rate) = rate() else {
+            return Ok(());
+        };
+        let user = self.admission.users.get(name);
+        if user.try_pay(present_rate, self.clock.now()) {
+            return Ok(());
+        }
+        self.metrics.rate_limited.inc();
+        Stage::Rate.begin();
+        let waiting = self
+            .clock
+            .timeout(wait_max, user.wait_for_rate(&self.clock, rate));
+        // The future is boxed, so that it does not enlarge the future of every write of a user.
+        let Some(Ok(())) = Box::pin(client.unless_gone(waiting)).await else {
+            return Err(Unavailable::TooManyRequests);
+        };
+        Stage::Admission.begin();
+        Ok(())
     }
 
     /// Registers a request, queues its proposal with `enqueue`, and waits for the outcome.

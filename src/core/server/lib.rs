@@ -85,6 +85,7 @@ pub use self::{
         flush_signal::FlushSignal,
         space::{run_nospace_recovery, run_space_warnings, space_of_quorum},
     },
+    leases::{known::LastUse, listing::list_leases},
     members::{changes::ChangeError, publishing::agree_on_origin, removal::OnRemoved},
     metrics::stages::{Stage, Stages, Subject},
     peer_handler::PeerHandler,

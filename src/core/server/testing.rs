@@ -108,6 +108,7 @@ pub fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
         auth: Arc::default(),
         admission: AdmissionParts {
             memory: MemoryBudget::with_limits(1 << 20, 1 << 20).account(),
+            users: super::admission::users::Users::default(),
             write_queue: super::admission::write_queue::WriteQueue::default(),
             pending_requests: Arc::new(PendingRequests::new(0, timeout)),
         },

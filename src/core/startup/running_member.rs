@@ -10,10 +10,11 @@ use std::{
     time::Instant,
 };
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_config::ServerConfig;
 use quorate_peer::{Detour, Ids, Outbox, Transport};
-use quorate_proto::peer as wire;
+use quorate_proto::{peer as wire, storage::Handshake};
 use quorate_raft::{APPEND_BYTES_MAX, LogStore, NodeOptions};
 use quorate_runtime::clock::{Clock, unix_millis};
 use quorate_security::users::Authenticator;
@@ -88,6 +89,13 @@ impl Transport for LateOutbox {
     fn is_link_cut(&self, one: u64, other: u64) -> bool {
         self.outbox()
             .is_some_and(|outbox| outbox.is_link_cut(one, other))
+    }
+
+    fn try_handshakes(&self) -> BoxFuture<'static, Vec<Handshake>> {
+        match self.outbox() {
+            Some(outbox) => outbox.try_handshakes(),
+            None => Box::pin(std::future::ready(Vec::new())),
+        }
     }
 
     fn detours(&self) -> Vec<Detour> {

@@ -1,9 +1,10 @@
 //! TLS configurations of a member: for clients, for other members, and for its own connections to
 //! them.
 
-use std::{path::Path, sync::Arc};
+use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use http::Uri;
+use parking_lot::Mutex;
 use quorate_config::ServerConfig;
 use quorate_net::tls::{
     ClientTls, Expiries, Expiry, PeerCertificate, ServerTls, TlsError, TlsSettings, reload,
@@ -81,29 +82,57 @@ impl MemberTls {
         })
     }
 
-    /// Reports the expiry dates of the files as metrics.
+    /// Reports the expiry dates and the authorities of the files as metrics.
     pub(crate) fn report_to(&self, metrics: &Arc<Metrics>) {
-        let report = |port: &'static str| {
-            let metrics = Arc::clone(metrics);
-            move |expiries: &Expiries| {
-                for Expiry {
-                    kind, path, until, ..
-                } in expiries
-                {
-                    let labels = [port, kind.name(), &path.display().to_string()];
-                    metrics.tls_expiry.with_label_values(&labels).set(*until);
-                }
-            }
-        };
         for (port, server) in [("client", &self.clients), ("peer", &self.peers)] {
             if let Some(server) = server {
-                server.on_reload(report(port));
+                server.on_reload(reporter(metrics, port, port));
             }
         }
         // The certificate for outgoing connections may be in separate files.
         if let Some(calls) = &self.peer_calls {
-            calls.on_reload(report("peer"));
+            calls.on_reload(reporter(metrics, "peer", "peer-outgoing"));
         }
+    }
+}
+
+/// Returns a function that updates the metrics for one set of files. Expiry dates have the label
+/// `port`, because they also name their file. The other metrics have the label `side`.
+fn reporter(
+    metrics: &Arc<Metrics>,
+    port: &'static str,
+    side: &'static str,
+) -> impl Fn(&Expiries, bool) + use<> {
+    let metrics = Arc::clone(metrics);
+    let reported = Mutex::<BTreeSet<(&str, String)>>::default();
+    move |expiries, are_refused| {
+        let refused = metrics.tls_files_refused.with_label_values(&[side]);
+        refused.set(are_refused.into());
+        let mut current = BTreeSet::new();
+        for Expiry {
+            kind,
+            path,
+            until,
+            authorities,
+            ..
+        } in expiries
+        {
+            let labels = [port, kind.name(), &path.display().to_string()];
+            metrics.tls_expiry.with_label_values(&labels).set(*until);
+            for name in authorities {
+                let labels = [side, kind.name(), name];
+                metrics.tls_authority.with_label_values(&labels).set(1);
+                current.insert((kind.name(), name.clone()));
+            }
+        }
+        let mut reported = reported.lock();
+        for (kind, name) in reported.difference(&current) {
+            let removed = metrics
+                .tls_authority
+                .remove_label_values(&[side, kind, name]);
+            removed.expect("an earlier call has added the series");
+        }
+        *reported = current;
     }
 }
 

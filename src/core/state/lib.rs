@@ -30,6 +30,7 @@ pub mod mvcc;
 pub mod prefix_quota;
 pub mod refusal;
 pub mod tree;
+pub mod user_rate;
 
 // The tests named `interleavings` decide when a thread passes these atomics and locks.
 #[cfg(not(all(test, feature = "shuttle")))]

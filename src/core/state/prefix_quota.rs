@@ -15,15 +15,17 @@ use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Ta
 use crate::{
     key_range::KeyRange,
     mvcc::{MvccStore, Revision, RevisionChanges, View, key_in},
-    refusal::{PrefixQuotaRefusal, Refusal},
+    refusal::{QuotaRefusal, Refusal},
     tree::Records,
+    user_rate::{USER_ROWS, is_rate},
 };
 
 /// The number of prefix quotas is limited, because each written key is compared with all of them.
 const QUOTAS_MAX: usize = 256;
 const PREFIX_BYTES_MAX: usize = 256;
 
-/// The command that sets a prefix quota, or removes it if it has no limits.
+/// The command that sets a prefix quota or a [rate](crate::user_rate), or removes it if it has no
+/// limits.
 #[derive(Clone, PartialEq, Message)]
 pub struct PrefixQuotaChange {
     #[prost(message, required, tag = "1")]
@@ -118,7 +120,9 @@ impl PrefixQuotas {
             let (key, value) = row?;
             let quota =
                 Quota::decode(value).map_err(|_| BackendError::damaged(Table::Quota, key))?;
-            quotas.insert(quota.prefix.clone(), quota);
+            if !is_rate(&quota) {
+                quotas.insert(quota.prefix.clone(), quota);
+            }
         }
         Ok(Self(quotas))
     }
@@ -132,11 +136,10 @@ impl PrefixQuotas {
     /// # Errors
     /// The inner error is a refusal:
     /// - [`Refusal::Compacted`]: the usage was counted at a revision that is compacted now.
-    /// - [`PrefixQuotaRefusal::NotFound`]: the quota to remove does not exist.
-    /// - [`PrefixQuotaRefusal::Invalid`]: the prefix is empty or too long, or there are too many
+    /// - [`QuotaRefusal::NotFound`]: the quota to remove does not exist.
+    /// - [`QuotaRefusal::Invalid`]: the prefix is empty or too long, or there are too many
     ///   quotas.
-    /// - [`PrefixQuotaRefusal::UnknownPrefix`]: the quota is new, and no key has its prefix.
-    /// - [`PrefixQuotaRefusal::BelowUsage`]: a limit is below the current usage.
+    /// - [`QuotaRefusal::BelowUsage`]: a limit is below the current usage.
     ///
     /// The outer error is a fault: the state file cannot be read, or is damaged.
     pub fn change(
@@ -150,7 +153,7 @@ impl PrefixQuotas {
         let is_removal = change.quota.keys_max == 0 && change.quota.bytes_max == 0;
         if is_removal {
             if self.0.remove(&prefix).is_none() {
-                return Ok(Err(PrefixQuotaRefusal::NotFound.into()));
+                return Ok(Err(QuotaRefusal::NotFound.into()));
             }
             state.active.delete_small(Table::Quota, &prefix);
             return Ok(Ok(()));
@@ -174,25 +177,23 @@ impl PrefixQuotas {
         Ok(Ok(()))
     }
 
-    fn check_setting(&self, quota: &Quota) -> std::result::Result<(), PrefixQuotaRefusal> {
+    fn check_setting(&self, quota: &Quota) -> std::result::Result<(), QuotaRefusal> {
         let is_new = !self.0.contains_key(&quota.prefix);
-        let has_valid_prefix = (1..=PREFIX_BYTES_MAX).contains(&quota.prefix.len());
+        let has_valid_prefix = (1..=PREFIX_BYTES_MAX).contains(&quota.prefix.len())
+            && !quota.prefix.starts_with(USER_ROWS);
         let is_one_too_many = is_new && self.0.len() >= QUOTAS_MAX;
         if !has_valid_prefix || is_one_too_many {
-            return Err(PrefixQuotaRefusal::Invalid);
+            return Err(QuotaRefusal::Invalid);
         }
-        if is_new && quota.keys == 0 {
-            return Err(PrefixQuotaRefusal::UnknownPrefix);
-        }
-        check_limits(quota).map_err(|_| PrefixQuotaRefusal::BelowUsage)
+        check_limits(quota).map_err(|_| QuotaRefusal::BelowUsage)
     }
 
     /// Checks that writes and changes of `directories` fit into the prefix quotas; `plan` is called
     /// only if there are any.
     ///
     /// # Errors
-    /// The inner error is [`PrefixQuotaRefusal::TooManyKeys`] or
-    /// [`PrefixQuotaRefusal::TooManyBytes`] if the writes would exceed a quota. The outer error is
+    /// The inner error is [`QuotaRefusal::TooManyKeys`] or
+    /// [`QuotaRefusal::TooManyBytes`] if the writes would exceed a quota. The outer error is
     /// a fault: the state file cannot be read, or is damaged.
     pub fn check(
         &self,
@@ -310,11 +311,11 @@ fn at_least_usage(quota: &Quota) -> Quota {
     }
 }
 
-fn check_limits(quota: &Quota) -> std::result::Result<(), PrefixQuotaRefusal> {
+fn check_limits(quota: &Quota) -> std::result::Result<(), QuotaRefusal> {
     if quota.keys_max != 0 && quota.keys > quota.keys_max {
-        Err(PrefixQuotaRefusal::TooManyKeys)
+        Err(QuotaRefusal::TooManyKeys)
     } else if quota.bytes_max != 0 && quota.bytes > quota.bytes_max {
-        Err(PrefixQuotaRefusal::TooManyBytes)
+        Err(QuotaRefusal::TooManyBytes)
     } else {
         Ok(())
     }

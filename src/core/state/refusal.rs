@@ -29,7 +29,7 @@ pub enum Refusal {
     #[error("corrupt cluster")]
     Corrupt,
     #[error(transparent)]
-    Quota(#[from] PrefixQuotaRefusal),
+    Quota(#[from] QuotaRefusal),
     /// A file and a directory of the tree have the same path, and both would need its TTL.
     #[error("a file and a directory would share a TTL")]
     SharedTtl,
@@ -63,21 +63,23 @@ pub enum Refusal {
     Auth(#[from] AuthRefusal),
 }
 
-/// Why a write, or a change of a prefix quota, was refused.
+/// Why a write, or a change of a quota, was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PrefixQuotaRefusal {
+pub enum QuotaRefusal {
     #[error("too many keys for the quota")]
     TooManyKeys,
     #[error("too many bytes for the quota")]
     TooManyBytes,
     #[error("the quota is below the usage")]
     BelowUsage,
-    #[error("no key has the prefix")]
-    UnknownPrefix,
     #[error("the prefix has no quota")]
     NotFound,
     #[error("too many quotas, or an empty or long prefix")]
     Invalid,
+    #[error("the user has no rate")]
+    NoRate,
+    #[error("too many rates, an empty or long name, or a rate beside other limits")]
+    InvalidRate,
 }
 
 /// Why a request was refused because of users, roles or permissions.

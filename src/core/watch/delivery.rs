@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message;
-use prost::encoding::{decode_varint, encoded_len_varint};
+use prost::encoding::{DecodeContext, decode_key, decode_varint, encoded_len_varint, skip_field};
 use quorate_proto::{etcdserverpb::WatchResponse, mvccpb::Event};
 
 /// Field number and wire type of `WatchResponse.events`.
@@ -102,6 +102,14 @@ impl Events {
         response.events
     }
 
+    /// Returns the key of the first event. It decodes and copies nothing else.
+    pub fn first_key(&self) -> &[u8] {
+        // These are the fields `events`, `kv` and `key`.
+        let response = self.parts().first().map(Bytes::as_ref);
+        let key = response.and_then(|response| [11, 2, 1].into_iter().try_fold(response, field_of));
+        key.unwrap_or_default()
+    }
+
     /// Returns each event separately, still encoded.
     pub fn split(&self) -> Vec<Bytes> {
         let mut events = Vec::new();
@@ -117,6 +125,18 @@ impl Events {
             }
         }
         events
+    }
+}
+
+/// Returns the content of the first field with this number in an encoded message.
+fn field_of(mut message: &[u8], number: u32) -> Option<&[u8]> {
+    loop {
+        let (found, wire_type) = decode_key(&mut message).ok()?;
+        if found == number {
+            let length = decode_varint(&mut message).ok()?;
+            return message.get(..length as usize);
+        }
+        skip_field(wire_type, found, &mut message, DecodeContext::default()).ok()?;
     }
 }
 

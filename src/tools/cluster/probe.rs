@@ -8,8 +8,10 @@ use quorate_proto::{
     etcdserverpb::{Member, RangeRequest, StatusRequest},
     metadata::{DETOUR, ETCD_MODE, FULL_DISK, QUORATE, SLOW_DISK},
 };
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 use tonic::{Code, Response};
+
+use super::connections::Connections;
 
 /// The expected role of a member. A learner does not serve linearizable reads.
 #[derive(Clone, Copy)]
@@ -27,7 +29,7 @@ pub(super) struct Probed {
 
 /// Asks one member at all its client URLs. The first response of that member counts.
 pub(super) async fn probe_member(
-    client: &Client,
+    connections: &Connections,
     member: &Member,
     cluster: u64,
     deadline: Instant,
@@ -45,8 +47,8 @@ pub(super) async fn probe_member(
     };
     let mut probes = FuturesUnordered::new();
     for url in &member.client_ur_ls {
-        if !client.options().would_expose_credentials(url) {
-            probes.push(probe_endpoint(client, url, role, deadline));
+        if !connections.would_expose_credentials(url) {
+            probes.push(probe_endpoint(connections, url, role, deadline));
         }
     }
     if probes.is_empty() {
@@ -71,22 +73,14 @@ pub(super) async fn probe_member(
     Answer::Unreachable(reasons.join("; "))
 }
 
-/// Asks one address once, on a new connection with the settings of `client`.
+/// Asks one address once.
 pub(super) async fn probe_endpoint(
-    client: &Client,
+    connections: &Connections,
     url: &str,
     role: Role,
     deadline: Instant,
 ) -> Result<Probed, String> {
-    let client = client
-        .for_endpoint(url)
-        .map_err(|error| error.to_string())?;
-    let Ok(Some(_)) = timeout_at(deadline, client.connect_once()).await else {
-        return Err(client
-            .last_error()
-            .unwrap_or_else(|| format!("{url}: no answer in time")));
-    };
-
+    let client = connections.connect(url, deadline).await?;
     let rpc = async |connection: Connection, request| {
         // The client unwraps the outer response. The inner one keeps the metadata.
         Ok(Response::new(
@@ -96,6 +90,7 @@ pub(super) async fn probe_endpoint(
     let response = client
         .call_until(Some(deadline), Retry::AtMostOnce, StatusRequest {}, rpc)
         .await
+        .inspect_err(|_| connections.forget(url))
         .map_err(|error| format!("{url}: {}", reason(&error)))?;
     let own_release = response.metadata().get(QUORATE);
     let own_release = own_release.map(|text| String::from_utf8_lossy(text.as_bytes()).into_owned());

@@ -11,7 +11,10 @@ use quorate_proto::{
 };
 use tonic::{Request, Response, metadata::MetadataValue};
 
-use super::probe::{Role, probe_endpoint, probe_member};
+use super::{
+    connections::Connections,
+    probe::{Role, probe_endpoint, probe_member},
+};
 
 /// The status of a cluster at one moment: the member list as received, and its assessment.
 #[derive(Clone, Debug)]
@@ -31,6 +34,7 @@ pub struct StatusCollector {
     /// Uses the given endpoints and those that members have published, because the
     /// given endpoint may belong to the member that is removed.
     client: Client,
+    connections: Connections,
     failed_checks: BTreeMap<u64, u32>,
     /// A member that may have been removed: its id in hexadecimal, or its name.
     possibly_removed: Option<String>,
@@ -41,10 +45,18 @@ impl StatusCollector {
     pub fn new(client: Client) -> Self {
         Self {
             given_endpoints: client.options().endpoints.clone(),
+            connections: Connections::new(client.clone()),
             client,
             failed_checks: BTreeMap::new(),
             possibly_removed: None,
         }
+    }
+
+    /// Keeps the connection to each member, which saves a login for each further request. Without
+    /// this, each status also proves that a new client can connect.
+    pub fn keeping_connections(mut self) -> Self {
+        self.connections.keep();
+        self
     }
 
     /// Also asks the server each time whether this member was removed: its id in hexadecimal, or
@@ -64,7 +76,7 @@ impl StatusCollector {
     /// # Errors
     /// As [`Client::for_endpoint`].
     pub fn client_of(&self, endpoint: &str) -> Result<Client, Error> {
-        self.client.for_endpoint(endpoint)
+        self.connections.client_of(endpoint)
     }
 
     /// Fetches the member list, then the status of each member. Each of the two may take the
@@ -86,7 +98,7 @@ impl StatusCollector {
         let deadline = self.client.deadline();
         let mut probes = Vec::new();
         for member in &reply.members {
-            probes.push(probe_member(&self.client, member, cluster, deadline));
+            probes.push(probe_member(&self.connections, member, cluster, deadline));
         }
         let answers = join_all(probes).await;
 
@@ -142,7 +154,7 @@ impl StatusCollector {
             let mut advertised = reply.members.iter().flat_map(|member| &member.client_ur_ls);
             if !advertised.any(|url| names_url(endpoint, url)) {
                 probes.push(probe_endpoint(
-                    &self.client,
+                    &self.connections,
                     endpoint,
                     Role::Voter,
                     deadline,

@@ -8,7 +8,9 @@ use super::{
     cluster_checks,
     facts::Facts,
     finding::{Finding, Verdict},
-    measure, member_checks, state,
+    handshakes, measure, member_checks,
+    open_ports::examine_ports,
+    state,
 };
 use crate::cluster::{overview, status::StatusCollector};
 
@@ -24,7 +26,18 @@ pub enum Hashing {
     },
 }
 
-/// Runs all checks, which change no data. The view is empty if no member answers, which is a
+/// Runs the checks of [`examine`], and also tries new connections to the members and between them.
+///
+/// # Errors
+/// Those of [`examine`].
+pub async fn examine_all(client: &Client, hashing: Hashing) -> Result<Vec<Finding>, Error> {
+    let (view, mut findings) = examine(client, hashing).await?;
+    findings.extend(Box::pin(handshakes::check(client, &view)).await?);
+    findings.extend(examine_ports(client, &view).await?);
+    Ok(findings)
+}
+
+/// Checks the cluster and each member, which changes no data. The view is empty if no member answers, which is a
 /// finding.
 ///
 /// # Errors

@@ -3,7 +3,7 @@
 use quorate_planner::view::MemberStatus;
 use quorate_proto::etcdserverpb::HashKvResponse;
 
-use super::metrics::Metrics;
+use crate::cluster::metrics::Metrics;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Facts {

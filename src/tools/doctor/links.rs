@@ -5,10 +5,8 @@
 //! | Quorate | `etcd_network_active_peers`, and a new round trip | measured every 5 s |
 //! | etcd | `etcd_network_active_peers` | only a mean since the start, which includes handshakes |
 
-use super::{
-    facts::Facts,
-    metrics::{Metrics, label},
-};
+use super::facts::Facts;
+use crate::cluster::metrics::{Metrics, label};
 
 /// The first of these metrics that a member has is used. The second is smoothed, so it lags.
 const ROUND_TRIPS: [&str; 2] = [

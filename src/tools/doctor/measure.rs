@@ -16,8 +16,8 @@ use super::{
     facts::{Certificate, ClockOffset, Facts},
     hashes::may_be_wrong_in_etcd,
     links,
-    metrics::{Metrics, label},
 };
+use crate::cluster::metrics::{Metrics, label};
 
 /// Measurements are repeated at this interval, for this long. The `Date` header has whole seconds,
 /// and the moment at which it changes gives the member's time to about one interval.

@@ -7,8 +7,8 @@ use super::{
     facts::{Certificate, Facts, flag_value},
     finding::{Finding, Verdict, millis},
     links,
-    metrics::Metrics,
 };
+use crate::cluster::metrics::{Metrics, label};
 
 const SYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
 const DAY: f64 = 86_400.0;
@@ -231,6 +231,15 @@ fn timeouts(member: &Facts) -> Option<Verdict> {
 /// Checks the certificate that expires first: under 30 days is a warning, under 7 is critical.
 /// Returns `None` if no certificate is known, unless the endpoint is `http:` or `unix:`.
 fn certificates(member: &Facts) -> Option<Verdict> {
+    let mut refused = member.metrics.series("quorate_tls_files_refused");
+    if let Some((labels, _)) = refused.find(|(_, is_refused)| *is_refused > 0.0) {
+        let port = label(labels, "port").unwrap_or_default();
+        let evidence = format!("the TLS files on disk for the port {port:?} cannot be used");
+        return Some(Verdict::ok(evidence).critical(
+            "The member still uses the old files, and would not start again. Its log has the \
+             reason. `quorate cert check` tests the files.",
+        ));
+    }
     let Some(Certificate { file, time_left }) = member
         .certificates
         .iter()

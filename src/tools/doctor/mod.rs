@@ -8,25 +8,24 @@
 //! [`examine`] runs these steps. The checks use no network. [`links`] reads the state of the
 //! transport from the metrics. A check whose facts are missing reports that, never success.
 //!
-//! Three checks make their own requests: [`state`], [`open_ports`] and [`peer_port`].
+//! Four checks make their own requests: [`state`], [`handshakes`], [`open_ports`] and [`peer_port`].
 
 mod cluster_checks;
 mod examination;
 mod facts;
 mod finding;
+mod handshakes;
 mod hashes;
 mod links;
 mod measure;
 mod member_checks;
-mod metrics;
 mod open_ports;
 mod peer_port;
 mod state;
 #[cfg(test)]
 mod tests;
 
-pub use examination::{Hashing, examine};
+pub use examination::{Hashing, examine, examine_all};
 pub use finding::{Finding, Severity, Verdict};
 pub use hashes::may_be_wrong_in_etcd;
-pub use open_ports::examine_ports;
 pub use peer_port::check_peer_urls;

@@ -21,7 +21,7 @@ use super::{
 ///
 /// # Errors
 /// The options of the client are not valid for the address of a member.
-pub async fn examine_ports(client: &Client, view: &View) -> Result<Vec<Finding>, Error> {
+pub(super) async fn examine_ports(client: &Client, view: &View) -> Result<Vec<Finding>, Error> {
     if view.members.is_empty() {
         return Ok(Vec::new());
     }

@@ -10,8 +10,8 @@ use super::{
         Finding,
         Severity::{self, Critical, Note, Warning},
     },
-    metrics::Metrics,
 };
+use crate::cluster::metrics::Metrics;
 
 const METRICS: &str = "etcd_disk_wal_fsync_duration_seconds_sum 1
 etcd_disk_wal_fsync_duration_seconds_count 1000

@@ -41,6 +41,24 @@ impl<'c> Children<'c> {
         })
     }
 
+    /// Opens a prefix at the newest revision, and leaves out the keys before `from`.
+    ///
+    /// # Errors
+    /// Those of [`Scan::start`].
+    pub async fn from_key(client: &'c Client, prefix: Bytes, from: &Bytes) -> Result<Self, Error> {
+        let mut request = RangeRequest {
+            keys_only: true,
+            ..requests::with_prefix(&prefix, 0)
+        };
+        request.key = request.key.max(from.clone());
+        let scan = Scan::start(client, request).await?;
+        Ok(Self {
+            client,
+            prefix,
+            scan,
+        })
+    }
+
     /// Opens a directory that the user has named. Only the root may be empty.
     ///
     /// # Errors

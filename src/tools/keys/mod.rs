@@ -6,6 +6,7 @@
 //! | [`tree`] | reads the directories and TTLs of the HTTP keys API |
 //! | [`write`](mod@write) | writes keys, directories and TTLs in transactions, for all commands |
 //! | [`children`] | lists one level of the tree of keys |
+//! | [`search`] | finds a text in a key or its value |
 //! | [`copy`] | copies or renames keys |
 //! | [`import`] | writes the keys of an export |
 
@@ -14,5 +15,6 @@ pub mod copy;
 mod copy_tree;
 pub mod import;
 pub mod parts;
+pub mod search;
 pub mod tree;
 pub mod write;

@@ -155,6 +155,7 @@ async fn prefix_quotas_are_those_of_the_point() {
         "quota set raised/ --keys 5",
         "quota remove removed/",
         "quota set added/ --keys 2",
+        "quota set --name ann --rate 7",
     ] {
         storage::run(&cluster, line).await.unwrap();
     }

@@ -4,11 +4,11 @@ use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion},
 };
-use serde_json::Value;
 use tokio::time::timeout;
 use tokio_stream::StreamExt;
 use tonic::Streaming;
 
+use super::rows;
 use crate::common::{
     Clients, Cluster, DEADLINE,
     auth::{self, PASSWORD, log_in, with_token},
@@ -18,7 +18,7 @@ use crate::common::{
 };
 
 /// Watches the prefix `a/` on the connection of `clients`, and waits for the confirmation.
-async fn watch(clients: &mut Clients, token: &str) -> Streaming<WatchResponse> {
+pub(super) async fn watch(clients: &mut Clients, token: &str) -> Streaming<WatchResponse> {
     let create = WatchRequest {
         request_union: Some(RequestUnion::CreateRequest(WatchCreateRequest {
             key: "a/".into(),
@@ -32,13 +32,6 @@ async fn watch(clients: &mut Clients, token: &str) -> Streaming<WatchResponse> {
     let created = stream.message().await.unwrap().unwrap();
     assert!(created.created && !created.canceled, "{created:?}");
     stream
-}
-
-async fn rows(cluster: &Cluster, line: &str) -> Vec<Value> {
-    let text = run(cluster, &format!("{line} -o ndjson")).await.unwrap();
-    text.lines()
-        .map(|row| serde_json::from_str(row).unwrap())
-        .collect()
 }
 
 #[tokio::test]

@@ -16,6 +16,7 @@ const MAY_BE_ZERO: &[&str] = &[
     "slow",
     "lagging",
     "refused",
+    "rate_limited",
     "waiting",
     "pending",
     "inflight",

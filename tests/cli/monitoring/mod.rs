@@ -5,17 +5,32 @@
 //! | `metrics` | every metric changes when its event happens |
 //! | `traces` | spans that arrive at a collector |
 //! | `logs` | slow requests, and changes of the log level |
+//! | `clients`, `holders`, `top`, `slow_requests` | the commands that name a client |
+//! | `tenants` | the rate of a user, and its share beside others |
 //! | `overload` | which requests wait, and which are refused |
 
 mod clients;
+mod holders;
 mod logs;
 mod metrics;
 mod overload;
 mod slow_requests;
+mod tenants;
+mod top;
 #[cfg(feature = "traces")]
 mod traces;
 
-use crate::common::{Member, http::get, wait_until};
+use serde_json::Value;
+
+use crate::common::{Cluster, Member, http::get, storage::run, wait_until};
+
+/// Runs a command that must succeed, and returns its rows.
+async fn rows(cluster: &Cluster, line: &str) -> Vec<Value> {
+    let text = run(cluster, &format!("{line} -o ndjson")).await.unwrap();
+    text.lines()
+        .map(|row| serde_json::from_str(row).unwrap())
+        .collect()
+}
 
 async fn scrape(member: &Member) -> String {
     get(&member.endpoint(), "/metrics")

@@ -1,4 +1,4 @@
-//! `du`, `top` and `quota`.
+//! `du` and the quotas of prefixes.
 
 use quorate_proto::storage::{ActivityRequest, storage_client::StorageClient};
 use serde_json::Value;
@@ -68,38 +68,6 @@ async fn du_names_the_key_with_the_largest_history_among_many() {
 }
 
 #[tokio::test]
-async fn top_names_the_busy_key() {
-    let cluster = Cluster::single().await;
-    let mut clients = cluster.clients().await;
-    let load = async {
-        loop {
-            put(&mut clients, "/busy/a/key", "v").await;
-        }
-    };
-    let shown = tokio::select! {
-        shown = run(&cluster, "top --keys --count=2 -o csv") => shown.unwrap(),
-        never = load => never,
-    };
-    assert!(shown.contains("key,/busy/a/key,0,"), "{shown}");
-}
-
-#[tokio::test]
-async fn top_shows_the_busy_prefix_and_client() {
-    let cluster = Cluster::single().await;
-    let mut clients = cluster.clients().await;
-    let load = async {
-        loop {
-            put(&mut clients, "/busy/a/key", "v").await;
-        }
-    };
-    let shown = tokio::select! { shown = run(&cluster, "top --count=2 -o csv") => shown.unwrap(), never = load => never };
-    assert!(
-        shown.contains("prefix,/busy/a/,0,") && shown.contains("client,127.0.0.1:"),
-        "{shown}"
-    );
-}
-
-#[tokio::test]
 async fn quota_refuses_growth_and_impossible_settings() {
     let cluster = Cluster::single().await;
     let refused = async |line, text| {
@@ -107,7 +75,10 @@ async fn quota_refuses_growth_and_impossible_settings() {
         assert!(error.contains(text), "{line}: {error}");
     };
     let mut clients = cluster.clients().await;
-    refused("quota set /a/ --keys=2", "no key has this prefix").await;
+    run(&cluster, "quota set /a/ --keys=1").await.unwrap();
+    put(&mut clients, "/a/1", "v").await;
+    refused("put /a/2 v", "too many keys").await;
+    run(&cluster, "quota remove /a/").await.unwrap();
     txn(&mut clients, [put_op("/a/1", "v"), put_op("/a/2", "v")])
         .await
         .unwrap();

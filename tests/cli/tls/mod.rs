@@ -8,6 +8,7 @@
 //! | `hostile` | clients that must be rejected or must not block others |
 //! | `rotation`, `under_load` | files replaced under load, on one member and on three |
 
+mod authority;
 mod clients;
 mod common_names;
 mod hostile;

@@ -1,5 +1,6 @@
 //! Runs commands in a pseudo-terminal, and tests the output that only terminals get.
 
+mod console;
 mod first_start;
 mod shell;
 
@@ -63,7 +64,7 @@ impl Terminal {
     pub async fn expect(&mut self, wanted: &str) -> String {
         loop {
             let text =
-                console::strip_ansi_codes(&String::from_utf8_lossy(&self.raw)).replace('\r', "");
+                ::console::strip_ansi_codes(&String::from_utf8_lossy(&self.raw)).replace('\r', "");
             if let Some((before, _)) = text[self.seen..].split_once(wanted) {
                 self.seen += before.len() + wanted.len();
                 return before.to_owned();

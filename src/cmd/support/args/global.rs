@@ -6,7 +6,10 @@ use clap::{Arg, ArgAction, Args, Command};
 use quorate_client::gotext::{flag_int, parse_bool, parse_duration};
 use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 
-use super::command_line::Line;
+use super::{
+    command_line::Line,
+    contexts::{is_connection_flag, names_endpoints},
+};
 use crate::cmd::support::{
     error::{CliError, Kind},
     output::{Decode, Format, Layout},
@@ -36,6 +39,10 @@ pub(crate) struct Global {
         default_value = "127.0.0.1:2379",
     )]
     pub endpoints: Vec<String>,
+
+    /// Take endpoints and credentials from this context; see `quorate help context`
+    #[arg(long, value_name = "NAME")]
+    pub context: Option<String>,
 
     /// Set the output format: fields, json, protobuf, simple or table
     #[arg(short, long, value_name = "FORMAT", default_value = "simple")]
@@ -345,7 +352,7 @@ pub(crate) fn flags_of(line: &Line) -> Vec<(String, OsString)> {
 
 /// Hides a global flag if the program does not have it.
 pub(crate) fn for_program(personality: Personality, arg: Arg) -> Arg {
-    let is_ours = matches!(arg.get_long(), Some("output" | "decode"));
+    let is_ours = matches!(arg.get_long(), Some("output" | "decode" | "context"));
     if is_ours && personality != Personality::Quorate {
         arg.hide(true)
     } else {
@@ -364,7 +371,20 @@ pub(crate) fn add_environment(
     variables: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<Vec<String>, CliError> {
     let definitions = definitions();
-    let given = line.clone();
+    let variables: Vec<_> = variables.collect();
+    let mut given = line.clone();
+    // A context replaces the other variables, as its flag does.
+    let context = variables
+        .iter()
+        .find(|(name, value)| name == "ETCDCTL_CONTEXT" && !value.is_empty());
+    if let Some((_, name)) = context
+        && personality == Personality::Quorate
+        && !given.has("context")
+        && !names_endpoints(&given)
+    {
+        line.flags.push(("context".into(), name.clone()));
+        given = line.clone();
+    }
     let mut unknown = Vec::new();
     for (name, value) in variables {
         let name = name.to_string_lossy();
@@ -379,7 +399,8 @@ pub(crate) fn add_environment(
             .iter()
             .any(|arg| arg.get_long() == Some(flag.as_str()));
         let has_lowercase = rest.chars().any(|c| c.is_ascii_lowercase());
-        if !names_flag || has_lowercase {
+        let is_ours = flag == "context" && personality != Personality::Quorate;
+        if !names_flag || has_lowercase || is_ours {
             unknown.push(name.into_owned());
         } else if personality == Personality::Quorate && overrides(&given, &flag) {
             // The variable is not used.
@@ -403,6 +424,8 @@ fn overrides(given: &Line, flag: &str) -> bool {
         name == "user" && value.as_encoded_bytes().contains(&b':')
     };
     given.has(flag)
+        || flag == "context"
+        || (given.has("context") && is_connection_flag(flag))
         || (flag == "discovery-srv" && given.has("endpoints"))
         || (flag == "password" && given.flags.iter().any(is_user_with_password))
 }

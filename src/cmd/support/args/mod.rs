@@ -12,6 +12,7 @@
 //! `serve/flags/table.rs`.
 
 pub(crate) mod command_line;
+pub(crate) mod contexts;
 pub(crate) mod extensions;
 pub(crate) mod global;
 pub(crate) mod ignored;

@@ -20,7 +20,9 @@ pub(crate) fn operand(path: &[String], position: usize) -> Option<Operand> {
         ("put" | "cas" | "edit" | "log" | "wait" | "lock" | "elect", _, 0) => Operand::Key,
         ("role", "grant-permission", 2 | 3) | ("role", "revoke-permission", 1 | 2) => Operand::Key,
         ("quota", "set" | "remove", 0) => Operand::Key,
-        ("ls" | "tree" | "diff" | "export" | "du", _, 0) => Operand::Prefix,
+        ("ls" | "tree" | "diff" | "export" | "du" | "top", _, 0)
+        | ("find", _, 1)
+        | ("client", "leases" | "locks", 0) => Operand::Prefix,
         (_, "add" | "list" | "grant", _) => return None,
         ("member" | "move-leader", _, 0) => Operand::Member,
         ("lease", _, 0) => Operand::Lease,

@@ -78,7 +78,12 @@ pub(crate) struct QueueEntry {
 impl QueueEntry {
     pub(crate) fn new(name: &[u8], lease: i64) -> Self {
         let queue = Queue::new(name);
-        let key = [&queue.prefix, hex(lease).as_bytes()].concat().into();
+        let key = [
+            &queue.prefix,
+            quorate_proto::lease_in_lock_key(lease).as_bytes(),
+        ]
+        .concat()
+        .into();
         Self { queue, key, lease }
     }
 
@@ -185,12 +190,6 @@ fn op(request: Request) -> RequestOp {
     RequestOp {
         request: Some(request),
     }
-}
-
-/// Formats a lease id as etcd does in keys: hexadecimal, with a sign, without leading zeros.
-fn hex(lease: i64) -> String {
-    let sign = if lease < 0 { "-" } else { "" };
-    format!("{sign}{:x}", lease.unsigned_abs())
 }
 
 #[cfg(test)]

@@ -195,16 +195,53 @@ impl RequestCredentials {
             None if !server.state.auth.is_enabled() => Author::default(),
             None => self.unless_gone(identify(server, credentials)).await??,
         };
-        if !author.is_anonymous() {
-            Subject::set_user(&author.user);
-            if let Some(usage) = self.usage() {
-                usage.client.set_user(&author.user);
-            }
-        }
+        self.record_user(server, &author);
         Ok(Caller {
             author,
             ..self.anonymous_caller(server)
         })
+    }
+
+    /// Makes `author` the user of the call and of its connection.
+    fn record_user(&self, server: &ServerHandle, author: &Author) {
+        let connection = self.usage().map(|usage| &usage.memory);
+        if !author.is_anonymous() {
+            Subject::set_user(&author.user);
+            if let Some(connection) = connection
+                && connection
+                    .user()
+                    .is_none_or(|known| *known.name != author.user)
+            {
+                let user = server.admission.users.get(&author.user);
+                connection.set_user(Some(Arc::clone(&user.account)));
+            }
+        } else if let Some(connection) = connection
+            && !server.state.auth.is_enabled()
+        {
+            connection.set_user(None);
+        }
+    }
+
+    /// Waits until the rate of the caller permits a read. Writes wait when they are proposed.
+    ///
+    /// # Errors
+    /// "Too many requests" if the wait would be too long.
+    pub async fn wait_to_read(&self, server: &ServerHandle, caller: &Caller) -> Result<(), Status> {
+        let user = &caller.author.user;
+        if user.is_empty() || server.state.rates.read().of(user).is_none() {
+            return Ok(());
+        }
+        let client = self.writer();
+        let wait_max = client.wait_max(server.config.request_timeout());
+        // The future is boxed, so that it does not enlarge the future of every read.
+        Ok(Box::pin(server.wait_for_rate(user, client, wait_max)).await?)
+    }
+
+    /// Returns the name of the client in reports: its user, its certificate or its host.
+    pub fn client_name<'a>(&'a self, caller: &'a Caller) -> &'a str {
+        let user = &caller.author.user;
+        self.usage()
+            .map_or("local", |usage| usage.client.name_as(user))
     }
 
     /// A caller without a user name. Has the client's address if there is an audit log.

@@ -238,6 +238,8 @@ fn may_serve_as_learner(path: &str) -> bool {
             | "/quorate.storage.Storage/SlowRequests"
             | "/quorate.storage.Storage/ListClients"
             | "/quorate.storage.Storage/CloseClients"
+            | "/quorate.storage.Storage/ListLeases"
+            | "/quorate.storage.Storage/TryHandshakes"
     )
 }
 

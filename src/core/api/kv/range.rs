@@ -53,6 +53,7 @@ pub(crate) async fn range(
             auth.check_range(author, &request.key, &request.range_end)
         })
         .await?;
+    credentials.wait_to_read(&server, &caller).await?;
 
     let read_timer = server.metrics.time_range(Stage::Read.begin());
     let memory = credentials.memory(&server);
@@ -68,7 +69,7 @@ pub(crate) async fn range(
     server
         .metrics
         .activity
-        .read(credentials.address(), &request.key, bytes);
+        .read(credentials.client_name(&caller), &request.key, bytes);
     check_auth_unchanged(&server, &caller)?;
     request_timer.succeeded(end);
     answer(&server, &credentials, OpReply::Range(reply), pinned)

@@ -81,6 +81,9 @@ async fn range_stream(
         auth.check_range(author, &request.key, &request.range_end)
     };
     let caller = credentials.authorize(&server, check).await?;
+    credentials.wait_to_read(&server, &caller).await?;
+    let client = credentials.client_name(&caller);
+    server.metrics.activity.read(client, &request.key, 0);
     let (chunks, stream) = mpsc::channel(CHUNKS_AHEAD);
     spawn_task(async move {
         let sending = async {

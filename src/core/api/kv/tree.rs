@@ -165,7 +165,6 @@ async fn propose_write(
         entry.action() != Action::Keep || entry.expires_millis.is_some() || is_entry_key(&entry.key)
     });
     let txn = request.txn.get_or_insert_default();
-    server.metrics.activity.txn(credentials.address(), txn);
     validate::txn(txn, server.config.max_txn_ops)?;
     if !writes_single_keys(txn) {
         return Err(Status::invalid_argument(
@@ -182,6 +181,10 @@ async fn propose_write(
     let _space = check_space(&server, txn_cost(txn) + entries_cost).await?;
 
     let caller = credentials.caller(&server).await?;
+    server
+        .metrics
+        .activity
+        .txn(credentials.client_name(&caller), txn);
     match propose(
         &server,
         &credentials,

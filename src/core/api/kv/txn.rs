@@ -63,7 +63,6 @@ async fn write_txn(
     credentials: RequestCredentials,
     request: TxnRequest,
 ) -> Result<UnaryBody, Status> {
-    server.metrics.activity.txn(credentials.address(), &request);
     validate::txn(&request, server.config.max_txn_ops)?;
     let _charge = charge_decoded(&server, &credentials, &request)?;
     let _space = check_space(&server, txn_cost(&request)).await?;
@@ -78,6 +77,10 @@ async fn write_txn(
     let credentials = credentials.with_reserved(reserved.as_ref().map_or(0, Charge::bytes));
     let pinned = pin_records(&server, &request);
     let caller = credentials.caller(&server).await?;
+    server
+        .metrics
+        .activity
+        .txn(credentials.client_name(&caller), &request);
     let reply = propose(&server, &credentials, caller, Command::Txn(request)).await?;
     answer_write(&server, &credentials, reply, pinned)
 }
@@ -93,7 +96,6 @@ async fn read_txn(
     let timer = server.metrics.time_request("ReadonlyTxn", clock::now());
     validate::txn(&request, server.config.max_txn_ops)?;
     let _charge = charge_decoded(&server, &credentials, &request)?;
-    server.metrics.activity.txn(credentials.address(), &request);
     if !is_serializable(&request) {
         server.linearizable().await?;
     }
@@ -104,6 +106,11 @@ async fn read_txn(
             auth.check_txn(author, &request, &Lessor::default())
         })
         .await?;
+    credentials.wait_to_read(&server, &caller).await?;
+    server
+        .metrics
+        .activity
+        .txn(credentials.client_name(&caller), &request);
     Stage::Read.begin();
     server.metrics.txn.inc();
     let (reply, pinned) = run_within_limits(&server, &credentials, request).await?;

@@ -38,10 +38,6 @@ pub async fn put(
     credentials: RequestCredentials,
     request: PutRequest,
 ) -> Result<UnaryBody, Status> {
-    server
-        .metrics
-        .activity
-        .write(credentials.address(), &request.key, request.value.len());
     validate::put(&request)?;
     let _space = check_space(&server, put_cost(&request)).await?;
     let mut pinned = None;
@@ -53,6 +49,11 @@ pub async fn put(
         ));
     }
     let caller = credentials.caller(&server).await?;
+    let client = credentials.client_name(&caller);
+    server
+        .metrics
+        .activity
+        .write(client, &request.key, request.value.len());
     let reply = propose(&server, &credentials, caller, Command::Put(request)).await?;
     answer_write(&server, &credentials, reply, pinned)
 }
@@ -66,10 +67,6 @@ pub async fn delete_range(
     credentials: RequestCredentials,
     request: DeleteRangeRequest,
 ) -> Result<UnaryBody, Status> {
-    server
-        .metrics
-        .activity
-        .write(credentials.address(), &request.key, 0);
     validate::delete_range(&request)?;
     let mut pinned = None;
     if request.prev_kv {
@@ -80,6 +77,8 @@ pub async fn delete_range(
         ));
     }
     let caller = credentials.caller(&server).await?;
+    let client = credentials.client_name(&caller);
+    server.metrics.activity.write(client, &request.key, 0);
     let reply = propose(&server, &credentials, caller, Command::DeleteRange(request)).await?;
     answer_write(&server, &credentials, reply, pinned)
 }

@@ -8,7 +8,9 @@ use std::{
     time::Duration,
 };
 
+use quorate_listener::limits::connections::ConnectionUsage;
 use quorate_server::{Account, Phase, ServerHandle, watch::stream::WatchResponses};
+use quorate_watch::{Delivery, Notice};
 use tokio::{
     task::AbortHandle,
     time::{Sleep, sleep},
@@ -30,6 +32,8 @@ pub(crate) struct ResponseStream {
     pieces: VecDeque<WatchMessage>,
     task: AbortHandle,
     memory: Arc<Account>,
+    /// `None` for a stream inside this process.
+    client: Option<Arc<ConnectionUsage>>,
     permission: Arc<WatchPermission>,
     pause: Option<Pin<Box<Sleep>>>,
     /// The queue has refused events for lack of memory, and the hub waits for a notification.
@@ -43,6 +47,7 @@ impl ResponseStream {
         responses: WatchResponses,
         task: AbortHandle,
         memory: Arc<Account>,
+        client: Option<Arc<ConnectionUsage>>,
         permission: Arc<WatchPermission>,
     ) -> Self {
         Self {
@@ -51,6 +56,7 @@ impl ResponseStream {
             pieces: VecDeque::new(),
             task,
             memory,
+            client,
             permission,
             pause: None,
             must_resume: false,
@@ -68,6 +74,17 @@ impl ResponseStream {
             self.pause = None;
         }
         Poll::Ready(())
+    }
+
+    /// Counts the events of a response for `quorate top`.
+    fn count(&self, delivery: &Delivery) {
+        let activity = &self.server.metrics.activity;
+        if activity.is_observed()
+            && let Notice::Events(events) = &delivery.notice
+            && let Some(client) = &self.client
+        {
+            activity.events(&client.name(), events.first_key(), events.encoded_len());
+        }
     }
 
     /// Asks for refused events again, as soon as the connection may hold them.
@@ -93,6 +110,7 @@ impl Stream for ResponseStream {
             };
             self.permission
                 .check_delivery(&self.server, &mut delivery)?;
+            self.count(&delivery);
             let may_fragment = delivery.may_fragment;
             let message = WatchMessage::new(self.server.header(), delivery);
             if may_fragment {

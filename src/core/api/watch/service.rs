@@ -10,7 +10,7 @@ use quorate_proto::etcdserverpb::{
 };
 use quorate_runtime::{background::spawn_task, clock};
 use quorate_server::{
-    ServerHandle,
+    ServerHandle, Writer,
     api_error::ApiError,
     watch::{handle::WatchHandle, stream::WatchRequests},
 };
@@ -24,6 +24,9 @@ use crate::grpc::{
     streaming::{Requests, respond_with_stream},
     watch_permission::WatchPermission,
 };
+
+/// A new watcher that has waited this long for the rate of its user queues again.
+const RATE_WAIT: Duration = Duration::from_secs(3600);
 
 /// Serves `etcdserverpb.Watch`.
 #[derive(Clone)]
@@ -55,6 +58,7 @@ impl WatchService {
         let memory = credentials.memory(&self.server).clone();
         let (hub, responses) = self.hub.open_stream();
         responses.queue().charge_to(memory.clone());
+        let client = credentials.usage().cloned();
         let permission = Arc::new(WatchPermission::default());
         let task = spawn_task(serve_requests(
             self.server.clone(),
@@ -69,6 +73,7 @@ impl WatchService {
             responses,
             task.abort_handle(),
             memory,
+            client,
             permission,
         ))
     }
@@ -109,6 +114,7 @@ async fn serve_requests(
             Some(RequestUnion::CreateRequest(create)) => {
                 match check_permission(&server, &credentials, &permission, &create).await {
                     Ok(()) => {
+                        count_watcher(&server, &credentials, &create.key).await;
                         wants_progress |= create.progress_notify;
                         hub.create(spec(create)).await;
                     }
@@ -119,6 +125,22 @@ async fn serve_requests(
             Some(RequestUnion::ProgressRequest(_)) => hub.progress().await,
             None => {}
         }
+    }
+}
+
+/// Counts a new watcher as a call, and waits for the rate of its user.
+async fn count_watcher(server: &ServerHandle, credentials: &RequestCredentials, key: &[u8]) {
+    let Some(usage) = credentials.usage() else {
+        return;
+    };
+    let activity = &server.metrics.activity;
+    activity.calls(&usage.name(), "Watch", key, &|count| count.calls += 1);
+    let user = usage.user();
+    if !user.is_empty() {
+        // A client takes a refusal for the end of its watch, so the wait is repeated. A stream has
+        // only one such wait, which ends with it.
+        let wait = || server.wait_for_rate(&user, Writer::default(), RATE_WAIT);
+        while Box::pin(wait()).await.is_err() {}
     }
 }
 

@@ -190,7 +190,7 @@ impl ServerHealth {
             .set(server.admission.pending_requests.len() as i64);
         metrics
             .writes_waiting
-            .set(server.admission.write_queue.waiting() as i64);
+            .set(server.admission.waiting_writes() as i64);
     }
 
     fn set_watch_gauges(&self, metrics: &Metrics) {

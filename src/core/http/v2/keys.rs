@@ -110,10 +110,6 @@ async fn propose(
     credentials: &RequestCredentials,
     write: TreeWrite,
 ) -> Result<TreeReply, Error> {
-    server
-        .metrics
-        .activity
-        .write(credentials.address(), &write.path, write.encoded_len());
     let change = || Change::of_command(&Command::Tree(Box::new(write.clone())));
     let (caller, _space) = audited::check(
         server,
@@ -122,6 +118,11 @@ async fn propose(
         check_write(server, credentials, &write),
     )
     .await?;
+    let client = credentials.client_name(&caller);
+    server
+        .metrics
+        .activity
+        .write(client, &write.path, write.encoded_len());
     match audited::propose(server, credentials, caller, Command::Tree(Box::new(write))).await? {
         Reply::Tree(reply) => Ok(*reply),
         reply => Err(unexpected_reply(&reply).into()),
@@ -165,9 +166,10 @@ async fn get(
         server.linearizable().await?;
     }
     admit_short_read(server, credentials).await?;
-    let author = credentials.caller(server).await?.author;
+    let caller = credentials.caller(server).await?;
+    credentials.wait_to_read(server, &caller).await?;
     let users = users_version(server);
-    let scope = Scope::for_reading(&server.state.auth.read(), &author, &call.path)?;
+    let scope = Scope::for_reading(&server.state.auth.read(), &caller.author, &call.path)?;
     let tree = &server.state.tree;
     let file = tree.read_at(0, scope, |tree| tree.file(&call.path));
     let (body, index) = match read_result(server, file)? {
@@ -185,6 +187,8 @@ async fn get(
     if server.state.auth.is_enabled() && users != users_version(server) {
         return Err(Error::denied());
     }
+    let client = credentials.client_name(&caller);
+    server.metrics.activity.read(client, &call.path, body.len());
     Ok(response::success(server, StatusCode::OK, index, body))
 }
 

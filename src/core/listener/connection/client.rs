@@ -8,12 +8,8 @@ use std::{
     },
 };
 
-use parking_lot::Mutex;
 use quorate_proto::storage::ClientSelection;
 use quorate_runtime::clock;
-
-/// Bytes that are kept of the name of a user.
-const USER_BYTES_MAX: usize = 256;
 
 /// The client of a connection.
 #[derive(Default)]
@@ -22,18 +18,25 @@ pub struct Client {
     pub address: Arc<str>,
     /// The common name of its verified certificate; empty without one.
     pub certificate: Arc<str>,
+    /// That name, or else its host. It names the client in reports while it has no user.
+    pub name: Arc<str>,
     /// When it connected, in milliseconds since 1970.
     pub opened_millis: u64,
     calls: AtomicU64,
-    user: Mutex<String>,
 }
 
 impl Client {
     /// Describes a client that has just connected.
     pub fn new(address: Arc<str>, certificate: Arc<str>) -> Self {
+        let name = match address.parse::<SocketAddr>() {
+            _ if !certificate.is_empty() => Arc::clone(&certificate),
+            Ok(socket) => socket.ip().to_canonical().to_string().into(),
+            Err(_) => Arc::clone(&address),
+        };
         Self {
             address,
             certificate,
+            name,
             opened_millis: clock::unix_millis(),
             ..Self::default()
         }
@@ -48,21 +51,21 @@ impl Client {
         self.calls.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Returns the user of its last call that had one, cut to 256 bytes.
-    pub fn user(&self) -> String {
-        self.user.lock().clone()
+    /// Returns its name in reports about a call of `user`, which may be empty.
+    pub fn name_as<'a>(&'a self, user: &'a str) -> &'a str {
+        if user.is_empty() { &self.name } else { user }
     }
 
-    /// Records the user of a call.
-    pub fn set_user(&self, user: &str) {
-        cut(user).clone_into(&mut self.user.lock());
-    }
-
-    /// Whether it matches all fields of the selection that are not empty.
-    pub fn is_selected_by(&self, ClientSelection { address, user }: &ClientSelection) -> bool {
+    /// Whether it matches all fields of the selection that are not empty. `own_user` is the user of
+    /// its connection.
+    pub fn is_selected_by(&self, selection: &ClientSelection, own_user: &str) -> bool {
+        let ClientSelection { address, user } = selection;
         let has_address = address.is_empty() || **address == *self.address || self.is_on(address);
-        let has_user =
-            user.is_empty() || **user == *self.certificate || cut(user) == *self.user.lock();
+        let has_user = user.is_empty()
+            || **user == *self.certificate
+            || cut_name(user) == cut_name(own_user)
+            // Reports name a client by its host if it has neither a user nor a certificate.
+            || (own_user.is_empty() && **user == *self.name);
         has_address && has_user
     }
 
@@ -75,8 +78,9 @@ impl Client {
     }
 }
 
-fn cut(user: &str) -> &str {
-    &user[..user.floor_char_boundary(USER_BYTES_MAX)]
+/// Cuts the name of a user to the 256 bytes that reports have.
+pub fn cut_name(user: &str) -> &str {
+    &user[..user.floor_char_boundary(256)]
 }
 
 #[cfg(test)]
@@ -86,20 +90,31 @@ mod tests {
     #[test]
     fn selection_matches_whole_hosts_and_names() {
         let client = Client::new("[::ffff:10.0.0.12]:41234".into(), "node-1".into());
-        client.set_user("alice");
-        let is_selected = |address: &str, user: &str| {
-            client.is_selected_by(&ClientSelection {
-                address: address.into(),
-                user: user.into(),
-            })
+        let selection = |address: &str, user: &str| ClientSelection {
+            address: address.into(),
+            user: user.into(),
         };
+        let is_selected = |address, user| client.is_selected_by(&selection(address, user), "alice");
         assert!(is_selected("", ""));
         assert!(is_selected("10.0.0.12", "") && is_selected("[::ffff:10.0.0.12]:41234", ""));
         assert!(is_selected("", "alice") && is_selected("10.0.0.12", "node-1"));
         assert!(!is_selected("10.0.0.1", "") && !is_selected("[::ffff:10.0.0.12]:4123", ""));
         assert!(!is_selected("", "ali") && !is_selected("10.0.0.12", "bob"));
         let long = "x".repeat(1000);
-        client.set_user(&long);
-        assert!(is_selected("", &long));
+        assert!(client.is_selected_by(&selection("", cut_name(&long)), &long));
+    }
+
+    #[test]
+    fn client_without_user_or_certificate_is_named_by_its_host() {
+        let client = Client::new("[::ffff:10.0.0.12]:41234".into(), "".into());
+        assert_eq!(
+            [client.name_as(""), client.name_as("ann")],
+            ["10.0.0.12", "ann"]
+        );
+        let by_name = ClientSelection {
+            user: "10.0.0.12".into(),
+            ..ClientSelection::default()
+        };
+        assert!(client.is_selected_by(&by_name, "") && !client.is_selected_by(&by_name, "ann"));
     }
 }

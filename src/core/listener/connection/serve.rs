@@ -50,10 +50,13 @@ pub(crate) async fn handle_requests(
         ..
     } = &*info;
     let close = &mut close_requested;
-    let ended = match info.calls.clone() {
-        None => serve_http1(io, handler, stop, close).await,
-        Some(calls) => serve_http2(io, handler, calls, stop, close).await,
+    let serving = async {
+        match info.calls.clone() {
+            None => serve_http1(io, handler, stop, close).await,
+            Some(calls) => serve_http2(io, handler, calls, stop, close).await,
+        }
     };
+    let ended = info.usage.memory.run_in_turns(pin!(serving)).await;
     let remote = &**address;
     match ended {
         Ended::Normally => {}

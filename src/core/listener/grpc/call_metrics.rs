@@ -136,7 +136,7 @@ impl Call {
         let ConnectionInfo {
             metrics,
             limits,
-            address,
+            usage,
             ..
         } = &*self.connection;
         let method = &metrics.grpc.methods[self.method];
@@ -144,7 +144,7 @@ impl Call {
         let code = Code::from_i32(code as i32);
         let took = limits
             .reports
-            .end(&mut self.report, method, address, code, metrics);
+            .end(&mut self.report, method, &usage.client, code, metrics);
         if let Some(histogram) = &method.handling_seconds {
             histogram.observe(took.as_secs_f64());
         }

@@ -1,5 +1,5 @@
-//! Reports calls when they end: slow ones to the log and to `quorate slow`, and sampled ones as
-//! [`traces`](crate::traces).
+//! Reports calls when they end: all to `quorate top`, slow ones to the log and to `quorate slow`,
+//! and sampled ones as [`traces`](crate::traces).
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,6 +15,7 @@ use tonic::Code;
 
 use crate::{
     body::PREFIX_BYTES,
+    connection::client::Client,
     traces::{CallSpan, Traces},
 };
 
@@ -72,9 +73,7 @@ impl CallReports {
     /// Whether a call has taken too long. Streams and calls that wait for other clients are never
     /// slow.
     pub(crate) fn is_slow(&self, method: &MethodMetrics, took: Duration) -> bool {
-        method.kind == CallKind::Unary
-            && took > self.slow_after
-            && !WAITING_METHODS.contains(&method.name.as_str())
+        took > self.slow_after && is_timed(method)
     }
 
     /// Reports the end of a call, and returns how long it took.
@@ -82,7 +81,7 @@ impl CallReports {
         &self,
         report: &mut CallReport,
         method: &MethodMetrics,
-        client: &str,
+        client: &Client,
         code: Code,
         metrics: &Metrics,
     ) -> Duration {
@@ -96,6 +95,9 @@ impl CallReports {
             };
             span.end(code, &durations);
         }
+        if metrics.activity.is_observed() {
+            count(report, method, client, code, took, metrics);
+        }
         if took <= self.slow_after.min(self.slow_read_after) {
             return took;
         }
@@ -104,7 +106,7 @@ impl CallReports {
         let is_slow = self.is_slow(method, took);
         let slow_read = kind_of_read(&method.name, &stages).filter(|_| took > self.slow_read_after);
         if is_slow || slow_read.is_some() {
-            let request = describe(report, &method.name, client, code, took, &stages);
+            let request = describe(report, &method.name, &client.address, code, took, &stages);
             if is_slow {
                 self.log_slow(&request, took, &stages);
             }
@@ -165,6 +167,46 @@ impl CallReports {
             "request took too long"
         );
     }
+}
+
+/// Whether the duration of a call says something about this member.
+fn is_timed(method: &MethodMetrics) -> bool {
+    method.kind == CallKind::Unary && !WAITING_METHODS.contains(&method.name.as_str())
+}
+
+/// Counts a call for `quorate top`. Streams of requests count each request instead.
+fn count(
+    report: &CallReport,
+    method: &MethodMetrics,
+    client: &Client,
+    code: Code,
+    took: Duration,
+    metrics: &Metrics,
+) {
+    if method.kind == CallKind::BidiStream {
+        return;
+    }
+    let subject = &report.stages.subject;
+    let name = method.name.rsplit('/').next().unwrap_or_default();
+    let micros = if is_timed(method) {
+        took.as_micros().max(1) as u64
+    } else {
+        0
+    };
+    let client = client.name_as(&subject.user);
+    metrics
+        .activity
+        .calls(client, name, &subject.key, &|count| {
+            count.calls += 1;
+            if code != Code::Ok {
+                count.errors += 1;
+                count.last_error = format!("{code:?}");
+            }
+            count.request_bytes += subject.request_bytes as u64;
+            count.response_bytes += report.response_bytes.saturating_sub(PREFIX_BYTES) as u64;
+            count.micros += micros;
+            count.micros_max = count.micros_max.max(micros);
+        });
 }
 
 /// Returns etcd's name for a range or for a transaction that only reads, and `None` for other calls.

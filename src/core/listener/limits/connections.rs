@@ -210,6 +210,18 @@ impl fmt::Debug for ConnectionUsage {
 }
 
 impl ConnectionUsage {
+    /// Returns the user of the last call that had one, or else an empty name.
+    pub fn user(&self) -> Arc<str> {
+        let user = self.memory.user();
+        user.map_or_else(Arc::default, |user| Arc::clone(&user.name))
+    }
+
+    /// Returns that user, or else the [name](Client::name) of the client.
+    pub fn name(&self) -> Arc<str> {
+        let user = self.memory.user();
+        Arc::clone(user.as_ref().map_or(&self.client.name, |user| &user.name))
+    }
+
     fn has_calls(&self) -> bool {
         self.memory.held(Phase::Request) > 0
     }

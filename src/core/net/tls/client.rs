@@ -146,7 +146,7 @@ impl ClientTls {
     }
 
     /// Calls `callback` with the expiry dates of the files, now and after each reload.
-    pub fn on_reload(&self, callback: impl Fn(&Expiries) + Send + Sync + 'static) {
+    pub fn on_reload(&self, callback: impl Fn(&Expiries, bool) + Send + Sync + 'static) {
         self.setup.on_reload(Box::new(callback));
     }
 

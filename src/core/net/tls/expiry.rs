@@ -11,6 +11,9 @@ use super::{certificate::parse, revoked::Revoked};
 const WARN_PART: i64 = 4;
 const WARN_SECS_MAX: i64 = 30 * 24 * 3600;
 
+/// Each name becomes a series of a metric, and a bundle may have hundreds.
+const AUTHORITY_NAMES_MAX: usize = 16;
+
 /// Kind of a file that expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ExpiryKind {
@@ -29,6 +32,8 @@ pub struct Expiry {
     pub from: i64,
     /// The time at which the first item expires, in seconds since 1970.
     pub until: i64,
+    /// The common names of the first 16 authorities of a bundle, or that of a certificate's issuer.
+    pub authorities: Vec<String>,
     /// Lifetime of the item that expires first, in seconds.
     lifetime: i64,
 }
@@ -74,6 +79,7 @@ impl Expiry {
             path: path.to_owned(),
             from,
             until,
+            authorities: Vec::new(),
             lifetime: until - from,
         }
     }
@@ -98,6 +104,7 @@ impl Expiry {
             path: path.to_owned(),
             from,
             until,
+            authorities: authority_names(kind, certificates),
             lifetime: until - begun,
         })
     }
@@ -111,6 +118,7 @@ impl Expiry {
             path: path.to_owned(),
             from,
             until,
+            authorities: Vec::new(),
             lifetime: until - from,
         })
     }
@@ -128,6 +136,25 @@ impl Expiry {
             None
         }
     }
+}
+
+fn authority_names(kind: ExpiryKind, certificates: &[CertificateDer<'_>]) -> Vec<String> {
+    let is_bundle = kind == ExpiryKind::Authority;
+    let count = if is_bundle { AUTHORITY_NAMES_MAX } else { 1 };
+    let names = certificates
+        .iter()
+        .filter_map(parse)
+        .take(count)
+        .map(|parsed| {
+            let name = if is_bundle {
+                parsed.subject()
+            } else {
+                parsed.issuer()
+            };
+            let common_name = name.iter_common_name().find_map(|name| name.as_str().ok());
+            common_name.unwrap_or_default().to_owned()
+        });
+    names.collect()
 }
 
 #[cfg(test)]

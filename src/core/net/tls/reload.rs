@@ -41,8 +41,8 @@ const EXPIRY_WARNING_PAUSE: Duration = Duration::from_secs(24 * 3600);
 
 /// Builds a value from the contents of the files.
 type Make<T> = Box<dyn Fn(&Contents) -> Result<(T, Expiries), TlsError> + Send + Sync>;
-/// Called with the expiry dates of each new value.
-type ReloadCallback = Box<dyn Fn(&Expiries) + Send + Sync>;
+/// Called with the expiry dates of the value in use, and whether the files on disk are refused.
+type ReloadCallback = Box<dyn Fn(&Expiries, bool) + Send + Sync>;
 
 /// A value built from files, which is rebuilt when they change.
 pub(crate) struct Reloading<T> {
@@ -123,9 +123,10 @@ impl<T: Send + Sync> Reloading<T> {
     }
 
     /// Calls `callback` with the expiry dates of the current value, and again after each reload.
+    /// It is also called when new files have been unusable for a while.
     pub(crate) fn on_reload(&self, callback: ReloadCallback) {
         let mut state = self.state.lock();
-        callback(&state.expiries);
+        callback(&state.expiries, false);
         state.callback = Some(callback);
     }
 
@@ -166,7 +167,7 @@ impl<T: Send + Sync> Reloading<T> {
                     "new TLS files are in use; new connections get them"
                 );
                 if let Some(callback) = &state.callback {
-                    callback(&expiries);
+                    callback(&expiries, false);
                 }
                 state.expiries = expiries;
                 state.problem = None;
@@ -246,6 +247,9 @@ impl<T: Send + Sync> Watched for Reloading<T> {
                 reason = problem.reason,
                 "new TLS files can't be used; the old ones stay in use"
             );
+            if let Some(callback) = &state.callback {
+                callback(&state.expiries, true);
+            }
         }
         state.warn_of_expiry(now, self.name);
     }

@@ -92,7 +92,7 @@ impl ServerTls {
     }
 
     /// Calls `callback` with the expiry dates of the files, now and after each reload.
-    pub fn on_reload(&self, callback: impl Fn(&Expiries) + Send + Sync + 'static) {
+    pub fn on_reload(&self, callback: impl Fn(&Expiries, bool) + Send + Sync + 'static) {
         self.configs.on_reload(Box::new(callback));
     }
 }

@@ -15,6 +15,7 @@
 mod backoff;
 pub(super) mod connectivity;
 pub(super) mod dial;
+mod handshake;
 pub(super) mod link;
 pub(super) mod moved_members;
 mod open;

@@ -12,16 +12,19 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
-use futures_util::FutureExt;
+use futures_util::{
+    FutureExt,
+    future::{BoxFuture, join_all},
+};
 use parking_lot::Mutex;
 use prost::Message;
 use quorate_config::limits::TICK;
 use quorate_net::tls::ClientTls;
-use quorate_proto::peer as wire;
+use quorate_proto::{peer as wire, storage::Handshake};
 use tokio::{runtime::Handle, task::AbortHandle};
 use tracing::{debug, info, warn};
 
-use super::{dial::Dialer, link::keep_connected, remote::Peer};
+use super::{dial::Dialer, handshake::try_handshake, link::keep_connected, remote::Peer};
 use crate::{
     directories::Directories,
     etcd,
@@ -372,6 +375,12 @@ impl Transport for Outbox {
 
     fn is_link_cut(&self, one: u64, other: u64) -> bool {
         self.router.is_link_cut(one, other)
+    }
+
+    fn try_handshakes(&self) -> BoxFuture<'static, Vec<Handshake>> {
+        let peers = self.peers.load();
+        let peers = peers.values().map(|links| Arc::clone(&links.peer));
+        join_all(peers.map(try_handshake)).boxed()
     }
 
     fn detours(&self) -> Vec<Detour> {

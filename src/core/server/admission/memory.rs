@@ -14,17 +14,22 @@
 //! what is still free.** So a greedy connection stops itself, and leaves memory for the others. A
 //! connection that holds nearly nothing always gets enough for a small call.
 //!
+//! Half of what the other connections of its [user](super::users) hold does not count as free. So a
+//! user with any number of connections stops at about two thirds.
+//!
 //! Above its share, work [waits](super::turns). Only a request or a watcher cannot wait, because it
 //! is in memory already; it is refused. The client port closes connections that do not read while
 //! memory is short.
 
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
+use arc_swap::ArcSwapOption;
 use quorate_config::{MemoryShares, limits};
 use quorate_state::mvcc::RangeBudget;
+use thread_local::ThreadLocal;
 use tokio::sync::Notify;
 
-use super::turns::{ConnectionTurns, Turns};
+use super::turns::{ConnectionTurns, Firsts, Turns};
 use crate::{
     sync::atomic::{AtomicUsize, Ordering::SeqCst},
     unavailable::Unavailable,
@@ -36,6 +41,8 @@ pub const SMALL_BYTES: usize = 16 * 1024;
 const SHARE_BYTES_MIN: usize = 64 * 1024;
 /// A large message above its share is refused, so that share is several times what is free.
 const LARGE_MESSAGES_SHARE: usize = 4;
+/// What the other connections of the same user hold counts once more, divided by this.
+const SIBLINGS_DIVISOR: usize = 2;
 /// The largest part of a response, unless a single record is larger.
 const PART_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// A part takes what is left of its connection's share, divided by this.
@@ -98,6 +105,7 @@ impl MemoryBudget {
     pub fn account(self: &Arc<Self>) -> Arc<Account> {
         Arc::new(Account {
             budget: Arc::clone(self),
+            user: ArcSwapOption::empty(),
             held: Usage::default(),
             large_messages: AtomicUsize::new(0),
             read_bytes: AtomicUsize::new(0),
@@ -158,9 +166,30 @@ impl MemoryBudget {
     }
 }
 
+/// What all connections of one user hold, and the queues in which they take turns.
+pub struct UserAccount {
+    pub name: Arc<str>,
+    held: Usage,
+    pub(super) first: Firsts,
+    /// Its time on each client thread since it last yielded. The running connection holds the lock.
+    pub(super) thread_time: ThreadLocal<tokio::sync::Mutex<Duration>>,
+}
+
+impl UserAccount {
+    pub(super) fn new(name: &str) -> Self {
+        Self {
+            name: name.into(),
+            held: Usage::default(),
+            first: Firsts::default(),
+            thread_time: ThreadLocal::new(),
+        }
+    }
+}
+
 /// The memory that one connection holds.
 pub struct Account {
     pub budget: Arc<MemoryBudget>,
+    user: ArcSwapOption<UserAccount>,
     held: Usage,
     /// The part of [`Phase::Request`] that is in charges above [`SMALL_BYTES`].
     large_messages: AtomicUsize,
@@ -172,6 +201,29 @@ pub struct Account {
 }
 
 impl Account {
+    /// Returns the user of the connection's last call that had one.
+    pub fn user(&self) -> Option<Arc<UserAccount>> {
+        self.user.load_full()
+    }
+
+    /// Changes the user of the connection. Existing charges stay with their user.
+    pub fn set_user(&self, user: Option<Arc<UserAccount>>) {
+        if self.user.load().as_ref().map(Arc::as_ptr) != user.as_ref().map(Arc::as_ptr) {
+            self.user.store(user);
+        }
+    }
+
+    /// Returns the bytes that are free for this connection, without its `own_bytes`.
+    fn free(&self, phase: Phase, own_bytes: usize) -> usize {
+        let user = self.user.load();
+        let of_user = user
+            .as_ref()
+            .map_or(0, |user| user.held.of(phase).load(SeqCst));
+        let of_siblings = of_user.saturating_sub(self.held(phase));
+        let used = self.budget.used(phase) - own_bytes + of_siblings / SIBLINGS_DIVISOR;
+        self.budget.bytes_max(phase).saturating_sub(used)
+    }
+
     pub fn held(&self, phase: Phase) -> usize {
         self.held.of(phase).load(SeqCst)
     }
@@ -185,10 +237,7 @@ impl Account {
     /// Like [`Self::may_take`], but does not count `own_bytes`, which the same call holds already.
     pub fn may_take_beside(&self, phase: Phase, bytes: usize, own_bytes: usize) -> bool {
         let held = self.held(phase) - own_bytes;
-        let free = || {
-            let used = self.budget.used(phase) - own_bytes;
-            self.budget.bytes_max(phase).saturating_sub(used)
-        };
+        let free = || self.free(phase, own_bytes);
         if held < SHARE_BYTES_MIN {
             return bytes <= SMALL_BYTES || free() > 0;
         }
@@ -218,7 +267,7 @@ impl Account {
     /// parts leave a quarter of the memory free, and one connection takes at most a twelfth. So
     /// they never make its events and small responses wait.
     fn left_for_parts(&self) -> usize {
-        let free = self.budget.free(Phase::Unread);
+        let free = self.free(Phase::Unread, 0);
         let share = free.saturating_sub(self.budget.shares.unread_responses / 4) / 8;
         share
             .max(SHARE_BYTES_MIN)
@@ -233,7 +282,7 @@ impl Account {
         stored_keys: usize,
         reserved_bytes: usize,
     ) -> RangeBudget {
-        let free = self.budget.free(Phase::Result);
+        let free = self.free(Phase::Result, 0);
         let left = free.saturating_sub(self.held(Phase::Result)) / 2;
         RangeBudget {
             keys_max: 2 * self.budget.range_budget_for_trial(stored_keys).keys_max,
@@ -261,8 +310,13 @@ impl Account {
         if is_large_message(phase, bytes) {
             self.large_messages.fetch_add(bytes, SeqCst);
         }
+        let user = self.user();
+        if let Some(user) = &user {
+            user.held.of(phase).fetch_add(bytes, SeqCst);
+        }
         Charge {
             account: Arc::clone(self),
+            user,
             phase,
             bytes,
         }
@@ -272,6 +326,7 @@ impl Account {
 /// Memory that counts for a connection until this is dropped.
 pub struct Charge {
     pub account: Arc<Account>,
+    user: Option<Arc<UserAccount>>,
     phase: Phase,
     bytes: usize,
 }
@@ -294,12 +349,16 @@ impl Drop for Charge {
     fn drop(&mut self) {
         let Self {
             account,
+            user,
             phase,
             bytes,
         } = &*self;
         let budget = &account.budget;
         let held_before = account.held.of(*phase).fetch_sub(*bytes, SeqCst);
         let used_before = budget.used.of(*phase).fetch_sub(*bytes, SeqCst);
+        let of_user_before = user
+            .as_ref()
+            .map_or(0, |user| user.held.of(*phase).fetch_sub(*bytes, SeqCst));
         if is_large_message(*phase, *bytes) {
             account.large_messages.fetch_sub(*bytes, SeqCst);
         }
@@ -308,7 +367,13 @@ impl Drop for Charge {
             return;
         }
         let bytes_max = budget.bytes_max(*phase);
-        if used_before >= bytes_max && used_before - bytes < bytes_max {
+        // Whether a connection that holds nothing had to wait until now, if its user holds this much.
+        let ends_wait = |of_user: usize| {
+            used_before + of_user / SIBLINGS_DIVISOR >= bytes_max
+                && used_before - bytes + of_user.saturating_sub(*bytes) / SIBLINGS_DIVISOR
+                    < bytes_max
+        };
+        if ends_wait(0) || ends_wait(of_user_before) {
             budget.wake_all();
         } else if held_before >= SHARE_BYTES_MIN {
             account.freed.notify_waiters();
@@ -344,6 +409,27 @@ mod tests {
         assert_eq!(taken.len(), 80);
         let calls: Vec<_> = from_fn(|| greedy.charge_request(SMALL_BYTES).ok()).collect();
         assert_eq!(calls.len() * SMALL_BYTES, 10 * MIB);
+    }
+
+    #[test]
+    fn user_gains_little_memory_by_opening_connections() {
+        let budget = MemoryBudget::with_limits(300 * MIB, MIB);
+        let connect = |user: &Arc<UserAccount>| {
+            let account = budget.account();
+            account.set_user(Some(Arc::clone(user)));
+            account
+        };
+        let take_all = |account: Arc<Account>| {
+            let may_take = || account.may_take(Phase::Watch, MIB);
+            from_fn(|| may_take().then(|| account.charge(Phase::Watch, MIB))).collect::<Vec<_>>()
+        };
+        let [flooder, other] = ["flooder", "other"].map(|name| Arc::new(UserAccount::new(name)));
+        let taken: Vec<_> = (0..200).map(|_| take_all(connect(&flooder))).collect();
+        assert_eq!([taken[0].len(), taken[1].len()], [75, 19]);
+        assert_eq!(taken.iter().flatten().count(), 100);
+        assert_eq!(take_all(connect(&other)).len(), 25);
+        drop(taken);
+        assert_eq!(flooder.held.of(Phase::Watch).load(SeqCst), 0);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The turns for work on blocking threads. [`waiting`](super::waiting) hands them out.
 //!
 //! Each connection has a queue for each kind of [`Work`]. Only the first in that queue competes
-//! with other connections, so a client with few requests is served soon. Work never holds a thread
+//! with other connections, and only the first of a user with other users. So a client with few requests is served soon. Work never holds a thread
 //! while it waits for memory.
 
 use std::sync::Arc;
@@ -58,6 +58,9 @@ impl Turns {
     }
 }
 
+/// A lock for each kind of [`Work`], which the first in its queue holds.
+pub(super) type Firsts = [Mutex<()>; KINDS];
+
 /// The queues of one connection.
 pub(super) struct ConnectionTurns {
     pub(super) running: Turns,
@@ -65,7 +68,7 @@ pub(super) struct ConnectionTurns {
     pub(super) spare_part: Arc<Semaphore>,
     /// Held by the first waiting work of each kind. The rest of that kind waits behind it, so each
     /// connection has a single competitor for the turns of the member.
-    pub(super) first: [Mutex<()>; KINDS],
+    pub(super) first: Firsts,
     /// Short reads need memory but no thread, so they do not queue behind scans.
     pub(super) first_short_read: Mutex<()>,
     /// Small parts need no memory, so they do not queue behind a large part that waits for it.

@@ -32,7 +32,7 @@ impl Account {
         let of_connection = self.turns.running.take(work).await;
         loop {
             self.wait_until(|| self.has_memory_for(work)).await;
-            let of_member = self.budget.turns.take(work).await;
+            let of_member = self.turn_of_member(work).await;
             // The work that ran meanwhile may have taken the memory.
             if self.has_memory_for(work) {
                 return Turn {
@@ -41,6 +41,16 @@ impl Account {
                 };
             }
         }
+    }
+
+    /// Waits behind the other connections of the same user, and then for a turn of the member.
+    async fn turn_of_member(&self, work: Work) -> OwnedSemaphorePermit {
+        let user = self.user();
+        let _first = match &user {
+            Some(user) => Some(user.first[work.index()].lock().await),
+            None => None,
+        };
+        self.budget.turns.take(work).await
     }
 
     /// Waits until a part of this size lacks only the share for parts, and returns a turn for it.
@@ -91,7 +101,10 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::{MemoryBudget, admission::turns::SCANS_MAX};
+    use crate::{
+        MemoryBudget,
+        admission::{memory::UserAccount, turns::SCANS_MAX},
+    };
 
     const MIB: usize = 1 << 20;
 
@@ -105,6 +118,31 @@ mod tests {
         assert_eq!(poll(), [false; 3]);
         drop(running);
         assert_eq!(poll(), [false, false, true]);
+    }
+
+    #[test]
+    fn users_take_turns_however_many_connections_they_have() {
+        let budget = MemoryBudget::with_limits(MIB, MIB);
+        let flooder = Arc::new(UserAccount::new("flooder"));
+        let accounts = [(); 5].map(|()| budget.account());
+        for account in &accounts[..4] {
+            account.set_user(Some(Arc::clone(&flooder)));
+        }
+        let mut running = budget.account().turn(Work::Decode).now_or_never();
+        let mut waiting = accounts
+            .each_ref()
+            .map(|it| it.turn(Work::Decode).boxed().fuse());
+        let mut order = Vec::new();
+        while order.len() < accounts.len() {
+            for (at, turn) in waiting.iter_mut().enumerate() {
+                if let Some(turn) = turn.now_or_never() {
+                    order.push(at);
+                    running = Some(turn);
+                }
+            }
+            drop(running.take());
+        }
+        assert_eq!(order, [0, 4, 1, 2, 3]);
     }
 
     #[test]

@@ -1,6 +1,7 @@
-//! What clients do: the last slow requests, and reads and writes by path and by client.
+//! What clients do: their last slow requests, their calls, and their reads and writes by path.
 //!
-//! Reads and writes are counted only while `quorate top` asks for it. No value is recorded.
+//! Calls, reads and writes are counted only while `quorate top` or `quorate ui` asks for it. No
+//! value is recorded.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -11,7 +12,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use quorate_proto::{
     etcdserverpb::{TxnRequest, request_op::Request},
-    storage::{ActivityResponse, SlowRequest, Traffic},
+    storage::{ActivityRequest, ActivityResponse, CallCount, ClientActivity, SlowRequest, Traffic},
 };
 use quorate_state::key_range::Grouping;
 use slab::Slab;
@@ -20,9 +21,15 @@ use crate::unavailable::Unavailable;
 
 /// Observations at a time.
 const OBSERVERS_MAX: usize = 8;
-/// Paths or clients of one observation. Further ones count as [`OTHERS`].
-const NAMES_MAX: usize = 4096;
-const OTHERS: &[u8] = b"(others)";
+/// Clients of one observation. Further ones count as [`OTHERS`].
+const CLIENTS_MAX: usize = 1024;
+/// Paths of one observation, and those that each client may have in any case. Further ones count as
+/// [`OTHERS`].
+const PATHS_MAX: usize = 8192;
+const PATHS_OF_CLIENT_MIN: usize = 16;
+const OTHERS: &str = "(others)";
+/// Bytes that are kept of the name of a client.
+const NAME_BYTES_MAX: usize = 256;
 /// Slow requests that are kept. A further one replaces the oldest.
 const SLOW_REQUESTS_MAX: usize = 256;
 
@@ -35,9 +42,18 @@ pub struct Activity {
 }
 
 struct Observer {
-    grouping: Grouping,
+    request: ActivityRequest,
+    /// The position of each client in `clients`.
+    places: HashMap<String, usize>,
+    clients: Vec<ClientCounts>,
+    /// The paths of all clients.
+    path_count: usize,
+}
+
+#[derive(Default)]
+struct ClientCounts {
     paths: HashMap<Bytes, Traffic>,
-    clients: HashMap<Bytes, Traffic>,
+    calls: Vec<CallCount>,
 }
 
 impl Activity {
@@ -55,13 +71,18 @@ impl Activity {
         self.slow.lock().iter().cloned().collect()
     }
 
-    /// Counts the requests until `end`.
+    /// Whether anything is counted now.
+    pub fn is_observed(&self) -> bool {
+        self.is_observed.load(Ordering::Relaxed)
+    }
+
+    /// Counts what `request` selects, until `end`.
     ///
     /// # Errors
     /// [`Unavailable::TooManyRequests`] if 8 observations are already running.
     pub async fn observe(
         &self,
-        grouping: Grouping,
+        request: ActivityRequest,
         end: impl Future<Output = ()>,
     ) -> Result<ActivityResponse, Unavailable> {
         let slot = self.change(|observers| {
@@ -69,19 +90,34 @@ impl Activity {
                 return Err(Unavailable::TooManyRequests);
             }
             Ok(observers.insert(Observer {
-                grouping,
-                paths: HashMap::new(),
-                clients: HashMap::new(),
+                request,
+                places: HashMap::new(),
+                clients: Vec::new(),
+                path_count: 0,
             }))
         })?;
+        let remove = |slot| self.change(|observers| observers.remove(slot));
         // The observation also ends if its request is cancelled.
-        scopeguard::defer! { self.change(|observers| observers.remove(slot)); }
+        let slot = scopeguard::guard(slot, |slot| drop(remove(slot)));
         end.await;
-        let observer = &mut self.observers.lock()[slot];
-        Ok(ActivityResponse {
-            paths: named_traffic(std::mem::take(&mut observer.paths)),
-            clients: named_traffic(std::mem::take(&mut observer.clients)),
-        })
+        Ok(remove(scopeguard::ScopeGuard::into_inner(slot)).into_response())
+    }
+
+    /// Counts calls of a method such as `Range`, whose first key is `key`. `add` updates its counts.
+    pub fn calls(&self, client: &str, method: &str, key: &[u8], add: &dyn Fn(&mut CallCount)) {
+        if !self.is_observed() {
+            return;
+        }
+        for (_, observer) in self.observers.lock().iter_mut() {
+            if let Some(place) = observer.place_of(client, key) {
+                add(observer.clients[place].calls_of(method));
+            }
+        }
+    }
+
+    /// Counts a response with events, the first of which is about `key`.
+    pub fn events(&self, client: &str, key: &[u8], bytes: usize) {
+        self.count(client, key, &|traffic| traffic.watch_bytes += bytes as u64);
     }
 
     /// Counts a read that has returned this many bytes.
@@ -94,6 +130,9 @@ impl Activity {
 
     /// Counts the operations of a transaction as if its compares hold.
     pub fn txn(&self, client: &str, txn: &TxnRequest) {
+        if !self.is_observed() {
+            return;
+        }
         for request in txn.success.iter().filter_map(|op| op.request.as_ref()) {
             match request {
                 Request::RequestRange(range) => self.read(client, &range.key, 0),
@@ -113,13 +152,11 @@ impl Activity {
     }
 
     fn count(&self, client: &str, key: &[u8], add: &dyn Fn(&mut Traffic)) {
-        if !self.is_observed.load(Ordering::Relaxed) {
+        if !self.is_observed() {
             return;
         }
         for (_, observer) in self.observers.lock().iter_mut() {
-            let path = observer.grouping.group_of(key, 0);
-            add(traffic_of(&mut observer.paths, path));
-            add(traffic_of(&mut observer.clients, client.as_bytes()));
+            observer.count(client, key, add);
         }
     }
 
@@ -133,26 +170,111 @@ impl Activity {
     }
 }
 
-/// Returns the counters of `name`, or those of [`OTHERS`] if there are too many names.
-fn traffic_of<'a>(counts: &'a mut HashMap<Bytes, Traffic>, name: &[u8]) -> &'a mut Traffic {
-    let name = if counts.len() < NAMES_MAX || counts.contains_key(name) {
-        name
-    } else {
-        OTHERS
-    };
-    counts.entry(Bytes::copy_from_slice(name)).or_default()
+impl Observer {
+    /// Returns the position of a client, or `None` if it or `key` is not selected.
+    fn place_of(&mut self, client: &str, key: &[u8]) -> Option<usize> {
+        let name = &client[..client.floor_char_boundary(NAME_BYTES_MAX)];
+        let is_selected = self.request.client.is_empty() || self.request.client == name;
+        if !is_selected || !key.starts_with(&self.request.prefix) {
+            return None;
+        }
+        if let Some(place) = self.places.get(name) {
+            return Some(*place);
+        }
+        let name = if self.clients.len() < CLIENTS_MAX {
+            name
+        } else {
+            OTHERS
+        };
+        let place = self.places.entry(name.to_owned()).or_insert_with(|| {
+            self.clients.push(ClientCounts::default());
+            self.clients.len() - 1
+        });
+        Some(*place)
+    }
+
+    fn count(&mut self, client: &str, key: &[u8], add: &dyn Fn(&mut Traffic)) {
+        let Some(place) = self.place_of(client, key) else {
+            return;
+        };
+        let grouping = Grouping::of(self.request.depth, self.request.by_key);
+        let path = grouping.group_of(key, self.request.prefix.len());
+        let paths = &mut self.clients[place].paths;
+        if let Some(traffic) = paths.get_mut(path) {
+            return add(traffic);
+        }
+        let path = if self.path_count < PATHS_MAX || paths.len() < PATHS_OF_CLIENT_MIN {
+            self.path_count += 1;
+            Bytes::copy_from_slice(path)
+        } else {
+            OTHERS.into()
+        };
+        add(paths.entry(path).or_default());
+    }
+
+    fn into_response(mut self) -> ActivityResponse {
+        let clients = self.places.into_iter().map(|(name, place)| {
+            let ClientCounts { paths, calls } = std::mem::take(&mut self.clients[place]);
+            let paths = paths
+                .into_iter()
+                .map(|(path, traffic)| Traffic { path, ..traffic });
+            ClientActivity {
+                name,
+                paths: paths.collect(),
+                calls,
+            }
+        });
+        ActivityResponse {
+            clients: clients.collect(),
+        }
+    }
 }
 
-fn named_traffic(counts: HashMap<Bytes, Traffic>) -> Vec<Traffic> {
-    counts
-        .into_iter()
-        .map(|(name, traffic)| Traffic { name, ..traffic })
-        .collect()
+impl ClientCounts {
+    /// Returns the counts of a method. A client uses few methods, so they are searched in order.
+    fn calls_of(&mut self, method: &str) -> &mut CallCount {
+        let known = self.calls.iter().position(|count| count.method == method);
+        let place = known.unwrap_or_else(|| {
+            self.calls.push(CallCount {
+                method: method.to_owned(),
+                ..CallCount::default()
+            });
+            self.calls.len() - 1
+        });
+        &mut self.calls[place]
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn flood_of_keys_and_clients_is_limited_and_hides_no_other_client() {
+        let activity = Activity::default();
+        let request = ActivityRequest {
+            by_key: true,
+            ..ActivityRequest::default()
+        };
+        let work = async {
+            for number in 0..20_000_u32 {
+                activity.write("flooder", &number.to_be_bytes(), 0);
+            }
+            activity.write("quiet", b"own", 0);
+            for number in 0..5000 {
+                activity.write(&number.to_string(), b"k", 0);
+            }
+        };
+        let observed = futures_util::FutureExt::now_or_never(activity.observe(request, work));
+        let clients = observed.unwrap().unwrap().clients;
+        let paths_of = |name| &clients.iter().find(|it| it.name == name).unwrap().paths;
+        assert_eq!(clients.len(), CLIENTS_MAX + 1);
+        assert_eq!(paths_of("flooder").len(), PATHS_MAX + 1);
+        assert_eq!(paths_of("quiet")[0].path, "own");
+        let paths = clients.iter().flat_map(|client| &client.paths);
+        assert_eq!(paths.map(|path| path.writes).sum::<u64>(), 25_001);
+        assert!(!activity.is_observed());
+    }
 
     #[test]
     fn only_the_newest_slow_requests_are_kept() {

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | [`grpc`] | calls and messages of each gRPC method |
 //! | [`requests`], [`stages`] | durations of requests and of their stages |
-//! | [`activity`] | slow requests, and reads and writes by path and client |
+//! | [`activity`] | slow requests, and the calls, reads and writes of each client |
 //! | [`applied`] | commands that the apply thread has applied |
 //! | [`peers`], [`snapshots`] | links to other members, and snapshot transfers |
 //! | [`process`] | CPU time, memory and file descriptors |

@@ -73,6 +73,7 @@ impl Subject {
 pub enum Stage {
     Receive,
     Check,
+    Rate,
     Admission,
     Replicate,
     ReadIndex,
@@ -103,6 +104,7 @@ impl Stage {
         match self {
             Self::Receive => "receive request",
             Self::Check => "handle request",
+            Self::Rate => "wait for the rate of the user",
             Self::Admission => "wait for capacity",
             Self::Replicate => "replicate and sync",
             Self::ReadIndex => "confirm read with quorum",

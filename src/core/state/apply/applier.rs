@@ -310,6 +310,13 @@ impl Applier {
                 );
                 Ok(Applied::nothing())
             }
+            Command::Quota(change) if crate::user_rate::is_rate(&change.quota) => {
+                let out = self.state.generation();
+                match self.state.rates.write().change(&change.quota, &out) {
+                    Ok(()) => Ok(Applied::nothing()),
+                    Err(refusal) => Ok(Applied::refused(Refusal::Quota(refusal))),
+                }
+            }
             Command::Quota(change) => {
                 let changed = self.state.quotas.write().change(
                     change.clone(),

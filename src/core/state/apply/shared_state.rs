@@ -1,4 +1,4 @@
-//! The replicated state: keys, leases, members, alarms, prefix quotas, users and the tree.
+//! The replicated state: keys, leases, members, alarms, quotas, users and the tree.
 
 use std::sync::Arc;
 
@@ -18,7 +18,10 @@ use super::{
     },
     command::Command,
 };
-use crate::prefix_quota::{PlannedWrites, PrefixQuotas};
+use crate::{
+    prefix_quota::{PlannedWrites, PrefixQuotas},
+    user_rate::UserRates,
+};
 
 /// The parts of the replicated state. Apply changes them, and requests read them.
 #[derive(Clone)]
@@ -29,6 +32,8 @@ pub struct SharedState {
     pub members: Arc<RwLock<Membership>>,
     pub alarms: Arc<RwLock<Alarms>>,
     pub quotas: Arc<RwLock<PrefixQuotas>>,
+    /// Each request reads these. So they are apart from `quotas`, which a large write locks.
+    pub rates: Arc<RwLock<UserRates>>,
     pub auth: Arc<SharedAuth>,
 }
 
@@ -146,6 +151,7 @@ impl SharedState {
             members: Arc::new(RwLock::new(Membership::load(disk.as_ref())?)),
             alarms: Arc::new(RwLock::new(Alarms::load(disk.as_ref())?)),
             quotas: Arc::new(RwLock::new(PrefixQuotas::load(disk.as_ref())?)),
+            rates: Arc::new(RwLock::new(UserRates::load(disk.as_ref())?)),
             auth: Arc::new(SharedAuth::new(AuthStore::load(disk.as_ref())?)),
             store,
         })
@@ -158,6 +164,7 @@ impl SharedState {
         let members = Membership::load(disk.as_ref())?;
         let alarms = Alarms::load(disk.as_ref())?;
         let quotas = PrefixQuotas::load(disk.as_ref())?;
+        let rates = UserRates::load(disk.as_ref())?;
         let auth = AuthStore::load(disk.as_ref())?;
         let received = Arc::new(Backend::open(Arc::clone(&durable))?);
         let tree = Tree::load(Arc::new(MvccStore::open(received)?))?;
@@ -174,6 +181,7 @@ impl SharedState {
         *self.members.write() = members;
         *self.alarms.write() = alarms;
         *self.quotas.write() = quotas;
+        *self.rates.write() = rates;
         Ok(())
     }
 

@@ -241,7 +241,7 @@ pub fn advance(
             }
             PREFIX_QUOTAS if let Some(quotas) = &state.quotas => quotas
                 .iter()
-                .map(|quota| (quota.prefix.to_vec(), quota.encode_to_vec()))
+                .map(|quota| (crate::user_rate::row_key(quota), quota.encode_to_vec()))
                 .collect(),
             TREE => state.tree.rows(),
             _ => rows_of(from, name)?.into_iter().collect(),

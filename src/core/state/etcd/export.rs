@@ -128,7 +128,7 @@ fn export_with(
     write_rows(file, MEMBERS_REMOVED, &removed.collect())?;
     write_rows(file, META, &meta(disk)?)?;
     let quotas = named(disk, Table::Quota, |value| {
-        Some(Quota::decode(value).ok()?.prefix.into())
+        Some(crate::user_rate::row_key(&Quota::decode(value).ok()?))
     })?;
     if !quotas.is_empty() {
         write_rows(file, PREFIX_QUOTAS, &quotas)?;

@@ -25,6 +25,7 @@ use crate::{
         Tree,
         records::{EXPIRY, Record},
     },
+    user_rate::{is_rate, row_key},
 };
 
 /// The contents of Quorate's own buckets.
@@ -48,7 +49,7 @@ impl Extensions {
         let quota = |(key, value): (Vec<u8>, Vec<u8>)| {
             let quota = Quota::decode(&value[..])
                 .ok()
-                .filter(|quota| quota.prefix == key);
+                .filter(|quota| row_key(quota) == key && is_rate(quota) == is_complete_rate(quota));
             quota.ok_or_else(|| {
                 damaged(
                     PREFIX_QUOTAS,
@@ -93,17 +94,20 @@ impl Extensions {
                 .try_for_each(|(key, value)| batch.put(Table::Tree, key, value))
         })?;
         let records = Tree::load(Arc::clone(&keys))?.records.into_inner();
-        for quota in self.quotas {
-            let mut counted = PrefixQuotaChange::count(quota, &view())?;
-            counted.add_directories(&records);
+        for mut quota in self.quotas {
+            if !is_rate(&quota) {
+                let mut counted = PrefixQuotaChange::count(quota, &view())?;
+                counted.add_directories(&records);
+                quota = counted.quota;
+            }
             store.commit(&mut |batch| {
-                batch.put(
-                    Table::Quota,
-                    &counted.quota.prefix,
-                    &counted.quota.encode_to_vec(),
-                )
+                batch.put(Table::Quota, &row_key(&quota), &quota.encode_to_vec())
             })?;
         }
         Ok(())
     }
+}
+
+fn is_complete_rate(quota: &Quota) -> bool {
+    !quota.user.is_empty() && quota.rate_max != 0
 }

@@ -35,6 +35,23 @@ impl AttachedKeys {
     pub(crate) fn read(&self) -> impl std::ops::Deref<Target = Keys> {
         self.0.read()
     }
+
+    /// Returns the number of keys.
+    pub fn count(&self) -> usize {
+        self.read().len()
+    }
+
+    /// Returns the first `count_max` keys that begin with `prefix` and end with `suffix`.
+    pub fn find(&self, prefix: &[u8], suffix: &[u8], count_max: usize) -> Vec<Bytes> {
+        self.read()
+            .range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded))
+            .map(|(key, _)| key)
+            .take_while(|key| key.starts_with(prefix))
+            .filter(|key| key.ends_with(suffix))
+            .take(count_max)
+            .map(|key| Bytes::copy_from_slice(key))
+            .collect()
+    }
 }
 
 impl Lease {

@@ -12,7 +12,7 @@ use quorate_proto::etcdserverpb::{
 };
 use quorate_security::{audit::Change, users::Caller};
 use quorate_server::{
-    ServerHandle, Unavailable,
+    LastUse, ServerHandle, Unavailable,
     api_error::{ApiError, unexpected_reply},
     leases::renewals::{
         count_renewable, has_many_keys, lease_time_left_here, read_lessor, renew_leases_here,
@@ -85,6 +85,7 @@ impl LeaseService {
                 id,
                 ttl_secs,
             } => {
+                self.record_use(credentials, &[id], false);
                 let header = self.server.header_at(revision);
                 Ok(LeaseGrantResponse {
                     header,
@@ -94,6 +95,26 @@ impl LeaseService {
                 })
             }
             reply => Err(unexpected_reply(&reply)),
+        }
+    }
+
+    /// Records that a client has granted or renewed these leases, for operators.
+    fn record_use(&self, credentials: &RequestCredentials, ids: &[i64], is_renewal: bool) {
+        let Some(usage) = credentials.usage() else {
+            return;
+        };
+        let last_use = LastUse {
+            client: usage.name(),
+            address: Arc::clone(&usage.client.address),
+            millis: self.server.clock.unix_millis(),
+            is_renewal,
+        };
+        self.server.leases.set_last_use(ids, &last_use);
+        if is_renewal {
+            let activity = &self.server.metrics.activity;
+            activity.calls(&last_use.client, "LeaseKeepAlive", &[], &|count| {
+                count.calls += ids.len() as u64;
+            });
         }
     }
 
@@ -161,6 +182,7 @@ impl LeaseService {
             };
             ttls.extend(further);
         }
+        self.record_use(credentials, &ids[..ttls.len()], true);
         Ok(ids
             .iter()
             .zip(ttls)
@@ -188,6 +210,7 @@ impl LeaseService {
         // token. Source: etcd 3.7, `server/etcdserver/v3_server.go`.
         let auth_revision = self.server.state.auth.revision();
         let caller = credentials.require_user(&self.server).await?;
+        credentials.wait_to_read(&self.server, &caller).await?;
         if keys && self.server.state.auth.is_enabled() {
             let auth = Arc::clone(&self.server.state.auth);
             let author = caller.author.clone();
@@ -241,6 +264,7 @@ impl LeaseService {
         _: LeaseLeasesRequest,
     ) -> Result<LeaseLeasesResponse, Status> {
         let caller = credentials.require_user(&self.server).await?;
+        credentials.wait_to_read(&self.server, &caller).await?;
         // This is a long read, because there may be a million leases.
         let _turn = admit_long_read(&self.server, credentials).await?;
         let server = self.server.clone();

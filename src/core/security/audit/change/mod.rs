@@ -156,6 +156,10 @@ impl Change {
             }
             Command::MemberUpdate(update) => Self::of("member update", format!("{:x}", update.id))
                 .detail(update.peer_ur_ls.join(",")),
+            Command::Quota(PrefixQuotaChange { quota, .. }) if !quota.user.is_empty() => {
+                Self::of("quota", format!("user {}", quota.user))
+                    .detail(format!("rate {}", quota.rate_max))
+            }
             Command::Quota(PrefixQuotaChange { quota, .. }) => {
                 Self::of("quota", quota.prefix.escape_ascii().to_string()).detail(format!(
                     "keys {}, bytes {}",

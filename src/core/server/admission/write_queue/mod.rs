@@ -18,6 +18,9 @@
 //!    ones are about to do so too, and would be applied in vain. So the newest ones go first for one
 //!    round. This is adaptive LIFO (Maurer, "Fail at Scale", 2015).
 //!
+//! Each [user](super::users) has such a queue too. Its writes pass that first, and then have one
+//! lane in the queue of the member.
+//!
 //! A write waits until its deadline. It is refused earlier only if the
 //! [budget](super::memory) for requests has no memory for it.
 
@@ -71,6 +74,14 @@ pub struct Writer<'a> {
 }
 
 impl Writer<'_> {
+    /// Returns how long a request may wait before it begins. One that began after four fifths of
+    /// the client's timeout would end when its client has given up.
+    pub fn wait_max(&self, request_timeout: Duration) -> Duration {
+        self.timeout.map_or(request_timeout, |timeout| {
+            request_timeout.min(timeout / 5 * 4)
+        })
+    }
+
     pub(crate) fn has_gone(&self) -> bool {
         self.client_gone
             .is_some_and(CancellationToken::is_cancelled)
@@ -100,15 +111,16 @@ pub struct WritePermit {
     deposit: Deposit,
     /// `None` if the write was not applied.
     apply_work: Option<Work>,
+    /// Its permit in the queue of its user.
+    of_user: Option<Box<WritePermit>>,
 }
 
 impl WriteQueue {
     /// Waits until a write may be proposed.
     ///
     /// # Errors
-    /// [`Unavailable::TooManyRequests`] if there is no memory to wait, after `request_timeout`, or
-    /// after four fifths of the client's timeout. A write that began later would be applied when
-    /// its client has given up.
+    /// [`Unavailable::TooManyRequests`] if there is no memory to wait, or after
+    /// [`Writer::wait_max`].
     pub async fn admit(
         &self,
         deposit: Deposit,
@@ -120,7 +132,7 @@ impl WriteQueue {
         let (ticket, turn) = {
             let mut state = self.state.lock();
 
-            if state.in_progress < CAPACITY && state.lanes.is_empty() {
+            if state.has_capacity() && state.lanes.is_empty() {
                 state.forget_idle_time(account);
                 return Ok(state.begin(&self.state, account.clone(), deposit));
             }
@@ -130,10 +142,7 @@ impl WriteQueue {
                 .transpose()?;
             state.push(account, deposit, charge)
         };
-        let limit = match writer.timeout {
-            Some(timeout) => request_timeout.min(timeout / 5 * 4),
-            None => request_timeout,
-        };
+        let limit = writer.wait_max(request_timeout);
         let mut turn = scopeguard::guard(turn, |_turn| {
             self.state.lock().give_up(account.id(), ticket);
         });
@@ -144,6 +153,11 @@ impl WriteQueue {
             }
             Some(Err(_)) | None => Err(Unavailable::TooManyRequests),
         }
+    }
+
+    /// Changes the work that may be in progress, which is [`CAPACITY`] at first.
+    pub(crate) fn set_capacity(&self, capacity: Work) {
+        self.state.lock().withheld = CAPACITY - capacity;
     }
 
     /// Returns the number of writes that wait.
@@ -157,6 +171,15 @@ impl WritePermit {
     /// Ends a write that took this long to apply.
     pub(crate) fn applied_in(mut self, time: Duration) {
         self.apply_work = Some(time.as_nanos() as Work);
+        if let Some(of_user) = &mut self.of_user {
+            of_user.apply_work = self.apply_work;
+        }
+    }
+
+    /// Keeps the permit of the user's queue until this write ends.
+    pub(crate) fn with_permit_of_user(mut self, of_user: Self) -> Self {
+        self.of_user = Some(Box::new(of_user));
+        self
     }
 }
 
@@ -164,7 +187,7 @@ impl Drop for WritePermit {
     fn drop(&mut self) {
         let mut state = self.state.lock();
         state.end(self);
-        while state.in_progress < CAPACITY
+        while state.has_capacity()
             && let Some((turn, permit)) = state.begin_next(&self.state)
         {
             // If the write has just given up, its permit is dropped here, which needs the lock.
@@ -190,6 +213,8 @@ impl WriteAccount {
 struct State {
     /// The deposits of the writes in progress.
     in_progress: Work,
+    /// The part of [`CAPACITY`] that this queue may not use.
+    withheld: Work,
     /// The charge of a connection that has always used its fair share: the virtual time.
     fair_charge: Work,
     /// Moving averages of the time to apply a write, without and with a long scan. The second is
@@ -233,6 +258,10 @@ struct WaitingWrite {
 }
 
 impl State {
+    fn has_capacity(&self) -> bool {
+        self.in_progress + self.withheld < CAPACITY
+    }
+
     /// Raises the charge of a connection that has not used its share. It cannot save turns.
     fn forget_idle_time(&self, account: &WriteAccount) {
         account.0.fetch_max(self.fair_charge, Relaxed);
@@ -357,6 +386,7 @@ impl State {
             account,
             deposit,
             apply_work: None,
+            of_user: None,
         }
     }
 

@@ -17,7 +17,11 @@ use quorate_state::{
 };
 use tokio::sync::{Notify, Semaphore};
 
-use super::{deadlines::Deadlines, known::KnownLeases, unapplied::Unapplied};
+use super::{
+    deadlines::Deadlines,
+    known::{KnownLeases, LastUse},
+    unapplied::Unapplied,
+};
 
 /// At most this many blocking threads wait for the lessor. Further calls wait without a thread.
 const WAITING_THREADS_MAX: usize = 16;
@@ -55,7 +59,7 @@ pub struct LeaseClock {
     /// What a new leader adds to the TTL of each lease.
     grace: Duration,
     revoked: Notify,
-    known: Mutex<KnownLeases>,
+    pub(super) known: Mutex<KnownLeases>,
     pub(super) unapplied: Mutex<Unapplied>,
     /// A permit for each call that waits for the lessor on a blocking thread.
     pub(super) waiting: Arc<Semaphore>,
@@ -203,6 +207,14 @@ impl LeaseClock {
             }
         };
         Some(ids.iter().map(renew).collect())
+    }
+
+    /// Records who has granted or renewed these leases at this member.
+    pub fn set_last_use(&self, ids: &[i64], last_use: &LastUse) {
+        let mut known = self.known.lock();
+        for id in ids {
+            known.set_last_use(*id, last_use);
+        }
     }
 
     /// Returns the keys of a lease for a check of permissions, without waiting for a write.

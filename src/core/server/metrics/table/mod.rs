@@ -177,6 +177,12 @@ metrics! {
     tls_expiry: IntGaugeVec("quorate_tls_expiry_timestamp_seconds", ["port", "kind", "file"]),
         "When a TLS file expires, in seconds since 1970: the earliest expiry of its certificates \
          or lists";
+    tls_authority: IntGaugeVec("quorate_tls_authority_info", ["port", "kind", "name"]),
+        "An authority that a port trusts (kind authority), or that has signed its certificate";
+    tls_files_refused: IntGaugeVec("quorate_tls_files_refused", ["port"]),
+        "1 while the TLS files on disk cannot be used, so that a restart would fail";
+    rate_limited: IntCounter("quorate_rate_limited_requests_total"),
+        "Requests that had to wait or were refused because of the rate of their user";
     connections_closed: IntCounterVec("quorate_client_connections_closed_total", ["reason"]),
         "Connections that the server closed to free space for others, or for a violation of the \
          protocol";

@@ -1,6 +1,12 @@
 //! A small certificate authority in one folder, for `quorate cert` and `quorate dev`.
 //!
-//! Keys use ECDSA with P-256, which every client of etcd supports. No file is ever overwritten.
+//! Keys use ECDSA with P-256, which every client of etcd supports. No key and no certificate is
+//! ever overwritten. [`revocation`] keeps the list of revoked certificates, and [`succession`]
+//! prepares the authority that replaces this one.
+
+mod issued;
+mod revocation;
+mod succession;
 
 use std::{
     fs,
@@ -18,6 +24,7 @@ use rustls::pki_types::DnsName;
 use time::{Duration, OffsetDateTime};
 use x509_parser::{parse_x509_certificate, pem::parse_x509_pem};
 
+pub use self::{issued::Issued, revocation::REVOCATION_LIST, succession::BOTH_AUTHORITIES};
 use super::{self_signed::BACKDATED, settings::IdentityFiles};
 use crate::clock;
 
@@ -46,6 +53,12 @@ pub enum AuthorityError {
     Foreign(PathBuf),
     #[error("the authority in {} has expired; make a new one in another folder", .0.display())]
     Expired(PathBuf),
+    #[error("{} is not a certificate that this authority has issued", .0.display())]
+    NotIssued(PathBuf),
+    #[error("{} is not a revocation list of this authority; restore it from a member's copy", .0.display())]
+    ForeignList(PathBuf),
+    #[error("{} was not made from this authority by `quorate cert rotate`; name a new folder", .0.display())]
+    NotSuccessor(PathBuf),
     #[error(transparent)]
     Making(#[from] rcgen::Error),
 }
@@ -175,6 +188,11 @@ impl Authority {
         }
         write_pair(&pair, &certificate.pem(), &key)?;
         Ok(self.flags(pair, is_member))
+    }
+
+    /// Returns its common name, such as `quorate-ca-0123456789abcdef`.
+    pub fn name(&self) -> String {
+        authority_name(self.issuer.key())
     }
 
     fn flags(&self, pair: IdentityFiles, is_member: bool) -> Vec<(&'static str, String)> {

@@ -1,0 +1,91 @@
+//! Connections and watchers.
+
+use quorate_proto::storage::{ClientConnection, ClientWatcher};
+
+use super::{
+    summary::by_client,
+    time::{seconds_between, seconds_text},
+};
+use crate::cmd::support::output::{Cell, Row, row};
+
+/// Describes a connection as of `now_millis`.
+pub(crate) fn connection_row(
+    member: &str,
+    connection: &ClientConnection,
+    now_millis: u64,
+    with_details: bool,
+) -> Row<'static> {
+    let mut row = row!["member" => member, "address" => connection.address.as_str()];
+    row.extend(name_cells(
+        &connection.user,
+        &connection.certificate,
+        with_details,
+    ));
+    let age_seconds = seconds_between(connection.opened_millis, now_millis);
+    row.extend(if with_details {
+        row!["age_seconds" => age_seconds]
+    } else {
+        row!["age" => seconds_text(age_seconds)]
+    });
+    row.extend(row![
+        "calls" => connection.calls,
+        "watchers" => connection.watchers,
+        "unread" => Cell::Size(connection.unread_bytes.cast_signed()),
+    ]);
+    row
+}
+
+pub(crate) fn watcher_row(
+    member: &str,
+    watcher: &ClientWatcher,
+    with_details: bool,
+) -> Row<'static> {
+    let mut row = row!["member" => member, "address" => watcher.address.as_str()];
+    row.extend(name_cells(
+        &watcher.user,
+        &watcher.certificate,
+        with_details,
+    ));
+    row.extend(row![
+        "key" => Cell::Key(watcher.key.clone()),
+        "lag" => watcher.lag,
+        "state" => watcher.state.as_str(),
+    ]);
+    if with_details {
+        row.extend(row![
+            "range_end" => Cell::Key(watcher.range_end.clone()),
+            "watch_id" => watcher.watch_id,
+        ]);
+    }
+    row
+}
+
+/// Names the clients with the most connections.
+pub(crate) fn connections_summary(connections: &[(String, ClientConnection)]) -> Option<String> {
+    let names = connections.iter().map(|(_, connection)| {
+        let ClientConnection {
+            user,
+            certificate,
+            address,
+            ..
+        } = connection;
+        let host = address
+            .rsplit_once(':')
+            .map_or(&**address, |(host, _)| host);
+        let host = host.trim_matches(['[', ']']).trim_start_matches("::ffff:");
+        [user, certificate]
+            .into_iter()
+            .find(|name| !name.is_empty())
+            .map_or(host, String::as_str)
+    });
+    by_client("connections", names)
+}
+
+/// Names a client. Without details, one cell has its user, or else its certificate.
+fn name_cells(user: &str, certificate: &str, with_details: bool) -> Row<'static> {
+    if with_details {
+        row!["user" => user, "certificate" => certificate]
+    } else {
+        row!["client" => if user.is_empty() { certificate } else { user }]
+    }
+}

@@ -1,0 +1,85 @@
+//! The members of a cluster, and its health.
+
+use console::Color;
+use quorate_tools::cluster::{
+    overview,
+    view::{MemberStatus, MemberView, View},
+};
+
+use crate::cmd::support::output::{Cell, Row, row};
+
+/// Returns the members in the order of their names.
+pub(crate) fn by_name(view: &View) -> Vec<&MemberView> {
+    let mut members: Vec<_> = view.members.iter().collect();
+    members.sort_by_key(|member| &member.name);
+    members
+}
+
+/// Returns a sentence for each problem, hidden fault and alarm.
+pub(crate) fn problems(view: &View) -> Vec<String> {
+    let of_members = by_name(view).into_iter().flat_map(|member| {
+        let all = view
+            .problem(member)
+            .into_iter()
+            .chain(view.hidden_faults(member));
+        all.map(|problem| format!("{}: {problem}", member.title()))
+    });
+    let alarms = overview::alarms(view)
+        .into_iter()
+        .map(|(kind, member)| format!("alarm {kind} of member {member}"));
+    of_members.chain(alarms).collect()
+}
+
+/// Rates the cluster in one or two words.
+pub(crate) fn verdict(view: &View) -> (&'static str, Color) {
+    if !overview::has_quorum(view) {
+        ("No quorum", Color::Red)
+    } else if problems(view).is_empty() {
+        ("Healthy", Color::Green)
+    } else {
+        ("Degraded", Color::Yellow)
+    }
+}
+
+/// The highest revision that a member reports.
+pub(crate) fn revision(view: &View) -> Option<i64> {
+    view.members
+        .iter()
+        .filter_map(|member| Some(member.status()?.revision))
+        .max()
+}
+
+/// Describes a member. Without details, the row fits 80 columns.
+pub(crate) fn member_row(view: &View, member: &MemberView, with_details: bool) -> Row<'static> {
+    let status = member.status();
+    let role = view.role(member);
+    let colour = if view.is_healthy(member) {
+        Color::Green
+    } else {
+        Color::Red
+    };
+    let size = |bytes: Option<i64>| bytes.map_or(Cell::NULL, Cell::Size);
+    let mut row = row![
+        "name" => member.name.as_str(),
+        "id" => Cell::member(member.id),
+        "role" => Cell::Coloured(colour, role.to_owned()),
+        "version" => status.map(|status| status.version.as_str()),
+        "term" => status.map(|status| status.term),
+        "lag" => view.lag(member),
+        "size" => size(status.map(|status| status.db_size)),
+        "in_use" => size(status.map(|status| status.db_size_in_use)),
+    ];
+    if with_details {
+        row.extend(row![
+            "revision" => status.map(|status| status.revision),
+            "endpoint" => status.map(|status| status.endpoint.as_str()),
+            "errors" => status.map(|status| status.errors.clone()),
+            "runs" => status.map(MemberStatus::program),
+            "release" => status.map(|status| status.release.as_str()),
+            "etcd_mode" => status.map(|status| status.etcd_mode.is_some()),
+            "hidden_faults" => view.hidden_faults(member),
+            "problem" => view.problem(member),
+        ]);
+    }
+    row
+}

@@ -1,0 +1,103 @@
+//! `top` names the busy keys, users and calls of all members.
+
+use quorate_proto::authpb::permission::Type;
+use serde_json::Value;
+
+use super::{clients::watch, rows};
+use crate::common::{
+    Clients, Cluster,
+    auth::{self, PASSWORD, log_in, with_token},
+    put, wait_for,
+};
+
+/// Returns the rows of the first second that has all `wanted` ones, in their order.
+async fn observe<const N: usize>(
+    cluster: &Cluster,
+    flags: &str,
+    wanted: [(&str, &str); N],
+) -> [Value; N] {
+    wait_for("the load falls into an observation", async || {
+        let rows = rows(cluster, &format!("top --count=1 {flags}")).await;
+        let find = |(kind, name)| {
+            rows.iter()
+                .find(|row| row["kind"] == kind && row["name"] == name)
+        };
+        let found: Option<Vec<_>> = wanted.into_iter().map(|it| find(it).cloned()).collect();
+        found?.try_into().ok()
+    })
+    .await
+}
+
+#[tokio::test]
+async fn client_without_a_user_is_named_by_its_host_whatever_its_connections() {
+    let cluster = Cluster::single().await;
+    let mut connections = [cluster.clients().await, cluster.clients().await];
+    let load = async {
+        loop {
+            put(&mut connections[0], "/busy/a/key", "v").await;
+            put(&mut connections[1], "/other/key", "v").await;
+        }
+    };
+    let checks = async {
+        let wanted = [
+            ("prefix", "/busy/a/"),
+            ("prefix", "/other/"),
+            ("client", "127.0.0.1"),
+        ];
+        let [busy, other, client] = observe(&cluster, "--depth=2", wanted).await;
+        let writes = |row: &Value| row["writes"].as_u64().unwrap();
+        assert_eq!(writes(&client), writes(&busy) + writes(&other));
+        assert_eq!(busy["mostly"], "127.0.0.1");
+
+        let wanted = [("key", "/busy/a/key"), ("client", "127.0.0.1")];
+        let [key, client] = observe(&cluster, "--keys /busy/", wanted).await;
+        assert_eq!(writes(&client), writes(&key));
+    };
+    tokio::select! { () = checks => {}, never = load => never }
+}
+
+#[tokio::test]
+async fn user_is_shown_with_its_prefix_its_calls_and_the_bytes_of_its_watch() {
+    let cluster = Cluster::stable(2, &["--bcrypt-cost=4"]).await;
+    auth::enable(&mut cluster.clients().await, &[(Type::Read, "a/", "a0")]).await;
+    let mut writer = Clients::to(&cluster.endpoints()[0]).await;
+    let mut reader = Clients::to(&cluster.endpoints()[1]).await;
+    let root = log_in(&mut writer, "root").await;
+    let alice = log_in(&mut reader, "alice").await;
+    let mut events = watch(&mut reader, &alice).await;
+    let load = async {
+        loop {
+            writer
+                .kv
+                .put(with_token(&root, auth::put("a/1")))
+                .await
+                .unwrap();
+            events.message().await.unwrap();
+            let denied = reader
+                .kv
+                .range(with_token(&alice, auth::range("b", "")))
+                .await;
+            denied.unwrap_err();
+        }
+    };
+    let checks = async {
+        let as_root = format!("--user=root:{PASSWORD}");
+        let wanted = [("client", "alice"), ("client", "root"), ("call", "Put")];
+        let [alice, root, puts] = observe(&cluster, &as_root, wanted).await;
+        assert_eq!(
+            [&alice["mostly"], &root["mostly"], &alice["last_error"]],
+            ["a/", "a/", "PermissionDenied"]
+        );
+        assert!(alice["watch_bytes"].as_u64() > Some(0), "{alice}");
+        assert_eq!(
+            [&alice["reads"], &alice["writes"], &root["watch_bytes"]],
+            [0, 0, 0]
+        );
+        assert!(puts["mean_seconds"].as_f64() > Some(0.0), "{puts}");
+
+        let of_alice = format!("{as_root} --name=alice");
+        let [ranges] = observe(&cluster, &of_alice, [("call", "Range")]).await;
+        assert_eq!(ranges["errors"], ranges["calls"]);
+    };
+    tokio::select! { () = checks => {}, never = load => never }
+}
