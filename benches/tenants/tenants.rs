@@ -74,7 +74,10 @@ impl Tenant {
                 .put(format!("{prefix}{key}"), vec![b'v'; 256])
                 .await?;
         }
-        let watcher = client.watch(Watch::prefix(prefix.clone())).await?;
+        let mut watcher = client.watch(Watch::prefix(prefix.clone())).await?;
+        // The stream is opened for the first event, which must not be measured.
+        client.put(format!("{prefix}0"), "").await?;
+        watcher.events().await?;
         Ok(Self {
             prefix,
             client,
