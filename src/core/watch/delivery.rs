@@ -110,6 +110,12 @@ impl Events {
         key.unwrap_or_default()
     }
 
+    /// Whether both begin with an event about the same key. Usually they share that event.
+    pub fn has_same_first_key(&self, other: &Self) -> bool {
+        let start = |events: &Self| events.parts().first().map(|part| part.as_ptr());
+        start(self) == start(other) || self.first_key() == other.first_key()
+    }
+
     /// Returns each event separately, still encoded.
     pub fn split(&self) -> Vec<Bytes> {
         let mut events = Vec::new();

@@ -10,7 +10,7 @@ use std::{
 
 use quorate_listener::limits::connections::ConnectionUsage;
 use quorate_server::{Account, Phase, ServerHandle, watch::stream::WatchResponses};
-use quorate_watch::{Delivery, Notice};
+use quorate_watch::{Delivery, Events, Notice};
 use tokio::{
     task::AbortHandle,
     time::{Sleep, sleep},
@@ -24,6 +24,9 @@ use crate::grpc::{streaming::StreamMessage, watch_permission::WatchPermission};
 /// How often a stream checks whether its connection is still congested.
 const CONGESTION_PAUSE: Duration = Duration::from_millis(100);
 
+/// More bytes of events are reported as activity at once.
+const UNREPORTED_BYTES_MAX: usize = 64 * 1024;
+
 /// The responses of a stream.
 pub(crate) struct ResponseStream {
     server: ServerHandle,
@@ -34,6 +37,8 @@ pub(crate) struct ResponseStream {
     memory: Arc<Account>,
     /// `None` for a stream inside this process.
     client: Option<Arc<ConnectionUsage>>,
+    /// The first of the responses that are not reported as activity yet, and the bytes of all.
+    unreported: Option<(Events, usize)>,
     permission: Arc<WatchPermission>,
     pause: Option<Pin<Box<Sleep>>>,
     /// The queue has refused events for lack of memory, and the hub waits for a notification.
@@ -57,6 +62,7 @@ impl ResponseStream {
             task,
             memory,
             client,
+            unreported: None,
             permission,
             pause: None,
             must_resume: false,
@@ -76,14 +82,39 @@ impl ResponseStream {
         Poll::Ready(())
     }
 
-    /// Counts the events of a response for `quorate top`.
-    fn count(&self, delivery: &Delivery) {
-        let activity = &self.server.metrics.activity;
-        if activity.is_observed()
-            && let Notice::Events(events) = &delivery.notice
+    /// Counts the events of a response for `quorate top`. Responses in a row that begin with the
+    /// same key are reported together, because a report costs as much as a small response.
+    fn count(&mut self, delivery: &Delivery) {
+        let Notice::Events(events) = &delivery.notice else {
+            return;
+        };
+        if !self.server.metrics.activity.is_observed() {
+            return;
+        }
+        match &mut self.unreported {
+            Some((first, bytes)) if first.has_same_first_key(events) => {
+                *bytes += events.encoded_len()
+            }
+            _ => {
+                self.report();
+                self.unreported = Some((events.clone(), events.encoded_len()));
+            }
+        }
+        if self
+            .unreported
+            .as_ref()
+            .is_some_and(|(_, bytes)| *bytes > UNREPORTED_BYTES_MAX)
+        {
+            self.report();
+        }
+    }
+
+    fn report(&mut self) {
+        if let Some((first, bytes)) = self.unreported.take()
             && let Some(client) = &self.client
         {
-            activity.events(&client.name(), events.first_key(), events.encoded_len());
+            let activity = &self.server.metrics.activity;
+            activity.events(&client.name(), first.first_key(), bytes);
         }
     }
 
@@ -105,6 +136,7 @@ impl Stream for ResponseStream {
             // A response that waits here counts for no limit, so it stays in its queue if possible.
             ready!(self.poll_memory(Phase::Unread, 0, cx));
             let Poll::Ready(mut delivery) = self.responses.poll_next(cx)? else {
+                self.report();
                 self.resume_refused(cx);
                 return Poll::Pending;
             };

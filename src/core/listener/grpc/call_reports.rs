@@ -187,7 +187,7 @@ fn count(
         return;
     }
     let subject = &report.stages.subject;
-    let name = method.name.rsplit('/').next().unwrap_or_default();
+    let name = method.name.rsplit_once('/').map_or("", |(_, name)| name);
     let micros = if is_timed(method) {
         took.as_micros().max(1) as u64
     } else {

@@ -31,7 +31,7 @@ use tokio::sync::Notify;
 
 use super::turns::{ConnectionTurns, Firsts, Turns};
 use crate::{
-    sync::atomic::{AtomicUsize, Ordering::SeqCst},
+    sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst},
     unavailable::Unavailable,
 };
 
@@ -106,6 +106,7 @@ impl MemoryBudget {
         Arc::new(Account {
             budget: Arc::clone(self),
             user: ArcSwapOption::empty(),
+            has_user: AtomicBool::new(false),
             held: Usage::default(),
             large_messages: AtomicUsize::new(0),
             read_bytes: AtomicUsize::new(0),
@@ -190,6 +191,8 @@ impl UserAccount {
 pub struct Account {
     pub budget: Arc<MemoryBudget>,
     user: ArcSwapOption<UserAccount>,
+    /// Cheaper to read than `user`, which matters for each event of a watch.
+    has_user: AtomicBool,
     held: Usage,
     /// The part of [`Phase::Request`] that is in charges above [`SMALL_BYTES`].
     large_messages: AtomicUsize,
@@ -203,19 +206,23 @@ pub struct Account {
 impl Account {
     /// Returns the user of the connection's last call that had one.
     pub fn user(&self) -> Option<Arc<UserAccount>> {
-        self.user.load_full()
+        if self.has_user.load(SeqCst) {
+            self.user.load_full()
+        } else {
+            None
+        }
     }
 
     /// Changes the user of the connection. Existing charges stay with their user.
     pub fn set_user(&self, user: Option<Arc<UserAccount>>) {
-        if self.user.load().as_ref().map(Arc::as_ptr) != user.as_ref().map(Arc::as_ptr) {
+        if self.has_user.swap(user.is_some(), SeqCst) || user.is_some() {
             self.user.store(user);
         }
     }
 
     /// Returns the bytes that are free for this connection, without its `own_bytes`.
     fn free(&self, phase: Phase, own_bytes: usize) -> usize {
-        let user = self.user.load();
+        let user = self.user();
         let of_user = user
             .as_ref()
             .map_or(0, |user| user.held.of(phase).load(SeqCst));

@@ -9,6 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 use quorate_proto::{
     etcdserverpb::{TxnRequest, request_op::Request},
@@ -44,7 +45,7 @@ pub struct Activity {
 struct Observer {
     request: ActivityRequest,
     /// The position of each client in `clients`.
-    places: HashMap<String, usize>,
+    places: HashMap<String, usize, RandomState>,
     clients: Vec<ClientCounts>,
     /// The paths of all clients.
     path_count: usize,
@@ -52,7 +53,7 @@ struct Observer {
 
 #[derive(Default)]
 struct ClientCounts {
-    paths: HashMap<Bytes, Traffic>,
+    paths: HashMap<Bytes, Traffic, RandomState>,
     calls: Vec<CallCount>,
 }
 
@@ -91,7 +92,7 @@ impl Activity {
             }
             Ok(observers.insert(Observer {
                 request,
-                places: HashMap::new(),
+                places: HashMap::default(),
                 clients: Vec::new(),
                 path_count: 0,
             }))
@@ -105,58 +106,44 @@ impl Activity {
 
     /// Counts calls of a method such as `Range`, whose first key is `key`. `add` updates its counts.
     pub fn calls(&self, client: &str, method: &str, key: &[u8], add: &dyn Fn(&mut CallCount)) {
-        if !self.is_observed() {
-            return;
-        }
-        for (_, observer) in self.observers.lock().iter_mut() {
-            if let Some(place) = observer.place_of(client, key) {
+        self.count(client, |observer, place| {
+            if key.starts_with(&observer.request.prefix) {
                 add(observer.clients[place].calls_of(method));
             }
-        }
+        });
     }
 
-    /// Counts a response with events, the first of which is about `key`.
+    /// Counts responses with events, the first of which is about `key`.
     pub fn events(&self, client: &str, key: &[u8], bytes: usize) {
-        self.count(client, key, &|traffic| traffic.watch_bytes += bytes as u64);
+        self.count(client, |observer, place| {
+            observer.count(place, key, |traffic| traffic.watch_bytes += bytes as u64);
+        });
     }
 
     /// Counts a read that has returned this many bytes.
     pub fn read(&self, client: &str, key: &[u8], bytes: usize) {
-        self.count(client, key, &|traffic| {
-            traffic.reads += 1;
-            traffic.read_bytes += bytes as u64;
-        });
-    }
-
-    /// Counts the operations of a transaction as if its compares hold.
-    pub fn txn(&self, client: &str, txn: &TxnRequest) {
-        if !self.is_observed() {
-            return;
-        }
-        for request in txn.success.iter().filter_map(|op| op.request.as_ref()) {
-            match request {
-                Request::RequestRange(range) => self.read(client, &range.key, 0),
-                Request::RequestPut(put) => self.write(client, &put.key, put.value.len()),
-                Request::RequestDeleteRange(delete) => self.write(client, &delete.key, 0),
-                Request::RequestTxn(nested) => self.txn(client, nested),
-            }
-        }
+        self.count(client, |observer, place| observer.read(place, key, bytes));
     }
 
     /// Counts a write of this many bytes besides the key.
     pub fn write(&self, client: &str, key: &[u8], bytes: usize) {
-        self.count(client, key, &|traffic| {
-            traffic.writes += 1;
-            traffic.written_bytes += (key.len() + bytes) as u64;
-        });
+        self.count(client, |observer, place| observer.write(place, key, bytes));
     }
 
-    fn count(&self, client: &str, key: &[u8], add: &dyn Fn(&mut Traffic)) {
+    /// Counts the operations of a transaction as if its compares hold.
+    pub fn txn(&self, client: &str, txn: &TxnRequest) {
+        self.count(client, |observer, place| observer.txn(place, txn));
+    }
+
+    /// Calls `count` for each observer that selects the client, with the client's position there.
+    fn count(&self, client: &str, count: impl Fn(&mut Observer, usize)) {
         if !self.is_observed() {
             return;
         }
         for (_, observer) in self.observers.lock().iter_mut() {
-            observer.count(client, key, add);
+            if let Some(place) = observer.place_of(client) {
+                count(observer, place);
+            }
         }
     }
 
@@ -171,11 +158,11 @@ impl Activity {
 }
 
 impl Observer {
-    /// Returns the position of a client, or `None` if it or `key` is not selected.
-    fn place_of(&mut self, client: &str, key: &[u8]) -> Option<usize> {
+    /// Returns the position of a client, or `None` if it is not selected.
+    fn place_of(&mut self, client: &str) -> Option<usize> {
         let name = &client[..client.floor_char_boundary(NAME_BYTES_MAX)];
         let is_selected = self.request.client.is_empty() || self.request.client == name;
-        if !is_selected || !key.starts_with(&self.request.prefix) {
+        if !is_selected {
             return None;
         }
         if let Some(place) = self.places.get(name) {
@@ -193,10 +180,36 @@ impl Observer {
         Some(*place)
     }
 
-    fn count(&mut self, client: &str, key: &[u8], add: &dyn Fn(&mut Traffic)) {
-        let Some(place) = self.place_of(client, key) else {
+    fn txn(&mut self, place: usize, txn: &TxnRequest) {
+        for request in txn.success.iter().filter_map(|op| op.request.as_ref()) {
+            match request {
+                Request::RequestRange(range) => self.read(place, &range.key, 0),
+                Request::RequestPut(put) => self.write(place, &put.key, put.value.len()),
+                Request::RequestDeleteRange(delete) => self.write(place, &delete.key, 0),
+                Request::RequestTxn(nested) => self.txn(place, nested),
+            }
+        }
+    }
+
+    fn read(&mut self, place: usize, key: &[u8], bytes: usize) {
+        self.count(place, key, |traffic| {
+            traffic.reads += 1;
+            traffic.read_bytes += bytes as u64;
+        });
+    }
+
+    fn write(&mut self, place: usize, key: &[u8], bytes: usize) {
+        self.count(place, key, |traffic| {
+            traffic.writes += 1;
+            traffic.written_bytes += (key.len() + bytes) as u64;
+        });
+    }
+
+    /// Updates the traffic of the path of `key`, if that is selected.
+    fn count(&mut self, place: usize, key: &[u8], add: impl FnOnce(&mut Traffic)) {
+        if !key.starts_with(&self.request.prefix) {
             return;
-        };
+        }
         let grouping = Grouping::of(self.request.depth, self.request.by_key);
         let path = grouping.group_of(key, self.request.prefix.len());
         let paths = &mut self.clients[place].paths;
@@ -225,7 +238,10 @@ impl Observer {
             }
         });
         ActivityResponse {
-            clients: clients.collect(),
+            // The prefix may have left out all that a client did.
+            clients: clients
+                .filter(|it| !it.paths.is_empty() || !it.calls.is_empty())
+                .collect(),
         }
     }
 }
