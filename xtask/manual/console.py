@@ -29,7 +29,7 @@ def capture(endpoint):
         try:
             time.sleep(2)
             tmux("send-keys", "4")
-            time.sleep(4)
+            time.sleep(11)
             return tmux("capture-pane", "-e", "-p", "-N")
         finally:
             tmux("kill-server")
