@@ -127,9 +127,12 @@ impl Args {
         }
         if let Some((program, args)) = self.args.split_first() {
             variables.extend(guard.iter().flat_map(Guard::variables));
-            variables.extend(contexts::variable_for_child(
-                context.global.context.as_deref(),
-            ));
+            let variables = variables
+                .into_iter()
+                .map(|(name, value)| (name.into(), value));
+            let variables = variables
+                .chain(contexts::variables_for_child(&context.given))
+                .collect();
             run(program, args, variables, &mut lock.lease).await?;
             let fails_on_loss = self.fenced || context.personality == Personality::Quorate;
             if !fails_on_loss {
@@ -191,7 +194,7 @@ async fn is_held(client: &Client, lock: &Lock, guard: Option<&Guard>) -> Result<
 async fn run(
     program: &OsStr,
     args: &[OsString],
-    variables: Vec<(&'static str, OsString)>,
+    variables: Vec<(OsString, OsString)>,
     lease: &mut Lease,
 ) -> Result<(), CliError> {
     let mut child = Command::new(program)

@@ -284,7 +284,8 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
             ));
         }
         // Nothing on the command line shows which cluster this is.
-        if let Some(name) = contexts::add_context(personality, &mut line)?
+        if !ignored::is_offline(personality, &root, &line)
+            && let Some(name) = contexts::add_context(personality, &mut line)?
             && io::stderr().is_terminal()
         {
             note(format_args!("Context: {name}"));
@@ -292,7 +293,13 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     }
     let cli: Cli = line.fill(&root)?;
     ignored::check(personality, &root, &given, &line)?;
-    run_verb(cli.verb, Context::new(personality, cli.global, line))?;
+    run_verb(
+        cli.verb,
+        Context {
+            given,
+            ..Context::new(personality, cli.global, line)
+        },
+    )?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -56,6 +56,8 @@ pub(crate) struct Interpreter {
     pub has_ended: bool,
     /// The global flags that each command inherits.
     flags: Vec<(String, OsString)>,
+    /// The command line of the shell as it was typed.
+    given: Line,
     pub jobs: Jobs,
     result: FirstRow,
     shows_time: bool,
@@ -68,6 +70,7 @@ impl Interpreter {
             client: context.session()?.client,
             has_ended: false,
             flags: global::flags_of(&context.line),
+            given: context.given,
             jobs: Jobs::new(printer),
             result: FirstRow::default(),
             shows_time: false,
@@ -279,6 +282,8 @@ impl Interpreter {
             .iter()
             .all(|(name, _)| OUTPUT_FLAGS.contains(&name.as_str()));
         let has_own_context = line.has("context");
+        let names_cluster = has_own_context || contexts::names_endpoints(&line);
+        let given = if names_cluster { &line } else { &self.given }.clone();
         if has_own_context {
             contexts::add_context(Personality::Quorate, &mut line)?;
         }
@@ -312,6 +317,7 @@ impl Interpreter {
         }
         Ok(Context {
             shell,
+            given,
             ..Context::new(Personality::Quorate, global, line)
         })
     }

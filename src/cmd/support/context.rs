@@ -18,6 +18,8 @@ pub(crate) struct Context {
     pub global: Global,
     pub line: Line,
     pub shell: Option<ShellLink>,
+    /// The line before variables and contexts were added. It decides which context a child process gets.
+    pub given: Line,
 }
 
 /// What a command shares with the shell that runs it.
@@ -58,6 +60,7 @@ impl Context {
         Self {
             personality,
             global,
+            given: line.clone(),
             line,
             shell: None,
         }

@@ -41,21 +41,18 @@ use monitor::Source;
 use quorate_client::{Client, Options};
 use ratatui::crossterm::event::{Event, KeyEventKind};
 use terminal::Screen;
-use tokio::{
-    signal::unix::{SignalKind, signal},
-    time::sleep,
-};
+use tokio::signal::unix::{SignalKind, signal};
 
 use super::support::{context::Context, error::CliError, output::Decode, signals::Signals};
 
-/// Keys that arrive this soon after `x` were not typed as an answer to its question.
+/// A question is shown when no key has arrived for this long. Earlier keys are no answer to it.
 const QUESTION_PAUSE: Duration = Duration::from_millis(150);
 
 /// Open a live console: members, keys, clients, watches, leases, locks and slow requests
 ///
 /// The digits choose a page, Enter drills down, / filters and ? lists all keys. Each page shows the
-/// command that gives the same data. With authentication, all pages but that of keys need the role
-/// root. Against etcd, the pages that it cannot fill say so.
+/// command that gives the same data. With authentication, the pages about clients and space need the
+/// role root. Against etcd, the pages that it cannot fill say so.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Args {
     /// Let x close connections, revoke leases and delete keys; it asks first
@@ -131,10 +128,7 @@ async fn interact(screen: &mut Screen, mut app: App, source: &Source) -> Result<
         match effect {
             Some(Effect::Quit) => return Ok(()),
             Some(Effect::Load) => pages = pages::follow(app.place().clone(), source.clone()),
-            Some(Effect::Ask) => {
-                sleep(QUESTION_PAUSE).await;
-                screen.discard_events();
-            }
+            Some(Effect::Ask) => screen.discard_events(QUESTION_PAUSE).await,
             Some(Effect::Make(change)) => changes.push(change.make(source)),
             None => {}
         }

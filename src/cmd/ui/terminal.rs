@@ -2,6 +2,7 @@
 
 use std::{
     io::{self, IsTerminal},
+    mem::ManuallyDrop,
     thread::{self, JoinHandle},
     time::Duration,
 };
@@ -9,11 +10,12 @@ use std::{
 use ratatui::{
     DefaultTerminal, Frame,
     crossterm::{
+        cursor::Show,
         event::{self, DisableBracketedPaste, EnableBracketedPaste, Event},
         execute,
     },
 };
-use tokio::sync::mpsc;
+use tokio::{sync::mpsc, time::timeout};
 
 /// The thread that reads the keyboard notices the end of the console within this time.
 const POLL_TIME: Duration = Duration::from_millis(50);
@@ -22,7 +24,8 @@ const EVENTS_MAX: usize = 64;
 
 /// The alternate screen of the terminal, and its keyboard.
 pub(super) struct Screen {
-    terminal: DefaultTerminal,
+    /// Its own clean-up would panic on a terminal that has hung up.
+    terminal: ManuallyDrop<DefaultTerminal>,
     events: mpsc::Receiver<io::Result<Event>>,
     reader: Option<JoinHandle<()>>,
 }
@@ -32,7 +35,7 @@ impl Screen {
     pub(super) fn open() -> io::Result<Self> {
         let (sender, events) = mpsc::channel(EVENTS_MAX);
         let mut screen = Self {
-            terminal: ratatui::try_init().inspect_err(|_| restore())?,
+            terminal: ManuallyDrop::new(ratatui::try_init().inspect_err(|_| restore())?),
             events,
             reader: None,
         };
@@ -50,8 +53,9 @@ impl Screen {
         self.terminal.draw(draw).map(drop)
     }
 
-    pub(super) fn discard_events(&mut self) {
-        while self.events.try_recv().is_ok() {}
+    /// Discards events until none has arrived for `quiet`.
+    pub(super) async fn discard_events(&mut self, quiet: Duration) {
+        while let Ok(Some(_)) = timeout(quiet, self.events.recv()).await {}
     }
 
     pub(super) fn has_events(&self) -> bool {
@@ -80,7 +84,7 @@ impl Drop for Screen {
 
 /// An error means that the terminal is gone, so there is no place to report it.
 fn restore() {
-    let _ = execute!(io::stdout(), DisableBracketedPaste);
+    let _ = execute!(io::stdout(), DisableBracketedPaste, Show);
     let _ = ratatui::try_restore();
 }
 

@@ -10,6 +10,7 @@ use quorate_client::gotext::quote;
 use quorate_proto::mvccpb::{Event, event::EventType};
 use tokio::process::Command;
 
+use crate::cmd::support::args::{command_line::Line, contexts::variables_for_child};
 use crate::cmd::support::error::{CliError, Kind, note};
 
 /// Runs the command, if there is one, with the event in its environment. Waits until it ends, so
@@ -18,7 +19,7 @@ use crate::cmd::support::error::{CliError, Kind, note};
 /// # Errors
 /// The command cannot be started, or fails: exit code 1.
 pub(crate) async fn run(
-    context: Option<&str>,
+    given: &Line,
     command: &[OsString],
     revision: i64,
     event: &Event,
@@ -29,9 +30,7 @@ pub(crate) async fn run(
     let status = Command::new(program)
         .args(args)
         .envs(variables(revision, event))
-        .envs(crate::cmd::support::args::contexts::variable_for_child(
-            context,
-        ))
+        .envs(variables_for_child(given))
         .stdin(Stdio::null())
         .status()
         .await;
@@ -88,7 +87,7 @@ mod tests {
         let event = Event::default();
         let run = async |words: &[&str]| {
             let words: Vec<OsString> = words.iter().map(Into::into).collect();
-            run(None, &words, 1, &event)
+            run(&Line::default(), &words, 1, &event)
                 .await
                 .map_err(|error| error.kind())
         };

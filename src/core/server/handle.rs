@@ -277,7 +277,7 @@ impl ServerHandle {
         admitted.inspect_err(|_| self.metrics.writes_refused.inc())
     }
 
-    /// Waits for the user's rate, then behind its other connections, and then behind other users.
+    /// Waits behind the other connections of the user, and then behind other users.
     async fn admit_write_of_user(
         &self,
         deposit: Deposit,
@@ -292,7 +292,6 @@ impl ServerHandle {
         let start = clock.now();
         let wait_max = writer.wait_max(self.config.request_timeout());
         let time_left = || wait_max.saturating_sub(clock.now() - start);
-        self.wait_for_rate(name, writer, wait_max).await?;
 
         user.write_queue
             .set_capacity(users.write_capacity(&user.account, start));
@@ -333,11 +332,10 @@ impl ServerHandle {
         let waiting = self
             .clock
             .timeout(wait_max, user.wait_for_rate(&self.clock, rate));
-        // The future is boxed, so that it does not enlarge the future of every write of a user.
-        let Some(Ok(())) = Box::pin(client.unless_gone(waiting)).await else {
+        let Some(Ok(())) = client.unless_gone(waiting).await else {
             return Err(Unavailable::TooManyRequests);
         };
-        Stage::Admission.begin();
+        Stage::Check.begin();
         Ok(())
     }
 

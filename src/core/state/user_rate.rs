@@ -54,6 +54,10 @@ impl UserRates {
         self.0.get(user).copied()
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Returns all rates, in the order of their users.
     pub fn iter(&self) -> impl Iterator<Item = Quota> {
         self.0.iter().map(|(user, rate)| quota_of(user, rate.get()))

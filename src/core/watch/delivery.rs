@@ -102,18 +102,21 @@ impl Events {
         response.events
     }
 
-    /// Returns the key of the first event. It decodes and copies nothing else.
-    pub fn first_key(&self) -> &[u8] {
-        // These are the fields `events`, `kv` and `key`.
-        let response = self.parts().first().map(Bytes::as_ref);
-        let key = response.and_then(|response| [11, 2, 1].into_iter().try_fold(response, field_of));
-        key.unwrap_or_default()
-    }
-
-    /// Whether both begin with an event about the same key. Usually they share that event.
-    pub fn has_same_first_key(&self, other: &Self) -> bool {
-        let start = |events: &Self| events.parts().first().map(|part| part.as_ptr());
-        start(self) == start(other) || self.first_key() == other.first_key()
+    /// Calls `visit` with the key and the encoded size of each event. It decodes and copies nothing
+    /// else.
+    pub fn visit_keys(&self, mut visit: impl FnMut(&[u8], usize)) {
+        for part in self.parts() {
+            let mut rest = &part[..];
+            while let [EVENT_TAG, after_tag @ ..] = rest {
+                let mut body = after_tag;
+                let length = decode_varint(&mut body).expect("the hub encoded this length");
+                let (event, later) = body.split_at(length as usize);
+                // These are the fields `kv` and `key`.
+                let key = field_of(event, 2).and_then(|kv| field_of(kv, 1));
+                visit(key.unwrap_or_default(), rest.len() - later.len());
+                rest = later;
+            }
+        }
     }
 
     /// Returns each event separately, still encoded.

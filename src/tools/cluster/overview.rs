@@ -12,7 +12,13 @@ use super::status::StatusCollector;
 /// # Errors
 /// No endpoint has a member list, or the user may not ask. Members must not seem down then.
 pub async fn view(collector: &mut StatusCollector) -> Result<View, Error> {
-    let status = collector.fetch(false).await?;
+    let status = collector.fetch(false).await.map_err(|error| {
+        if error.to_string().ends_with("rpc not supported for learner") {
+            Error::Other(format!("{error}; give the address of a voter too"))
+        } else {
+            error
+        }
+    })?;
     let view = Box::pin(collector.with_given_endpoints(status)).await?;
     let is_refusal = |problem: &String| {
         problem.ends_with("user name is empty")

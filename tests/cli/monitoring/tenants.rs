@@ -106,3 +106,33 @@ async fn user_above_its_rate_still_renews_and_revokes_its_leases() {
     );
     assert!(limited < 1.0);
 }
+
+/// Regression: a request that had waited was refused with "revision of auth store is old".
+#[tokio::test]
+async fn change_of_roles_does_not_fail_the_requests_that_wait() {
+    let cluster = auth::cluster(1, &[], &[(Type::Readwrite, "a/", "a0")]).await;
+    let as_root = format!("--user=root:{PASSWORD}");
+    run(
+        &cluster,
+        &format!("quota set --name=alice --rate=1 {as_root}"),
+    )
+    .await
+    .unwrap();
+    let mut clients = cluster.clients().await;
+    let alice = log_in(&mut clients, "alice").await;
+    let [mut reader, mut writer] = [clients.kv.clone(), clients.kv.clone()];
+    clients
+        .kv
+        .put(with_token(&alice, auth::put("a/1")))
+        .await
+        .unwrap();
+    let add_role = format!("role add other {as_root}");
+    let (read, write, added) = tokio::join!(
+        reader.range(with_token(&alice, auth::range("a/1", ""))),
+        writer.put(with_token(&alice, auth::put("a/1"))),
+        run(&cluster, &add_role),
+    );
+    added.unwrap();
+    read.unwrap();
+    write.unwrap();
+}

@@ -1,13 +1,15 @@
 //! `top` names the busy keys, users and calls of all members.
 
-use quorate_proto::authpb::permission::Type;
+use quorate_proto::{authpb::permission::Type, etcdserverpb::request_op::Request};
 use serde_json::Value;
 
 use super::{clients::watch, rows};
 use crate::common::{
     Clients, Cluster,
     auth::{self, PASSWORD, log_in, with_token},
-    put, wait_for,
+    put,
+    storage::{put_op, txn},
+    wait_for,
 };
 
 /// Returns the rows of the first second that has all `wanted` ones, in their order.
@@ -100,4 +102,39 @@ async fn user_is_shown_with_its_prefix_its_calls_and_the_bytes_of_its_watch() {
         assert_eq!(ranges["errors"], ranges["calls"]);
     };
     tokio::select! { () = checks => {}, never = load => never }
+}
+
+/// Regression: a response counted for its first key, and a range in a transaction had no bytes.
+#[tokio::test]
+async fn bytes_of_a_transaction_count_for_the_keys_that_have_them() {
+    let cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    let mut events = watch(&mut clients, "").await;
+    let load = async {
+        loop {
+            let read = Request::RequestRange(auth::range("a/large", ""));
+            let operations = [
+                put_op("a/small", ""),
+                put_op("a/large", vec![0; 5000]),
+                read,
+            ];
+            txn(&mut clients, operations).await.unwrap();
+            events.message().await.unwrap();
+        }
+    };
+    let [small, large] = tokio::select! {
+        rows = observe(&cluster, "--keys", [("key", "a/small"), ("key", "a/large")]) => rows,
+        never = load => never,
+    };
+    let count = |row: &Value, name| row[name].as_u64().unwrap();
+    // The last transaction may be counted only in part.
+    let least = 5000 * count(&large, "writes").saturating_sub(1);
+    assert!(
+        count(&large, "watch_bytes") >= least && count(&large, "read_bytes") >= least,
+        "{large}"
+    );
+    assert!(
+        count(&small, "watch_bytes") < 100 * (count(&small, "writes") + 1),
+        "{small}"
+    );
 }

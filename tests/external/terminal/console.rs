@@ -132,7 +132,7 @@ async fn keys_are_browsed_live_and_changed_only_with_the_flag_and_a_yes() {
     console
         .press("\x1b[200~proxy\x1b[201~", "only in a prompt")
         .await;
-    console.press("xy", "y/N").await;
+    console.press(&format!("x{}", "y".repeat(500)), "y/N").await;
     console.press("y", "does not exist now").await;
     assert_eq!(
         run(&cluster, "quorate get app/ --prefix --keys-only").await,
@@ -235,11 +235,20 @@ async fn console_shows_what_real_etcd_offers() {
 #[tokio::test]
 async fn console_ends_when_its_terminal_is_gone_although_it_gets_no_signal() {
     let cluster = Cluster::single().await;
-    let mut terminal = Terminal::start(&cluster, 80, "setsid -w sh -c 'quorate ui; touch ended'");
+    let mut terminal = Terminal::start(
+        &cluster,
+        80,
+        "setsid -w sh -c 'quorate ui; echo $? >code; touch ended'",
+    );
     terminal.expect("Healthy").await;
     terminal.child.kill().await.unwrap();
     wait_until("the console has ended", async || {
         cluster.dir().join("ended").exists()
     })
     .await;
+    assert_eq!(
+        run(&cluster, "test $(cat code) != 134").await,
+        "",
+        "it has aborted"
+    );
 }

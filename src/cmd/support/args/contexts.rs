@@ -1,13 +1,13 @@
 //! Named contexts: sets of flags for a cluster, kept in a file of the user.
 //!
-//! | source | it is used | variables for connections |
+//! | source | it is used | other variables for connections |
 //! |---|---|---|
 //! | `--context` | always | are ignored |
-//! | `ETCDCTL_CONTEXT` | unless a flag names endpoints; empty means none | are ignored |
+//! | `ETCDCTL_CONTEXT` | unless a flag names endpoints; empty means none | override it; endpoints are an error |
 //! | the current context | unless a flag or a variable names endpoints, and not as `etcdctl` | override it |
 //!
-//! Other flags override a context. So its credentials reach other endpoints only if `--context` and
-//! `--endpoints` are both on the command line.
+//! Other flags override a context. So `--endpoints` gets the credentials of a context only if
+//! `--context` is on the command line too.
 
 use std::{
     collections::BTreeMap,
@@ -166,12 +166,24 @@ pub(crate) fn names_endpoints(line: &Line) -> bool {
     line.has("endpoints") || line.has("discovery-srv")
 }
 
-/// Returns the variable for a program that a command starts. If that runs `quorate`, it must use the
-/// `context` of this command, and never fall back on the current one.
-pub(crate) fn variable_for_child(context: Option<&str>) -> Option<(&'static str, OsString)> {
-    // A file that cannot be read is reported by the child.
-    let has_current = || Contexts::load().is_ok_and(|all| all.current.is_some());
-    (context.is_some() || has_current()).then(|| (VARIABLE, context.unwrap_or_default().into()))
+/// Returns the variables for a program that a command starts. If that runs `quorate`, it must not
+/// fall back on a context that the flags in `given` have replaced.
+pub(crate) fn variables_for_child(given: &Line) -> Vec<(OsString, OsString)> {
+    if names_endpoints(given) {
+        // A file that cannot be read is reported by the child.
+        let has_current = Contexts::load().is_ok_and(|all| all.current.is_some());
+        let has_context = has_current || env::var_os(VARIABLE).is_some();
+        return Vec::from_iter(has_context.then(|| (VARIABLE.into(), OsString::new())));
+    }
+    let Some((_, name)) = given.flags.iter().rfind(|(flag, _)| flag == "context") else {
+        return Vec::new();
+    };
+    // An empty variable counts as absent.
+    let flags = GROUPS.iter().copied().flatten().chain(&["password"]);
+    let variables = flags.map(|flag| format!("ETCDCTL_{}", flag.to_uppercase().replace('-', "_")));
+    let replaced = variables.filter(|variable| env::var_os(variable).is_some());
+    let emptied = replaced.map(|variable| (variable.into(), OsString::new()));
+    emptied.chain([(VARIABLE.into(), name.clone())]).collect()
 }
 
 /// Adds the flags whose groups the line lacks. A password stays with its user.

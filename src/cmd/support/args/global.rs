@@ -371,20 +371,7 @@ pub(crate) fn add_environment(
     variables: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<Vec<String>, CliError> {
     let definitions = definitions();
-    let variables: Vec<_> = variables.collect();
-    let mut given = line.clone();
-    // A context replaces the other variables, as its flag does.
-    let context = variables
-        .iter()
-        .find(|(name, value)| name == "ETCDCTL_CONTEXT" && !value.is_empty());
-    if let Some((_, name)) = context
-        && personality == Personality::Quorate
-        && !given.has("context")
-        && !names_endpoints(&given)
-    {
-        line.flags.push(("context".into(), name.clone()));
-        given = line.clone();
-    }
+    let given = line.clone();
     let mut unknown = Vec::new();
     for (name, value) in variables {
         let name = name.to_string_lossy();
@@ -414,6 +401,12 @@ pub(crate) fn add_environment(
             line.flags.push((flag, value));
         }
     }
+    if !given.has("context") && line.has("context") && names_endpoints(line) {
+        return Err(CliError::bad_args(
+            "both ETCDCTL_CONTEXT and a variable for endpoints are set",
+        )
+        .hint("Unset one of them, or choose with --context or --endpoints."));
+    }
     unknown.sort();
     Ok(unknown)
 }
@@ -424,7 +417,7 @@ fn overrides(given: &Line, flag: &str) -> bool {
         name == "user" && value.as_encoded_bytes().contains(&b':')
     };
     given.has(flag)
-        || flag == "context"
+        || (flag == "context" && names_endpoints(given))
         || (given.has("context") && is_connection_flag(flag))
         || (flag == "discovery-srv" && given.has("endpoints"))
         || (flag == "password" && given.flags.iter().any(is_user_with_password))

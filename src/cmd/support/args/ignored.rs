@@ -166,6 +166,18 @@ pub(crate) fn check(
     .run()
 }
 
+/// Whether a client command works only on files or a backup store.
+pub(crate) fn is_offline(personality: Personality, root: &Command, line: &Line) -> bool {
+    Checker {
+        personality,
+        name: &line.path.join(" "),
+        command: command_at(root, &line.path),
+        given: line,
+        complete: line,
+    }
+    .is_offline()
+}
+
 /// Like [`check`], for an operation in a transaction.
 ///
 /// # Errors

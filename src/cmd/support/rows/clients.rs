@@ -19,6 +19,7 @@ pub(crate) fn connection_row(
     row.extend(name_cells(
         &connection.user,
         &connection.certificate,
+        &connection.address,
         with_details,
     ));
     let age_seconds = seconds_between(connection.opened_millis, now_millis);
@@ -44,6 +45,7 @@ pub(crate) fn watcher_row(
     row.extend(name_cells(
         &watcher.user,
         &watcher.certificate,
+        &watcher.address,
         with_details,
     ));
     row.extend(row![
@@ -62,30 +64,27 @@ pub(crate) fn watcher_row(
 
 /// Names the clients with the most connections.
 pub(crate) fn connections_summary(connections: &[(String, ClientConnection)]) -> Option<String> {
-    let names = connections.iter().map(|(_, connection)| {
-        let ClientConnection {
-            user,
-            certificate,
-            address,
-            ..
-        } = connection;
-        let host = address
-            .rsplit_once(':')
-            .map_or(&**address, |(host, _)| host);
-        let host = host.trim_matches(['[', ']']).trim_start_matches("::ffff:");
-        [user, certificate]
-            .into_iter()
-            .find(|name| !name.is_empty())
-            .map_or(host, String::as_str)
-    });
+    let names = connections
+        .iter()
+        .map(|(_, it)| name_of(&it.user, &it.certificate, &it.address));
     by_client("connections", names)
 }
 
-/// Names a client. Without details, one cell has its user, or else its certificate.
-fn name_cells(user: &str, certificate: &str, with_details: bool) -> Row<'static> {
+/// Names a client. Without details, that takes one cell.
+fn name_cells(user: &str, certificate: &str, address: &str, with_details: bool) -> Row<'static> {
     if with_details {
         row!["user" => user, "certificate" => certificate]
     } else {
-        row!["client" => if user.is_empty() { certificate } else { user }]
+        row!["client" => name_of(user, certificate, address)]
     }
+}
+
+/// Returns the name that `top` has for a client: its user, or else its certificate, or else its host.
+fn name_of<'a>(user: &'a str, certificate: &'a str, address: &'a str) -> &'a str {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    let host = host.trim_matches(['[', ']']).trim_start_matches("::ffff:");
+    [user, certificate]
+        .into_iter()
+        .find(|name| !name.is_empty())
+        .unwrap_or(host)
 }

@@ -222,19 +222,28 @@ impl RequestCredentials {
         }
     }
 
-    /// Waits until the rate of the caller permits a read. Writes wait when they are proposed.
+    /// Waits until the rate of the user permits this request. That comes before its checks, so that a
+    /// change of users during the wait does not fail it.
     ///
     /// # Errors
-    /// "Too many requests" if the wait would be too long.
-    pub async fn wait_to_read(&self, server: &ServerHandle, caller: &Caller) -> Result<(), Status> {
-        let user = &caller.author.user;
-        if user.is_empty() || server.state.rates.read().of(user).is_none() {
+    /// "Too many requests" if the wait is too long.
+    pub async fn wait_for_rate(&self, server: &ServerHandle) -> Result<(), Status> {
+        if server.state.rates.read().is_empty() {
             return Ok(());
         }
-        let client = self.writer();
-        let wait_max = client.wait_max(server.config.request_timeout());
-        // The future is boxed, so that it does not enlarge the future of every read.
-        Ok(Box::pin(server.wait_for_rate(user, client, wait_max)).await?)
+        // The future is boxed, so that it does not enlarge the future of every request.
+        Box::pin(async {
+            // Invalid credentials are reported later, in etcd's order of errors.
+            let Ok(caller) = self.caller(server).await else {
+                return Ok(());
+            };
+            let client = self.writer();
+            let wait_max = client.wait_max(server.config.request_timeout());
+            Ok(server
+                .wait_for_rate(&caller.author.user, client, wait_max)
+                .await?)
+        })
+        .await
     }
 
     /// Returns the name of the client in reports: its user, its certificate or its host.

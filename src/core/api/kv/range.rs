@@ -38,6 +38,7 @@ pub(crate) async fn range(
     request: RangeRequest,
 ) -> Result<UnaryBody, Status> {
     validate::range(&request)?;
+    credentials.wait_for_rate(&server).await?;
     let request_timer = server.metrics.time_request("Range", clock::now());
     if !request.serializable {
         if server.is_learner() {
@@ -53,7 +54,6 @@ pub(crate) async fn range(
             auth.check_range(author, &request.key, &request.range_end)
         })
         .await?;
-    credentials.wait_to_read(&server, &caller).await?;
 
     let read_timer = server.metrics.time_range(Stage::Read.begin());
     let memory = credentials.memory(&server);

@@ -72,6 +72,7 @@ async fn range_stream(
         RequestCredentials::of(&server, request.metadata().as_ref(), request.extensions());
     let request = request.into_inner();
     validate::range_stream(&request)?;
+    credentials.wait_for_rate(&server).await?;
     if !request.serializable {
         server.linearizable().await?;
     }
@@ -81,7 +82,6 @@ async fn range_stream(
         auth.check_range(author, &request.key, &request.range_end)
     };
     let caller = credentials.authorize(&server, check).await?;
-    credentials.wait_to_read(&server, &caller).await?;
     let client = credentials.client_name(&caller);
     server.metrics.activity.read(client, &request.key, 0);
     let (chunks, stream) = mpsc::channel(CHUNKS_AHEAD);

@@ -166,6 +166,7 @@ async fn propose_write(
     });
     let txn = request.txn.get_or_insert_default();
     validate::txn(txn, server.config.max_txn_ops)?;
+    credentials.wait_for_rate(&server).await?;
     if !writes_single_keys(txn) {
         return Err(Status::invalid_argument(
             "quorate: this transaction may only put and delete single keys",

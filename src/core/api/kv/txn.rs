@@ -16,7 +16,7 @@ use quorate_server::{
     api_error::{ApiError, read_result},
 };
 use quorate_state::{
-    apply::{Command, OpReply, Reads, TxnReply, run_read_txn},
+    apply::{Command, OpReply, Reads, Reply, TxnReply, run_read_txn},
     key_range::KeyRange,
     lease::Lessor,
     mvcc::{RangeBudget, fits_in_budget},
@@ -65,6 +65,7 @@ async fn write_txn(
 ) -> Result<UnaryBody, Status> {
     validate::txn(&request, server.config.max_txn_ops)?;
     let _charge = charge_decoded(&server, &credentials, &request)?;
+    credentials.wait_for_rate(&server).await?;
     let _space = check_space(&server, txn_cost(&request)).await?;
     check_kept_values(&server, &request).await?;
     admit_short_read(&server, &credentials).await?;
@@ -77,11 +78,14 @@ async fn write_txn(
     let credentials = credentials.with_reserved(reserved.as_ref().map_or(0, Charge::bytes));
     let pinned = pin_records(&server, &request);
     let caller = credentials.caller(&server).await?;
-    server
-        .metrics
-        .activity
-        .txn(credentials.client_name(&caller), &request);
+    let observed = count_operations(&server, credentials.client_name(&caller), &request);
     let reply = propose(&server, &credentials, caller, Command::Txn(request)).await?;
+    if let (Some(observed), Reply::Op(OpReply::Txn(reply))) = (observed, &reply) {
+        server
+            .metrics
+            .activity
+            .txn_reply(&observed.client, &observed.request, reply);
+    }
     answer_write(&server, &credentials, reply, pinned)
 }
 
@@ -96,6 +100,7 @@ async fn read_txn(
     let timer = server.metrics.time_request("ReadonlyTxn", clock::now());
     validate::txn(&request, server.config.max_txn_ops)?;
     let _charge = charge_decoded(&server, &credentials, &request)?;
+    credentials.wait_for_rate(&server).await?;
     if !is_serializable(&request) {
         server.linearizable().await?;
     }
@@ -106,18 +111,44 @@ async fn read_txn(
             auth.check_txn(author, &request, &Lessor::default())
         })
         .await?;
-    credentials.wait_to_read(&server, &caller).await?;
-    server
-        .metrics
-        .activity
-        .txn(credentials.client_name(&caller), &request);
+    let observed = count_operations(&server, credentials.client_name(&caller), &request);
     Stage::Read.begin();
     server.metrics.txn.inc();
     let (reply, pinned) = run_within_limits(&server, &credentials, request).await?;
+    if let Some(observed) = observed {
+        server
+            .metrics
+            .activity
+            .txn_reply(&observed.client, &observed.request, &reply);
+    }
     check_auth_unchanged(&server, &caller)?;
     server.metrics.range.inc_by(reply.replies.len() as u64);
     timer.succeeded(Stage::Respond.begin());
     answer(&server, &credentials, OpReply::Txn(reply), pinned)
+}
+
+/// A transaction whose reply is counted for `quorate top`.
+struct Observed {
+    client: String,
+    request: TxnRequest,
+}
+
+/// Counts the operations of a transaction. While an observer counts, it returns a copy of one that
+/// has ranges.
+fn count_operations(
+    server: &ServerHandle,
+    client: &str,
+    request: &TxnRequest,
+) -> Option<Box<Observed>> {
+    let activity = &server.metrics.activity;
+    activity.txn(client, request);
+    let is_range = |op: &RequestOp| matches!(op.request, Some(OpRequest::RequestRange(_)));
+    (activity.is_observed() && operations(request).any(is_range)).then(|| {
+        Box::new(Observed {
+            client: client.to_owned(),
+            request: request.clone(),
+        })
+    })
 }
 
 /// Runs a read-only transaction: at once if it has few keys, and otherwise on a blocking thread.

@@ -39,6 +39,7 @@ pub async fn put(
     request: PutRequest,
 ) -> Result<UnaryBody, Status> {
     validate::put(&request)?;
+    credentials.wait_for_rate(&server).await?;
     let _space = check_space(&server, put_cost(&request)).await?;
     let mut pinned = None;
     if request.prev_kv {
@@ -68,6 +69,7 @@ pub async fn delete_range(
     request: DeleteRangeRequest,
 ) -> Result<UnaryBody, Status> {
     validate::delete_range(&request)?;
+    credentials.wait_for_rate(&server).await?;
     let mut pinned = None;
     if request.prev_kv {
         admit_short_read(&server, &credentials).await?;

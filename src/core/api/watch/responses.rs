@@ -10,7 +10,7 @@ use std::{
 
 use quorate_listener::limits::connections::ConnectionUsage;
 use quorate_server::{Account, Phase, ServerHandle, watch::stream::WatchResponses};
-use quorate_watch::{Delivery, Events, Notice};
+use quorate_watch::{Delivery, Notice};
 use tokio::{
     task::AbortHandle,
     time::{Sleep, sleep},
@@ -37,8 +37,9 @@ pub(crate) struct ResponseStream {
     memory: Arc<Account>,
     /// `None` for a stream inside this process.
     client: Option<Arc<ConnectionUsage>>,
-    /// The first of the responses that are not reported as activity yet, and the bytes of all.
-    unreported: Option<(Events, usize)>,
+    /// The key and the bytes of the events that are not reported as activity yet.
+    unreported_key: Vec<u8>,
+    unreported_bytes: usize,
     permission: Arc<WatchPermission>,
     pause: Option<Pin<Box<Sleep>>>,
     /// The queue has refused events for lack of memory, and the hub waits for a notification.
@@ -62,7 +63,8 @@ impl ResponseStream {
             task,
             memory,
             client,
-            unreported: None,
+            unreported_key: Vec::new(),
+            unreported_bytes: 0,
             permission,
             pause: None,
             must_resume: false,
@@ -82,39 +84,31 @@ impl ResponseStream {
         Poll::Ready(())
     }
 
-    /// Counts the events of a response for `quorate top`. Responses in a row that begin with the
-    /// same key are reported together, because a report costs as much as a small response.
+    /// Counts the events of a response for `quorate top`. Events in a row with the same key are
+    /// reported together, because a report costs as much as a small response.
     fn count(&mut self, delivery: &Delivery) {
-        let Notice::Events(events) = &delivery.notice else {
-            return;
-        };
-        if !self.server.metrics.activity.is_observed() {
-            return;
-        }
-        match &mut self.unreported {
-            Some((first, bytes)) if first.has_same_first_key(events) => {
-                *bytes += events.encoded_len()
-            }
-            _ => {
-                self.report();
-                self.unreported = Some((events.clone(), events.encoded_len()));
-            }
-        }
-        if self
-            .unreported
-            .as_ref()
-            .is_some_and(|(_, bytes)| *bytes > UNREPORTED_BYTES_MAX)
+        if self.server.metrics.activity.is_observed()
+            && let Notice::Events(events) = &delivery.notice
         {
-            self.report();
+            events.visit_keys(|key, bytes| {
+                // The record of activity keeps no more of a key.
+                let key = &key[..key.len().min(256)];
+                if key != self.unreported_key || self.unreported_bytes > UNREPORTED_BYTES_MAX {
+                    self.report();
+                    key.clone_into(&mut self.unreported_key);
+                }
+                self.unreported_bytes += bytes;
+            });
         }
     }
 
     fn report(&mut self) {
-        if let Some((first, bytes)) = self.unreported.take()
+        if self.unreported_bytes > 0
             && let Some(client) = &self.client
         {
+            let bytes = std::mem::take(&mut self.unreported_bytes);
             let activity = &self.server.metrics.activity;
-            activity.events(&client.name(), first.first_key(), bytes);
+            activity.events(&client.name(), &self.unreported_key, bytes);
         }
     }
 

@@ -135,6 +135,7 @@ async fn check_write<'a>(
     credentials: &RequestCredentials,
     write: &TreeWrite,
 ) -> Result<(Caller, ReservedSpace<'a>), Status> {
+    credentials.wait_for_rate(server).await?;
     // The apply thread checks this again. Here it keeps clients without permission from filling the
     // log.
     let caller = credentials
@@ -162,12 +163,12 @@ async fn get(
     parameters: &Parameters,
     credentials: &RequestCredentials,
 ) -> Answer {
+    credentials.wait_for_rate(server).await?;
     if parameters.quorum {
         server.linearizable().await?;
     }
     admit_short_read(server, credentials).await?;
     let caller = credentials.caller(server).await?;
-    credentials.wait_to_read(server, &caller).await?;
     let users = users_version(server);
     let scope = Scope::for_reading(&server.state.auth.read(), &caller.author, &call.path)?;
     let tree = &server.state.tree;

@@ -15,7 +15,10 @@ use quorate_proto::{
     etcdserverpb::{TxnRequest, request_op::Request},
     storage::{ActivityRequest, ActivityResponse, CallCount, ClientActivity, SlowRequest, Traffic},
 };
-use quorate_state::key_range::Grouping;
+use quorate_state::{
+    apply::{OpReply, TxnReply},
+    key_range::Grouping,
+};
 use slab::Slab;
 
 use crate::unavailable::Unavailable;
@@ -113,7 +116,7 @@ impl Activity {
         });
     }
 
-    /// Counts responses with events, the first of which is about `key`.
+    /// Counts events about `key` that were sent to watchers.
     pub fn events(&self, client: &str, key: &[u8], bytes: usize) {
         self.count(client, |observer, place| {
             observer.count(place, key, |traffic| traffic.watch_bytes += bytes as u64);
@@ -133,6 +136,13 @@ impl Activity {
     /// Counts the operations of a transaction as if its compares hold.
     pub fn txn(&self, client: &str, txn: &TxnRequest) {
         self.count(client, |observer, place| observer.txn(place, txn));
+    }
+
+    /// Counts the bytes that the ranges of a transaction have returned.
+    pub fn txn_reply(&self, client: &str, txn: &TxnRequest, reply: &TxnReply) {
+        self.count(client, |observer, place| {
+            observer.txn_reply(place, txn, reply);
+        });
     }
 
     /// Calls `count` for each observer that selects the client, with the client's position there.
@@ -187,6 +197,26 @@ impl Observer {
                 Request::RequestPut(put) => self.write(place, &put.key, put.value.len()),
                 Request::RequestDeleteRange(delete) => self.write(place, &delete.key, 0),
                 Request::RequestTxn(nested) => self.txn(place, nested),
+            }
+        }
+    }
+
+    fn txn_reply(&mut self, place: usize, txn: &TxnRequest, reply: &TxnReply) {
+        let branch = if reply.succeeded {
+            &txn.success
+        } else {
+            &txn.failure
+        };
+        for (operation, reply) in branch.iter().zip(&reply.replies) {
+            match (&operation.request, reply) {
+                (Some(Request::RequestRange(range)), OpReply::Range(reply)) => {
+                    let bytes = reply.kvs.response_bytes() as u64;
+                    self.count(place, &range.key, |traffic| traffic.read_bytes += bytes);
+                }
+                (Some(Request::RequestTxn(nested)), OpReply::Txn(reply)) => {
+                    self.txn_reply(place, nested, reply);
+                }
+                _ => {}
             }
         }
     }

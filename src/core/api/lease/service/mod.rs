@@ -123,6 +123,7 @@ impl LeaseService {
         credentials: &RequestCredentials,
         ttl: i64,
     ) -> Result<Caller, Status> {
+        credentials.wait_for_rate(&self.server).await?;
         check_space(&self.server, LEASE_COST_BYTES).await?;
         let caller = credentials.require_user(&self.server).await?;
         if ttl > limits::LEASE_TTL_SECS_MAX {
@@ -202,6 +203,7 @@ impl LeaseService {
         request: LeaseTimeToLiveRequest,
     ) -> Result<LeaseTimeToLiveResponse, Status> {
         let LeaseTimeToLiveRequest { id, keys } = request;
+        credentials.wait_for_rate(&self.server).await?;
         if keys {
             // This member may not know yet that a permission was withdrawn.
             self.server.linearizable().await?;
@@ -210,7 +212,6 @@ impl LeaseService {
         // token. Source: etcd 3.7, `server/etcdserver/v3_server.go`.
         let auth_revision = self.server.state.auth.revision();
         let caller = credentials.require_user(&self.server).await?;
-        credentials.wait_to_read(&self.server, &caller).await?;
         if keys && self.server.state.auth.is_enabled() {
             let auth = Arc::clone(&self.server.state.auth);
             let author = caller.author.clone();
@@ -263,8 +264,8 @@ impl LeaseService {
         credentials: &RequestCredentials,
         _: LeaseLeasesRequest,
     ) -> Result<LeaseLeasesResponse, Status> {
+        credentials.wait_for_rate(&self.server).await?;
         let caller = credentials.require_user(&self.server).await?;
-        credentials.wait_to_read(&self.server, &caller).await?;
         // This is a long read, because there may be a million leases.
         let _turn = admit_long_read(&self.server, credentials).await?;
         let server = self.server.clone();
