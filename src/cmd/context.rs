@@ -17,7 +17,8 @@ const FILES: [&str; 3] = ["cacert", "cert", "key"];
 /// A command uses the context that --context names. Unless a flag names endpoints, it uses that of
 /// ETCDCTL_CONTEXT. Unless a variable names endpoints either, it uses the current one. Other flags
 /// override those of the context, and so do other variables unless --context is given.
-/// serve, bench, cert, recover and the proxies use no context. The
+/// serve, bench, cert, recover and the proxies use no context. The programs that lock and watch start
+/// get the context in ETCDCTL_CONTEXT, which etcdctl does not read. The
 /// file is quorate/contexts.yaml in XDG_CONFIG_HOME, or in ~/.config. Only its owner can read it.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub(crate) enum Verb {

@@ -3,13 +3,16 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use quorate_backup::SavedKeys;
-use quorate_client::keys::{requests::with_prefix, scan::Scan};
+use quorate_client::{
+    Client,
+    keys::{requests::with_prefix, scan::Scan},
+};
 use quorate_proto::mvccpb::KeyValue;
 
 use super::support::{
     args::global::Global,
     backup::read_keys,
-    context::Session,
+    context::{Context, Session},
     error::{CliError, Kind},
     key,
     keys::{progress, text_diff},
@@ -64,16 +67,12 @@ impl Args {
     pub(crate) async fn run(
         self,
         Session { client, output }: &Session,
-        global: &Global,
+        context: &Context,
     ) -> Result<(), CliError> {
         let prefix = key::bytes(self.prefix.clone().unwrap_or_default());
         let other = match &self.from_endpoints[..] {
             [] => client.clone(),
-            endpoints => Global {
-                endpoints: endpoints.to_vec(),
-                ..global.clone()
-            }
-            .client()?,
+            endpoints => other_cluster(context, endpoints)?,
         };
         let mut old_side = match &self.from_snapshot {
             Some(path) => OldSide::Snapshot(read_keys(path, &prefix)?),
@@ -118,6 +117,26 @@ impl Args {
             Ok(())
         }
     }
+}
+
+/// Creates the client of the old side. Like `--endpoints`, it gets the credentials of a context only
+/// if the command line names that context.
+fn other_cluster(context: &Context, endpoints: &[String]) -> Result<Client, CliError> {
+    let is_implied = |flag| context.line.has(flag) && !context.given.has(flag);
+    if let Some(name) = &context.global.context
+        && is_implied("context")
+        && (is_implied("user") || is_implied("auth-jwt-token"))
+    {
+        return Err(CliError::bad_args(format!(
+            "the credentials of the context {name:?} would be sent to --from-endpoints"
+        ))
+        .hint(format!("If that is what you want, add --context {name}.")));
+    }
+    Global {
+        endpoints: endpoints.to_vec(),
+        ..context.global.clone()
+    }
+    .client()
 }
 
 enum OldSide<'c> {

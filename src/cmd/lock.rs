@@ -16,7 +16,7 @@ use quorate_client::{
 use tokio::process::Command;
 
 use super::support::{
-    args::{contexts, extensions},
+    args::extensions,
     context::{Context, Session},
     error::{CliError, Kind, note},
     key, output,
@@ -130,9 +130,7 @@ impl Args {
             let variables = variables
                 .into_iter()
                 .map(|(name, value)| (name.into(), value));
-            let variables = variables
-                .chain(contexts::variables_for_child(&context.given))
-                .collect();
+            let variables = variables.chain(context.variables_for_child()).collect();
             run(program, args, variables, &mut lock.lease).await?;
             let fails_on_loss = self.fenced || context.personality == Personality::Quorate;
             if !fails_on_loss {

@@ -25,7 +25,7 @@ const OTHER_LINES: usize = 8;
 /// Show the busiest prefixes, clients and calls of all members
 ///
 /// A client is named by its user, or else its certificate, or else its host. A transaction counts as
-/// if its compares hold. For the order, 10 kB count as one operation. The exit code is 1 if a member
+/// if its compares hold, and a write also if it is refused. For the order, 10 kB count as one operation. The exit code is 1 if a member
 /// is not counted.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Args {

@@ -174,7 +174,7 @@ impl KeyVerb {
             Self::Cp(args) => args.run(session).await,
             Self::Mv(args) => args.run(session).await,
             Self::Log(args) => args.run(session).await,
-            Self::Diff(args) => args.run(session, &context.global).await,
+            Self::Diff(args) => args.run(session, context).await,
             Self::Wait(args) => args.run(session).await,
             Self::Export(args) => args.run(session).await,
             Self::Import(args) => args.run(session).await,

@@ -1,11 +1,14 @@
 //! What a client command gets besides its own arguments, and the client and output made from it.
 
-use std::io::{self, IsTerminal};
+use std::{
+    ffi::OsString,
+    io::{self, IsTerminal},
+};
 
 use quorate_client::Client;
 
 use super::{
-    args::{command_line::Line, global::Global},
+    args::{command_line::Line, contexts, global::Global},
     error::CliError,
     output::{FirstRow, Format, Mode, Output, OutputOptions},
     personality::Personality,
@@ -64,6 +67,11 @@ impl Context {
             line,
             shell: None,
         }
+    }
+
+    /// Returns the variables that keep a child process in the cluster of this command.
+    pub(crate) fn variables_for_child(&self) -> Vec<(OsString, OsString)> {
+        contexts::variables_for_child(&self.given, self.global.context.as_deref())
     }
 
     /// Checks the global flags and creates the client and the output. Does not connect yet.

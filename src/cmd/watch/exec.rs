@@ -10,7 +10,6 @@ use quorate_client::gotext::quote;
 use quorate_proto::mvccpb::{Event, event::EventType};
 use tokio::process::Command;
 
-use crate::cmd::support::args::{command_line::Line, contexts::variables_for_child};
 use crate::cmd::support::error::{CliError, Kind, note};
 
 /// Runs the command, if there is one, with the event in its environment. Waits until it ends, so
@@ -19,7 +18,7 @@ use crate::cmd::support::error::{CliError, Kind, note};
 /// # Errors
 /// The command cannot be started, or fails: exit code 1.
 pub(crate) async fn run(
-    given: &Line,
+    inherited: Vec<(OsString, OsString)>,
     command: &[OsString],
     revision: i64,
     event: &Event,
@@ -30,7 +29,7 @@ pub(crate) async fn run(
     let status = Command::new(program)
         .args(args)
         .envs(variables(revision, event))
-        .envs(variables_for_child(given))
+        .envs(inherited)
         .stdin(Stdio::null())
         .status()
         .await;
@@ -87,7 +86,7 @@ mod tests {
         let event = Event::default();
         let run = async |words: &[&str]| {
             let words: Vec<OsString> = words.iter().map(Into::into).collect();
-            run(&Line::default(), &words, 1, &event)
+            run(Vec::new(), &words, 1, &event)
                 .await
                 .map_err(|error| error.kind())
         };

@@ -178,7 +178,7 @@ async fn show(
     }
     session.output.print(Reply::Watch(reply))?;
     for event in &reply.events {
-        exec::run(&context.given, command, revision, event).await?;
+        exec::run(context.variables_for_child(), command, revision, event).await?;
     }
     Ok(())
 }

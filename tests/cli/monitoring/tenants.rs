@@ -4,6 +4,7 @@ use futures_util::future::join_all;
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest},
+    v3lockpb::{LockRequest, lock_client::LockClient},
 };
 use tokio_stream::StreamExt;
 
@@ -121,18 +122,23 @@ async fn change_of_roles_does_not_fail_the_requests_that_wait() {
     let mut clients = cluster.clients().await;
     let alice = log_in(&mut clients, "alice").await;
     let [mut reader, mut writer] = [clients.kv.clone(), clients.kv.clone()];
-    clients
-        .kv
-        .put(with_token(&alice, auth::put("a/1")))
-        .await
-        .unwrap();
+    // This request uses up the rate, so the next ones wait.
+    let grant = with_token(&alice, LeaseGrantRequest { ttl: 600, id: 1 });
+    clients.lease.lease_grant(grant).await.unwrap();
     let add_role = format!("role add other {as_root}");
-    let (read, write, added) = tokio::join!(
+    let mut locker = LockClient::new(clients.channel.clone());
+    let lock = LockRequest {
+        name: "a/lock".into(),
+        lease: 1,
+    };
+    let (locked, read, write, added) = tokio::join!(
+        locker.lock(with_token(&alice, lock)),
         reader.range(with_token(&alice, auth::range("a/1", ""))),
         writer.put(with_token(&alice, auth::put("a/1"))),
         run(&cluster, &add_role),
     );
     added.unwrap();
+    locked.unwrap();
     read.unwrap();
     write.unwrap();
 }

@@ -138,3 +138,22 @@ async fn bytes_of_a_transaction_count_for_the_keys_that_have_them() {
         "{small}"
     );
 }
+
+#[tokio::test]
+async fn bytes_of_a_streamed_range_are_counted() {
+    let cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "large", "v".repeat(5000)).await;
+    let load = async {
+        loop {
+            let chunks = clients.kv.range_stream(auth::range("large", "")).await;
+            chunks.unwrap().into_inner().message().await.unwrap();
+        }
+    };
+    let [row] = tokio::select! {
+        rows = observe(&cluster, "--keys", [("key", "large")]) => rows,
+        never = load => never,
+    };
+    let count = |name| row[name].as_u64().unwrap();
+    assert!(count("read_bytes") >= 5000 * count("reads"), "{row}");
+}

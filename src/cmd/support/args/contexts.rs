@@ -27,9 +27,12 @@ use crate::cmd::support::{
     personality::Personality,
 };
 
+/// The flags that say where to connect.
+const ENDPOINT_FLAGS: &[&str] = &["endpoints", "discovery-srv", "discovery-srv-name"];
+
 /// The flags that a context can hold, in groups. A flag from another source replaces its whole group.
 const GROUPS: [&[&str]; 7] = [
-    &["endpoints", "discovery-srv", "discovery-srv-name"],
+    ENDPOINT_FLAGS,
     &["user", "auth-jwt-token"],
     &["cert", "key"],
     &["cacert"],
@@ -167,23 +170,43 @@ pub(crate) fn names_endpoints(line: &Line) -> bool {
 }
 
 /// Returns the variables for a program that a command starts. If that runs `quorate`, it must not
-/// fall back on a context that the flags in `given` have replaced.
-pub(crate) fn variables_for_child(given: &Line) -> Vec<(OsString, OsString)> {
+/// reach another cluster through a variable that a flag has replaced, or through a later
+/// `context use`. `given` is the line as it was typed, and `context` the one that the command uses.
+pub(crate) fn variables_for_child(
+    given: &Line,
+    context: Option<&str>,
+) -> Vec<(OsString, OsString)> {
+    let mut variables = Vec::new();
     if names_endpoints(given) {
         // A file that cannot be read is reported by the child.
         let has_current = Contexts::load().is_ok_and(|all| all.current.is_some());
-        let has_context = has_current || env::var_os(VARIABLE).is_some();
-        return Vec::from_iter(has_context.then(|| (VARIABLE.into(), OsString::new())));
+        if has_current || env::var_os(VARIABLE).is_some() {
+            variables.push((VARIABLE.into(), OsString::new()));
+        }
+        // Only variables that are set change, since etcdctl refuses a variable beside its flag.
+        for flag in ENDPOINT_FLAGS {
+            let variable = variable_of(flag);
+            if env::var_os(&variable).is_some() {
+                let values = given.flags.iter().filter(|(name, _)| name == flag);
+                let values: Vec<_> = values.map(|(_, value)| value.as_os_str()).collect();
+                variables.push((variable, values.join(",".as_ref())));
+            }
+        }
+        return variables;
     }
-    let Some((_, name)) = given.flags.iter().rfind(|(flag, _)| flag == "context") else {
-        return Vec::new();
-    };
-    // An empty variable counts as absent.
-    let flags = GROUPS.iter().copied().flatten().chain(&["password"]);
-    let variables = flags.map(|flag| format!("ETCDCTL_{}", flag.to_uppercase().replace('-', "_")));
-    let replaced = variables.filter(|variable| env::var_os(variable).is_some());
-    let emptied = replaced.map(|variable| (variable.into(), OsString::new()));
-    emptied.chain([(VARIABLE.into(), name.clone())]).collect()
+    if given.has("context") {
+        // An empty variable counts as absent.
+        let flags = GROUPS.iter().copied().flatten().chain(&["password"]);
+        let all = flags.map(|flag| variable_of(flag));
+        let replaced = all.filter(|variable| env::var_os(variable).is_some());
+        variables.extend(replaced.map(|variable| (variable, OsString::new())));
+    }
+    variables.extend(context.map(|name| (VARIABLE.into(), name.into())));
+    variables
+}
+
+fn variable_of(flag: &str) -> OsString {
+    format!("ETCDCTL_{}", flag.to_uppercase().replace('-', "_")).into()
 }
 
 /// Adds the flags whose groups the line lacks. A password stays with its user.

@@ -19,7 +19,7 @@ use quorate_server::{
         stream::{WatchRequests, WatchResponses},
     },
 };
-use quorate_state::auth::{Author, ROOT};
+use quorate_state::auth::ROOT;
 use quorate_watch::{Filters, Notice, WatchSpec};
 use tonic::{Request, Status};
 
@@ -157,10 +157,7 @@ impl CallerClient {
     fn current_credentials(&self) -> RequestCredentials {
         let credentials = self.credentials.clone();
         match &self.user {
-            Some(user) => credentials.verified_as(Author {
-                user: user.clone(),
-                revision: self.server().state.auth.revision(),
-            }),
+            Some(user) => credentials.acting_as(user),
             None => credentials,
         }
     }

@@ -57,8 +57,16 @@ pub struct RequestCredentials {
     reserved_bytes: usize,
     /// The charge for a large message. An audited write keeps it after its client has disconnected.
     message: Option<Arc<Charge>>,
-    /// The user, if the HTTP keys API has identified it.
-    verified: Option<Arc<Author>>,
+    verified: Option<Arc<Verified>>,
+}
+
+/// A user that has been identified already.
+#[derive(Debug)]
+enum Verified {
+    /// Its password was checked at this revision of the auth store, by the HTTP keys API.
+    At(Author),
+    /// Each check uses the permissions that it has at that time.
+    User(String),
 }
 
 impl RequestCredentials {
@@ -128,7 +136,15 @@ impl RequestCredentials {
     /// Returns credentials that identify `author` without a further check.
     pub fn verified_as(self, author: Author) -> Self {
         Self {
-            verified: Some(Arc::new(author)),
+            verified: Some(Arc::new(Verified::At(author))),
+            ..self
+        }
+    }
+
+    /// Returns credentials of `user` that stay valid when users and roles change.
+    pub(crate) fn acting_as(self, user: &str) -> Self {
+        Self {
+            verified: Some(Arc::new(Verified::User(user.into()))),
             ..self
         }
     }
@@ -190,8 +206,12 @@ impl RequestCredentials {
                 self.certificate_name.as_deref()
             },
         };
-        let author = match &self.verified {
-            Some(author) => Author::clone(author),
+        let author = match self.verified.as_deref() {
+            Some(Verified::At(author)) => author.clone(),
+            Some(Verified::User(user)) => Author {
+                user: user.clone(),
+                revision: server.state.auth.revision(),
+            },
             None if !server.state.auth.is_enabled() => Author::default(),
             None => self.unless_gone(identify(server, credentials)).await??,
         };

@@ -82,14 +82,13 @@ async fn range_stream(
         auth.check_range(author, &request.key, &request.range_end)
     };
     let caller = credentials.authorize(&server, check).await?;
-    let client = credentials.client_name(&caller);
-    server.metrics.activity.read(client, &request.key, 0);
     let (chunks, stream) = mpsc::channel(CHUNKS_AHEAD);
     spawn_task(async move {
         let sending = async {
             send_all(
                 &server,
                 &credentials,
+                credentials.client_name(&caller),
                 auth_revision,
                 Progress::begin(&server, &request)?,
                 &chunks,
@@ -222,11 +221,13 @@ impl Progress {
 async fn send_all(
     server: &ServerHandle,
     credentials: &RequestCredentials,
+    client: &str,
     auth_revision: Option<u64>,
     mut progress: Progress,
     chunks: &mpsc::Sender<QueuedChunk>,
 ) -> Result<(), Status> {
     let gone = || Status::cancelled("context canceled");
+    let first_key = progress.from.clone();
     loop {
         let slot = chunks.reserve().await.map_err(|_| gone())?;
         let on_thread = server.clone();
@@ -245,6 +246,11 @@ async fn send_all(
                 .check_auth_revision(revision)
                 .map_err(ApiError::from)?;
         }
+        // Like a page of `Range`, each chunk counts as a read.
+        server
+            .metrics
+            .activity
+            .read(client, &first_key, response.len());
         slot.send((
             Ok(RangeStreamResponse {
                 range_response: response.into(),
@@ -352,6 +358,7 @@ mod tests {
         let sending = send_all(
             &server,
             &credentials,
+            "local",
             Some(auth.revision()),
             progress,
             &chunks,
