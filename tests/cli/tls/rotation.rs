@@ -183,11 +183,12 @@ async fn tls_files_are_replaced_without_failed_requests() {
     })
     .await;
     put(&mut open).await.unwrap();
-    assert!(
-        cluster.members[0]
-            .log_text()
-            .contains("certificate serial 16 revoked")
-    );
+    // The client may get the alert before the member has written its log.
+    wait_until("the log names the certificate", async || {
+        let log = cluster.members[0].log_text();
+        log.contains("certificate serial 16 revoked")
+    })
+    .await;
     let requests = progress.requests.load(Ordering::SeqCst);
     let connections = progress.connections.load(Ordering::SeqCst);
     println!("{requests} requests, {connections} of them over new connections, none failed");
