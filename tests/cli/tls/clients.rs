@@ -6,6 +6,7 @@ use crate::common::{
     Cluster, ServerCommand,
     command::{output, stdout},
     tls::{Authority, Kit, Leaf, quorate},
+    wait_until,
 };
 
 #[tokio::test]
@@ -91,7 +92,7 @@ async fn rejected_certificates_are_reported_to_client_and_log() {
         "{errors:?}"
     );
 
-    let log = cluster.members[0].log_text();
+    let log = || cluster.members[0].log_text();
     for cause in [
         "tls: client didn't provide a certificate",
         "tls: failed to verify certificate: x509: certificate signed by unknown authority",
@@ -100,9 +101,9 @@ async fn rejected_certificates_are_reported_to_client_and_log() {
         let is_line = |line: &str| {
             line.contains("rejected connection on client endpoint") && line.contains(cause)
         };
-        assert!(log.lines().any(is_line), "{cause}");
+        wait_until(cause, async || log().lines().any(is_line)).await;
     }
-    assert!(log.contains("serving client traffic securely"));
+    assert!(log().contains("serving client traffic securely"));
 }
 
 #[tokio::test]
