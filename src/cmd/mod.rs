@@ -96,7 +96,7 @@ use std::{
 };
 
 use catalog::{
-    Cli, TOOLS, Verb, definitions, dispatch, help_definitions, parser_definitions, print_help,
+    Cli, TOOLS, Verb, definitions, dispatch, help_definitions, parser_definitions_for, print_help,
     run_help,
 };
 use clap::Parser;
@@ -247,7 +247,7 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
         return completion::respond(&help_definitions(personality), &key::text(text))
             .map(|()| ExitCode::SUCCESS);
     }
-    let root = parser_definitions(personality);
+    let root = parser_definitions_for(personality, args);
     // Only the full definitions have all names that an error can suggest.
     let mut line = command_line::read(&root, personality, args).map_err(|error| {
         command_line::read(&help_definitions(personality), personality, args)

@@ -105,9 +105,6 @@ fn build(tools: &Tools, target: &str, more_flags: &[&str]) -> Result<Command> {
         // With an explicit target, cargo does not pass the flags to build scripts and macros.
         .args(["--target", &format!("{target}.2.{GLIBC_MINOR}")])
         .env("CARGO_TARGET_DIR", target_dir()?)
-        // AWS-LC takes its entropy from the system. Measuring the CPU's jitter as well would cost
-        // each command about 70 ms at its first TLS handshake.
-        .env("AWS_LC_SYS_NO_JITTER_ENTROPY", "1")
         // The binary must not need a copy of AWS-LC that this machine has installed.
         .env("AWS_LC_SYS_USE_SYSTEM", "0")
         // This form of RUSTFLAGS allows spaces in a path.

@@ -56,6 +56,25 @@ pub(crate) fn print_help(
 
 /// The definitions for parsing. Commands of which only the name is known here are hidden.
 pub(crate) fn parser_definitions(personality: Personality) -> Command {
+    ready_for_parsing(personality, commands(personality))
+}
+
+/// Like [`parser_definitions`], with only the commands that one of these words may name. Copying
+/// the global flags to all others would be a third of the CPU time of a command.
+pub(crate) fn parser_definitions_for(personality: Personality, words: &[OsString]) -> Command {
+    let all = commands(personality);
+    let begins_with_word = |name: &str| {
+        let mut words = words.iter();
+        words.any(|word| name.as_bytes().starts_with(word.as_encoded_bytes()))
+    };
+    let may_be_named = |command: &Command| {
+        begins_with_word(command.get_name()) || command.get_all_aliases().any(begins_with_word)
+    };
+    let is_unnamed = |name: &str| !all.find_subcommand(name).is_some_and(may_be_named);
+    ready_for_parsing(personality, extensions::without_commands(&all, is_unnamed))
+}
+
+fn ready_for_parsing(personality: Personality, commands: Command) -> Command {
     let tools = if personality == Personality::Quorate {
         &TOOLS[..]
     } else {
@@ -65,7 +84,7 @@ pub(crate) fn parser_definitions(personality: Personality) -> Command {
         .iter()
         .chain(&["help"])
         .map(|name| Command::new(name).hide(true));
-    let mut root = commands(personality).subcommands(hidden);
+    let mut root = commands.subcommands(hidden);
     root.build();
     root
 }

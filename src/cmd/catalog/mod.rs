@@ -10,6 +10,7 @@ mod verbs;
 #[cfg(test)]
 pub(super) use definitions::full_definitions;
 pub(super) use definitions::{
-    TOOLS, definitions, help_definitions, parser_definitions, print_help, run_help,
+    TOOLS, definitions, help_definitions, parser_definitions, parser_definitions_for, print_help,
+    run_help,
 };
 pub(super) use verbs::{Cli, Verb, dispatch};

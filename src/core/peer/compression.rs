@@ -13,7 +13,7 @@ pub(super) fn compress(batch: wire::Batch, compressor: &mut BatchCompressor) -> 
     if sizes.clone().any(|bytes| bytes > ENTRY_BYTES_MAX) {
         return batch;
     }
-    match compressor.compress(sizes.sum(), || batch.encode_to_vec()) {
+    match compressor.compress(sizes.clone().count(), sizes.sum(), || batch.encode_to_vec()) {
         Some(compressed) => wire::Batch {
             messages: Vec::new(),
             compressed: compressed.into(),

@@ -22,8 +22,37 @@ use tokio::{
     time::Sleep,
 };
 
+use crate::link_limits::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK};
+
 /// Timeout of HTTP/2 for its own pings. It is so long that [`IdleTimeout`] always expires first.
 pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// How the caller of a connection notices that it is dead.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct KeepAlive {
+    /// How long nothing may arrive after a sign of life was due.
+    pub timeout: Duration,
+    /// Whether HTTP/2 must ask for signs of life. Each such timer wakes the thread every second.
+    pub needs_pings: bool,
+}
+
+impl KeepAlive {
+    /// For the stream of control messages, on which the peer sends an empty batch every second.
+    pub(crate) const CONTROL: Self = Self {
+        timeout: KEEP_ALIVE_TIMEOUT,
+        needs_pings: false,
+    };
+    /// For the stream of entries, likewise.
+    pub(crate) const REPLICATE: Self = Self {
+        timeout: KEEP_ALIVE_TIMEOUT_BULK,
+        needs_pings: false,
+    };
+    /// For a snapshot or a relayed call.
+    pub(crate) const BULK_CALL: Self = Self {
+        timeout: KEEP_ALIVE_TIMEOUT_BULK,
+        needs_pings: true,
+    };
+}
 
 /// Counts the requests of a connection during which its caller sends nothing, as in etcd's streams.
 #[derive(Clone, Default)]
@@ -75,10 +104,14 @@ impl IdleTimeout {
     fn poll_expired(&mut self, context: &mut Context<'_>) -> Poll<()> {
         while self.sleep.as_mut().poll(context).is_ready() {
             let until = self.last_received + self.limit;
-            if until <= clock::now() {
+            let now = clock::now();
+            if until <= now {
                 return Poll::Ready(());
             }
-            self.sleep.as_mut().reset(until.into());
+            // An earlier check costs nothing if the thread wakes then anyway.
+            let earliest = until - KEEP_ALIVE_INTERVAL.min(until - now);
+            let check = clock::next_multiple(KEEP_ALIVE_INTERVAL, earliest).min(until);
+            self.sleep.as_mut().reset(check.into());
         }
         Poll::Pending
     }

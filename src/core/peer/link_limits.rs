@@ -97,7 +97,7 @@ pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Longest pause while the peer cannot be reached, as in etcd. A member that starts without its
 /// data waits for such a call before it begins a new cluster.
 pub const RETRY_PAUSE_UNREACHABLE: Duration = Duration::from_millis(100);
-/// Idle time after which the caller of a connection sends a ping.
+/// Interval at which the caller of a connection gets a sign of life.
 pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// Idle time after which the called side sends a ping. It is longer, since this side only has to
 /// remove dead connections.

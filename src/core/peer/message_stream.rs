@@ -8,13 +8,12 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
-    time::Duration,
 };
 
 use quorate_proto::peer as wire;
 use quorate_runtime::clock;
 use quorate_storage::batch_compression::BatchCompressor;
-use tokio::time::Interval;
+use tokio::time::{Instant, Sleep, sleep_until};
 use tokio_stream::Stream;
 use tonic::{Status, Streaming};
 use tracing::{debug, warn};
@@ -23,14 +22,13 @@ use super::{
     compression::{checked_messages, compress},
     inbound::{Inbound, LinkEvent},
     introduction::Ids,
+    link_limits::KEEP_ALIVE_INTERVAL,
     links::{dial::Removal, outbox::Outbox, queue::Outgoing, remote::Peer},
     message_type::Route,
 };
 
 /// Batches that one stream delivers before other streams on the same thread get their turn.
 const BATCHES_PER_TURN: usize = 32;
-/// Interval at which a stream sends an empty batch and checks whether the peer was removed.
-const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The response to a stream of messages. Polling it delivers the incoming messages.
 pub(super) struct MessageStream {
@@ -43,9 +41,9 @@ pub(super) struct MessageStream {
     batches: Streaming<wire::Batch>,
     inbound: Arc<dyn Inbound>,
     stopping: Pin<Box<dyn Future<Output = ()> + Send>>,
-    /// Ticks when to check whether the peer was removed. A peer that sends no messages would not be
-    /// notified otherwise.
-    removal_check: Interval,
+    /// Ends when an empty batch is due. The stream then also checks whether the peer was removed,
+    /// because a peer that sends no messages would not be notified otherwise.
+    keep_alive: Pin<Box<Sleep>>,
 }
 
 /// How messages of this member reach the caller over the caller's connection.
@@ -69,7 +67,6 @@ impl MessageStream {
         outbox: Option<Arc<Outbox>>,
         stopping: Pin<Box<dyn Future<Output = ()> + Send>>,
     ) -> Self {
-        let first_check = clock::now() + REMOVAL_CHECK_INTERVAL;
         Self {
             member: ids.member_id,
             from,
@@ -79,7 +76,7 @@ impl MessageStream {
             compressor: BatchCompressor::default(),
             inbound,
             stopping,
-            removal_check: tokio::time::interval_at(first_check.into(), REMOVAL_CHECK_INTERVAL),
+            keep_alive: Box::pin(sleep_until(next_keep_alive())),
         }
     }
 
@@ -127,7 +124,8 @@ impl Stream for MessageStream {
         if self.stopping.as_mut().poll(context).is_ready() {
             return Poll::Ready(None);
         }
-        if self.removal_check.poll_tick(context).is_ready() {
+        if self.keep_alive.as_mut().poll(context).is_ready() {
+            self.keep_alive.as_mut().reset(next_keep_alive());
             if self.inbound.is_removed(self.from) {
                 return Poll::Ready(Some(Err(removed_status(&*self.inbound))));
             }
@@ -172,6 +170,10 @@ impl Stream for MessageStream {
         context.waker().wake_by_ref();
         self.poll_return_path(context).map(|batch| Some(Ok(batch)))
     }
+}
+
+fn next_keep_alive() -> Instant {
+    clock::next_multiple(KEEP_ALIVE_INTERVAL, clock::now()).into()
 }
 
 /// Returns the error for a caller that was removed from the cluster.

@@ -281,7 +281,8 @@ impl Peer for PeerService {
         let pings = request
             .into_inner()
             .take_until(stopped(self.stopping.clone()));
-        let pongs = pings.map_ok(move |ping| router.respond(from, ping));
+        let own = self.ids.member_id;
+        let pongs = pings.map_ok(move |ping| router.respond(own, from, &ping));
         Ok(Response::new(pongs.boxed()))
     }
 

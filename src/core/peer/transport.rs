@@ -20,6 +20,12 @@ pub trait Transport: Send + Sync + 'static {
     /// Returns the server version that a member last reported. `None` if it has not been asked yet.
     fn version_of(&self, member: u64) -> Option<String>;
 
+    /// Called once in each heartbeat interval, while there are other members.
+    fn tick(&self) {}
+
+    /// Reports a heartbeat of the leader, or the response of a follower to one.
+    fn on_heartbeat(&self, _from: u64) {}
+
     /// Returns whether a member ran etcd when it last answered.
     fn runs_etcd(&self, _member: u64) -> bool {
         false

@@ -7,7 +7,7 @@
 use std::{
     future::{Future, poll_fn},
     pin::pin,
-    sync::Arc,
+    sync::{Arc, OnceLock},
     task::{Context, Poll},
     time::{Duration, Instant},
 };
@@ -65,6 +65,15 @@ impl Clock {
         self.sleep_until(self.now() + duration).await;
     }
 
+    /// Sleeps until the [`next_multiple`] of `period`. A custom clock sleeps for a whole period.
+    pub async fn sleep_to_multiple(&self, period: Duration) {
+        let deadline = match self {
+            Self::System => next_multiple(period, now()),
+            Self::Custom(clock) => clock.now() + period,
+        };
+        self.sleep_until(deadline).await;
+    }
+
     /// Waits for `work`, but no longer than `limit`.
     ///
     /// # Errors
@@ -92,6 +101,15 @@ impl Clock {
             next: self.now(),
         }
     }
+}
+
+/// Returns the first multiple of `period` after `time`, counted from one origin for the whole
+/// process. Periodic work that waits for such times wakes its thread only once.
+pub fn next_multiple(period: Duration, time: Instant) -> Instant {
+    static ORIGIN: OnceLock<Instant> = OnceLock::new();
+    let since_origin = time.saturating_duration_since(*ORIGIN.get_or_init(|| time.min(now())));
+    let into_period = since_origin.as_nanos() % period.as_nanos();
+    time + period.saturating_sub(Duration::from_nanos(into_period as u64))
 }
 
 /// Wakes a task periodically; created by [`Clock::ticker`].
@@ -147,6 +165,15 @@ mod tests {
             (origin + second, 3, None)
         );
         assert!(sleep.as_mut().now_or_never().is_some());
+    }
+
+    #[test]
+    fn sleepers_with_different_periods_meet() {
+        let millis = Duration::from_millis;
+        let second = next_multiple(millis(1000), now());
+        let next = |period, at| next_multiple(millis(period), second + millis(at)) - second;
+        assert_eq!([next(250, 1760), next(1000, 1001)], [millis(2000); 2]);
+        assert_eq!(next(1000, 2000), millis(3000));
     }
 
     #[test]

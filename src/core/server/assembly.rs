@@ -39,8 +39,11 @@ use super::{
     },
     corruption::compact_hashes::{CompactHashes, HashJobs},
     disk::{
-        flush_signal::FlushSignal, flusher::Flusher, received_snapshots::ReceivedSnapshots,
-        state_files::BackendFiles, sweep_progress::SweepProgress,
+        flush_signal::FlushSignal,
+        flusher::{Flusher, records_per_plan},
+        received_snapshots::ReceivedSnapshots,
+        state_files::BackendFiles,
+        sweep_progress::SweepProgress,
     },
     handle::{AdmissionParts, DiskParts, Identity, QuorumParts, ServerHandle, ServerParts},
     leases::clock::LeaseClock,
@@ -255,6 +258,7 @@ impl Assembly {
             leader: 0,
         };
         let flusher = Flusher {
+            records_per_plan: records_per_plan(shares.unflushed_changes),
             applier,
             backend,
             node,

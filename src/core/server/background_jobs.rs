@@ -1,6 +1,6 @@
 //! Background jobs of a running member.
 //!
-//! On every member, every 250 ms:
+//! On every member, at each [check](super::checks):
 //! - end requests that have waited too long;
 //! - renew the auth tokens that are in use.
 //!
@@ -11,11 +11,9 @@
 //! - check that the cluster [commits](super::commit_check).
 //!
 //! On the leader:
-//! - expire leases ([`leases::expiry`](super::leases::expiry)), every 250 ms;
+//! - expire leases ([`leases::expiry`](super::leases::expiry));
 //! - replicate the remaining time of long leases, every 5 minutes if that is turned on;
 //! - decide the cluster version, and raise the format.
-
-use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_state::{
@@ -24,6 +22,7 @@ use quorate_state::{
 };
 
 use super::{
+    checks::CHECK_INTERVAL,
     commit_check::run_commit_check,
     handle::ServerHandle,
     leases::{
@@ -33,9 +32,6 @@ use super::{
     members::{cluster_version::decide_cluster_version, format::raise_format},
     unavailable::Unavailable,
 };
-
-/// How often requests and tokens are checked.
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs all background jobs. It never returns.
 pub async fn run_background_jobs(server: ServerHandle) {
@@ -51,34 +47,36 @@ pub async fn run_background_jobs(server: ServerHandle) {
     );
 }
 
-/// Expires requests every `CHECK_INTERVAL`. Never returns.
+/// Periodically expires requests. Never returns.
 async fn run_request_timeouts(server: &ServerHandle) {
-    let mut ticks = server.clock.ticker(CHECK_INTERVAL);
     loop {
-        ticks.tick().await;
         expire_requests(server);
+        // A request that begins after this check may wait for several seconds.
+        let is_waiting = !server.admission.pending_requests.is_empty();
+        server.next_check(is_waiting).await;
     }
 }
 
 /// Periodically decides the cluster version and, on the leader, the format. Never returns.
 async fn run_cluster_version(server: &ServerHandle) {
-    let mut ticks = server.clock.ticker(CHECK_INTERVAL);
     loop {
-        ticks.tick().await;
         decide_cluster_version(server).await;
         if server.is_leader() {
             raise_format(server).await;
         }
+        let is_undecided = server.state.members.read().decided_version().is_none();
+        server.next_check(is_undecided).await;
     }
 }
 
 /// Periodically clears outdated lease checkpoints and renews tokens. Never returns.
 async fn run_renewals(server: &ServerHandle) {
-    let mut ticks = server.clock.ticker(CHECK_INTERVAL);
+    // A token that is in use must be renewed within this interval.
+    let has_short_tokens = server.auth.token_expiry.interval() < 2 * CHECK_INTERVAL;
     loop {
-        ticks.tick().await;
-        clear_outdated_checkpoints(server).await;
+        let may_have_more = clear_outdated_checkpoints(server).await;
         renew_tokens(server).await;
+        server.next_check(may_have_more || has_short_tokens).await;
     }
 }
 
@@ -130,6 +128,8 @@ async fn renew_tokens(server: &ServerHandle) {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use quorate_state::apply::LeaseExpiry;
 
     use super::*;

@@ -51,10 +51,14 @@ pub(super) async fn run_commit_check(server: &ServerHandle) {
         let is_commit_expected = before.last_index > before.committed
             || !server.admission.pending_requests.is_empty()
             || cannot_commit(server);
+        if !is_commit_expected {
+            server.next_check(false).await;
+            continue;
+        }
         server.clock.sleep(server.config.election_timeout).await;
         let now = server.node.status();
         // A missing leader is reported as such.
-        if !is_commit_expected || now.committed > before.committed || now.leader == 0 {
+        if now.committed > before.committed || now.leader == 0 {
             continue;
         }
         let without_effect = Command::Alarm(AlarmRequest::default());

@@ -114,6 +114,16 @@ pub struct DiskParts {
     pub quorum_space: AtomicCell<Option<u64>>,
 }
 
+impl DiskParts {
+    /// Begins the sweep of a compaction that waits for a later flush. Call it before a wait for
+    /// that sweep, which would otherwise begin up to a second later.
+    pub fn end_rest_of_sweep(&self) {
+        if self.sweep.may_rest() && self.sweep.slice(i64::MAX).is_some() {
+            self.flush.request_flush();
+        }
+    }
+}
+
 /// What this member asks the others, and what they have answered.
 #[derive(Default)]
 pub(crate) struct QuorumParts {
@@ -667,6 +677,7 @@ impl ServerHandle {
     /// # Errors
     /// `Unavailable` if nothing is deleted for ten request timeouts.
     pub async fn wait_for_sweep(&self, revision: i64) -> Result<(), tonic::Status> {
+        self.disk.end_rest_of_sweep();
         let swept = self
             .disk
             .sweep

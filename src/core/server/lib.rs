@@ -43,6 +43,7 @@ pub mod api_error;
 pub mod apply;
 mod assembly;
 mod background_jobs;
+mod checks;
 pub mod commit_check;
 pub mod consensus;
 pub mod corruption;
@@ -94,6 +95,7 @@ pub use self::{
 pub use self::{
     assembly::{Assembly, Parts, peers_of},
     background_jobs::run_background_jobs,
+    checks::CHECK_INTERVAL,
     consensus::{
         pending_requests::first_proposal_id,
         tasks::{ApplyTask, Progress},

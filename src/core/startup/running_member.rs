@@ -82,6 +82,18 @@ impl LateOutbox {
 }
 
 impl Transport for LateOutbox {
+    fn tick(&self) {
+        if let Some(outbox) = self.outbox() {
+            outbox.tick();
+        }
+    }
+
+    fn on_heartbeat(&self, from: u64) {
+        if let Some(outbox) = self.outbox() {
+            outbox.on_heartbeat(from);
+        }
+    }
+
     fn runs_etcd(&self, member: u64) -> bool {
         self.outbox().is_some_and(|outbox| outbox.runs_etcd(member))
     }

@@ -10,11 +10,11 @@ use std::{
     time::Duration,
 };
 
-use quorate_runtime::background::{RETURN_INTERVAL, return_free_memory};
-use tokio::{
-    runtime::{Builder, Handle},
-    time::timeout,
+use quorate_runtime::{
+    background::{RETURN_INTERVAL, return_free_memory},
+    clock::Clock,
 };
+use tokio::runtime::{Builder, Handle};
 use tokio_util::sync::CancellationToken;
 
 use super::error::ServeError;
@@ -73,7 +73,8 @@ impl RuntimeThreads {
         self.threads
             .push(thread::Builder::new().name(name.into()).spawn(move || {
                 runtime.block_on(async {
-                    while timeout(RETURN_INTERVAL, stop.cancelled()).await.is_err() {
+                    let interval = || Clock::System.sleep_to_multiple(RETURN_INTERVAL);
+                    while stop.run_until_cancelled(interval()).await.is_some() {
                         return_free_memory();
                     }
                 });

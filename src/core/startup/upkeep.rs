@@ -16,11 +16,8 @@ use quorate_storage::data_dir::{
     notes::LastRun,
 };
 
-/// How often the member checks whether a CORRUPT alarm names it, and whether its peers have
-/// changed.
-const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// Checks to skip after an attempt to transfer leadership, because writes wait during each attempt.
-const CHECKS_BETWEEN_TRANSFERS: u32 = 100;
+/// The pause after an attempt to transfer leadership, because writes wait during each attempt.
+const TRANSFER_PAUSE: Duration = Duration::from_secs(10);
 
 /// Checks a member that has caught up, and starts its jobs.
 ///
@@ -76,9 +73,9 @@ pub(crate) async fn start(
 
 /// Acts on what the pings show: the space on the disks, and a leader to which no voter can connect.
 async fn follow_peers(server: ServerHandle, outbox: Arc<Outbox>) {
-    let mut checks_until_transfer = 0_u32;
+    let mut next_transfer = server.clock.now();
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        server.next_check(!outbox.router.is_calm()).await;
         let own = server.identity.member_id;
         let mut others: Vec<_> = server
             .state
@@ -91,12 +88,12 @@ async fn follow_peers(server: ServerHandle, outbox: Arc<Outbox>) {
         share_disk_space(&server, &outbox, &others);
 
         // Followers renew leases over their own connections to the leader.
-        checks_until_transfer = checks_until_transfer.saturating_sub(1);
-        let may_transfer = checks_until_transfer == 0 && server.is_leader() && others.len() > 1;
+        let now = server.clock.now();
+        let may_transfer = now >= next_transfer && server.is_leader() && others.len() > 1;
         if may_transfer && outbox.router.is_unreachable_for(&others) {
             tracing::warn!("no other voter can connect to this leader; transferring leadership");
             server.node.hand_over();
-            checks_until_transfer = CHECKS_BETWEEN_TRANSFERS;
+            next_transfer = now + TRANSFER_PAUSE;
         }
     }
 }
@@ -132,7 +129,7 @@ fn share_disk_space(server: &ServerHandle, outbox: &Outbox, others: &[u64]) {
 async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: LastRun) {
     let mut has_etcd_files = kept_etcd_files(&data_dir).exists();
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        server.next_check(false).await;
         if has_etcd_files && !server.state.etcd_mode().keeps_etcd_files {
             has_etcd_files = false;
             let data_dir = data_dir.clone();

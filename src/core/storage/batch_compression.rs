@@ -12,6 +12,9 @@ use zstd::bulk::{Compressor, Decompressor};
 pub const ENTRY_BYTES_MAX: usize = 64 << 10;
 /// A smaller batch takes a page on disk anyway.
 const BATCH_BYTES_MIN: usize = 4096;
+/// The same for a single entry, as on a quiet cluster. It has no neighbours to resemble, and zstd's
+/// code and tables are cold.
+const SINGLE_ENTRY_BYTES_MIN: usize = 12 << 10;
 /// The largest batch, which also limits the memory that a damaged one can claim.
 const BATCH_BYTES_MAX: usize = 2 << 20;
 /// zstd's negative levels only replace repetitions, which takes the least time.
@@ -35,14 +38,15 @@ pub struct BatchCompressor {
 }
 
 impl BatchCompressor {
-    /// Compresses a batch of about `bytes`, which `content` returns. Returns `None` unless that
-    /// saves a third.
+    /// Compresses a batch of `entries` with about `bytes`, which `content` returns. Returns `None`
+    /// unless that saves a third.
     pub fn compress<T: AsRef<[u8]>>(
         &mut self,
+        entries: usize,
         bytes: usize,
         content: impl FnOnce() -> T,
     ) -> Option<Vec<u8>> {
-        if bytes < BATCH_BYTES_MIN {
+        if bytes < BATCH_BYTES_MIN || (entries == 1 && bytes < SINGLE_ENTRY_BYTES_MIN) {
             return None;
         }
         if self.skipping > 0 {
@@ -97,12 +101,23 @@ mod tests {
                 attempts += 1;
                 random.clone()
             };
-            assert_eq!(compressor.compress(5000, content), None);
+            assert_eq!(compressor.compress(2, 5000, content), None);
         }
         assert!(attempts < 25, "{attempts}");
         let compressed =
-            (0..=SKIPPED_MAX).find_map(|_| compressor.compress(5000, || vec![7; 5000]));
+            (0..=SKIPPED_MAX).find_map(|_| compressor.compress(2, 5000, || vec![7; 5000]));
         assert_eq!(decompress(&compressed.unwrap()).unwrap(), vec![7; 5000]);
+    }
+
+    #[test]
+    fn single_entry_must_be_large() {
+        let is_compressed = |entries, bytes| {
+            let mut compressor = BatchCompressor::default();
+            compressor
+                .compress(entries, bytes, || vec![7; bytes])
+                .is_some()
+        };
+        assert!(!is_compressed(1, 6000) && is_compressed(2, 6000) && is_compressed(1, 20_000));
     }
 
     #[test]

@@ -63,6 +63,18 @@ async fn gets_from_the_cache_wait_for_progress() {
 }
 
 #[tokio::test]
+async fn updates_of_objects_reach_each_watcher() {
+    let cluster = Cluster::single().await;
+    let load = "objects update --objects=20 --versions=1 --total=30 --watchers=2 --encrypted";
+    let report = json(&mut bench(&cluster, load)).await;
+    assert_eq!(report["error_distribution"], serde_json::json!({}));
+    assert_eq!(report["parts"][0]["requests"], 60);
+    let stored = range_all(&mut cluster.clients().await).await.unwrap();
+    let versions: i64 = stored.kvs.iter().map(|kv| kv.version).sum();
+    assert_eq!((stored.count, versions), (20, 20 + 30));
+}
+
+#[tokio::test]
 async fn kubernetes_profile_sends_its_mix_and_cleans_up() {
     let cluster = Cluster::single().await;
     let mut clients = cluster.clients().await;
@@ -78,12 +90,12 @@ async fn kubernetes_profile_sends_its_mix_and_cleans_up() {
         .iter()
         .map(|part| part["requests"].as_u64().unwrap())
         .collect();
-    assert_eq!(counts, [4, 30, 40, 10, 19, 1, 140]);
+    assert_eq!(counts, [4, 21, 37, 24, 17, 1, 116]);
     assert!(report["server_memory_bytes"].as_u64().unwrap() > 1 << 20);
     let left = range_all(&mut clients).await.unwrap();
     assert_eq!(
         (left.count, header_revision(&left.header)),
-        (0, 1 + 8 + 80 + 1)
+        (0, 1 + 8 + 82 + 1)
     );
 
     let endless = Running::start(&mut bench(

@@ -26,10 +26,12 @@ impl Cluster {
         };
         let running: Vec<_> = (0..routes.len()).filter(runs).collect();
         for &from in &running {
-            let ping = routes[from].tick();
+            let ping = routes[from]
+                .tick()
+                .expect("without heartbeats, each tick has a ping");
             for &to in &running {
                 if to != from && self.network.has_direct_link(from, to) {
-                    let pong = routes[to].respond(ping);
+                    let pong = routes[to].respond(&ping);
                     routes[from].on_response(to as u64, &pong);
                 }
             }

@@ -50,27 +50,28 @@ use crate::{
     settings::{limits::check_count, run::Settings},
 };
 
-/// The kinds of requests, with their names and their shares in percent.
+/// The kinds of requests, with their names and their shares in percent. The shares are those of a
+/// real control plane. Pods also stand for its other large objects, such as deployments and nodes.
 const MIX: [Share; 5] = [
     Share {
         kind: RequestKind::RenewNode,
         name: "Node leases",
-        percent: 30,
+        percent: 21,
     },
     Share {
         kind: RequestKind::ChangePod,
         name: "Pod changes",
-        percent: 40,
+        percent: 37,
     },
     Share {
         kind: RequestKind::RecordEvent,
         name: "Event objects",
-        percent: 10,
+        percent: 24,
     },
     Share {
         kind: RequestKind::GetPod,
         name: "Pod gets",
-        percent: 19,
+        percent: 17,
     },
     Share {
         kind: RequestKind::ListPods,
@@ -105,6 +106,8 @@ pub struct KubernetesLoad {
     /// Act as Kubernetes 1.38 does. A GET reads only the current revision, and waits until the
     /// watch has reached it. Watches get no previous values, and writes have no else branch.
     pub has_cached_gets: bool,
+    /// Store values that do not compress, as an API server with encryption at rest does.
+    pub is_encrypted: bool,
     /// Prefix for the objects; it must have no keys.
     pub prefix: String,
     /// Keep the objects instead of deleting the prefix afterwards.
@@ -140,6 +143,8 @@ struct Cluster<'a> {
     node_revisions: Vec<Mutex<i64>>,
     /// The unexpired leases of event objects, oldest first.
     leases: Mutex<Vec<(Instant, i64)>>,
+    /// The number of values that were encrypted.
+    encryptions: Cell<u64>,
     delays: Delays,
     /// The progress of each API server's watch of pods.
     pod_caches: RefCell<Vec<Rc<Progress>>>,
@@ -178,6 +183,7 @@ impl KubernetesLoad {
             pod_revisions: (0..self.pods).map(|_| Mutex::new(0)).collect(),
             node_revisions: (0..self.nodes).map(|_| Mutex::new(0)).collect(),
             leases: Mutex::default(),
+            encryptions: Cell::new(0),
             delays: Delays::default(),
             pod_caches: RefCell::default(),
         };
@@ -216,7 +222,7 @@ impl Cluster<'_> {
             .collect();
         let request = &async |client: usize, ticket: Ticket| {
             // Neither stride has a factor in common with 100, so every 100 requests have exactly the
-            // shares. With 37, each GET follows a change of a pod, and would never wait for the cache.
+            // shares. With 37, nearly each GET follows a change of a pod, and would not wait for the cache.
             let stride = if self.load.has_cached_gets { 11 } else { 37 };
             let row = rows[ticket.step as usize * stride % rows.len()];
             let outcome = self
@@ -403,6 +409,7 @@ impl Cluster<'_> {
     ) -> Result<i64, Failure> {
         let key = self.key(path);
         let is_put = value.is_some();
+        let value = value.map(|value| self.stored_form(value));
         let get = requests::one_key(key.clone());
         let mut txn = TxnRequest {
             compare: vec![requests::modified(
@@ -473,6 +480,14 @@ impl Cluster<'_> {
             }
         }
         Ok(())
+    }
+
+    fn stored_form(&self, value: Bytes) -> Bytes {
+        if !self.load.is_encrypted {
+            return value;
+        }
+        self.encryptions.set(self.encryptions.get() + 1);
+        objects::encrypted(&value, draw(self.seed, self.encryptions.get()))
     }
 
     fn key(&self, path: &str) -> Bytes {

@@ -21,6 +21,12 @@ impl Fields {
         self
     }
 
+    /// Adds fields that are encoded already.
+    pub(crate) fn join(mut self, others: &Fields) -> Fields {
+        self.0.extend_from_slice(&others.0);
+        self
+    }
+
     pub(crate) fn number(mut self, field: u32, number: u64) -> Fields {
         uint64::encode(field, &number, &mut self.0);
         self
@@ -47,7 +53,10 @@ impl Fields {
 
     /// Returns this object as it is stored.
     pub(crate) fn stored(self, api_version: &str, kind: &str) -> Bytes {
-        Fields(b"k8s\0".to_vec())
+        const ENVELOPE_BYTES_MAX: usize = 64;
+        let mut envelope = Vec::with_capacity(self.0.len() + ENVELOPE_BYTES_MAX);
+        envelope.extend_from_slice(b"k8s\0");
+        Fields(envelope)
             .entry(1, api_version, kind)
             .with(2, self)
             .with(3, "")

@@ -23,3 +23,8 @@ pub(crate) fn field_set(names: &str) -> String {
 pub(crate) fn list_item(key: &str, value: &str, owned: &str) -> String {
     format!(r#""k:{{\"{key}\":\"{value}\"}}":{{".":{{}},{owned}}}"#)
 }
+
+/// Returns a field that has these fields, in the notation of `managedFields`.
+pub(crate) fn nested(name: &str, names: &str) -> String {
+    format!(r#""f:{name}":{{".":{{}},{}}}"#, field_set(names))
+}

@@ -9,10 +9,7 @@ const WORDS: [&str; 24] = [
 ];
 
 pub(crate) fn node_name(node: u64) -> String {
-    format!(
-        "ip-{}.compute.internal",
-        node_address(node).replace('.', "-")
-    )
+    format!("ip-{}", node_address(node).replace('.', "-"))
 }
 
 /// Returns a node's IP address. Multiplying by an odd number scatters addresses without collisions.

@@ -3,24 +3,30 @@
 //! The objects are in 100 folders. A run first writes those that are missing, which is not
 //! measured, and it leaves them for the next run.
 
-use std::time::Duration;
+use std::{cell::RefCell, collections::HashMap, time::Duration};
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
-    CompactionRequest, HashKvRequest, RangeRequest, RangeResponse, TxnRequest, WatchCreateRequest,
-    compare::CompareResult,
+    CompactionRequest, HashKvRequest, RangeRequest, RangeResponse, TxnRequest, TxnResponse,
+    WatchCreateRequest, compare::CompareResult,
 };
 
 use crate::{
     connection::{failure::Failure, method, pool::Pool, requests, watch_stream::WatchStream},
-    driver::clients::{drive_steps, measure_steps, prepare},
+    data::random::{draw, random_value},
+    driver::{
+        clients::{drive_steps, measure_steps, prepare},
+        schedule::Ticket,
+    },
+    loads::compactor::Compaction,
     loads::kubernetes::{
         api_servers::{OBJECTS_MAX, PAGE_KEYS},
+        names::digest,
         objects::Pod,
     },
-    measure::usage::Meter,
-    report::round::Report,
+    measure::{event_delays::Delays, usage::Meter},
+    report::round::{Part, Report},
     settings::{
         limits::{check_count, check_sizes},
         pace::Pace,
@@ -30,6 +36,10 @@ use crate::{
 
 const PREFIX: &str = "/quorate-objects/pods/";
 const FOLDERS: usize = 100;
+/// The objects belong to this many deployments.
+const DEPLOYMENTS: usize = 1000;
+/// An object has a random id of 64 characters in each part of this size, as a pod has.
+const BYTES_PER_ID: usize = 1000;
 /// Each of the two operations on history opens this many watches.
 const WATCHES: usize = 100;
 /// The recent history consists of the last changes of this many objects.
@@ -40,13 +50,17 @@ const TXN_BYTES: usize = 1 << 20;
 /// Time that a server gets to finish the work of writes in the background.
 const SETTLING: Duration = Duration::from_secs(2);
 
-/// Counts, lists, watches, compacts or hashes many Kubernetes objects.
+/// Updates, counts, lists, watches, compacts or hashes many Kubernetes objects.
 #[derive(Clone, Debug)]
 pub struct ObjectsLoad {
     /// What each request does.
     pub operation: ObjectsOperation,
     /// The objects that the server must have.
     pub objects: StoredObjects,
+    /// Watchers of all objects during [`ObjectsOperation::Update`].
+    pub watchers: usize,
+    /// Compactions during [`ObjectsOperation::Update`].
+    pub compaction: Compaction,
 }
 
 /// The objects that a server must have.
@@ -58,6 +72,8 @@ pub struct StoredObjects {
     pub object_size: usize,
     /// How often each object is written.
     pub versions: usize,
+    /// Whether the values are random, like those of an API server with encryption at rest.
+    pub is_encrypted: bool,
 }
 
 /// What each request of an [`ObjectsLoad`] does.
@@ -65,6 +81,8 @@ pub struct StoredObjects {
 pub enum ObjectsOperation {
     /// Create an object with a transaction; the run ends when all exist.
     Create,
+    /// Replace a random object with a transaction.
+    Update,
     /// Count all objects.
     Count,
     /// Get the first object, with the number of all.
@@ -94,6 +112,7 @@ impl ObjectsOperation {
     fn name(self) -> &'static str {
         match self {
             Self::Create => "create",
+            Self::Update => "update",
             Self::Count => "count",
             Self::First => "first",
             Self::Page => "page",
@@ -124,6 +143,11 @@ impl ObjectsLoad {
         check_count("--objects", objects.count, OBJECTS_MAX)?;
         check_count("--versions", objects.versions, OBJECTS_MAX)?;
         check_sizes(PREFIX.len(), objects.object_size)?;
+        ensure!(
+            operation == ObjectsOperation::Update
+                || (self.watchers == 0 && self.compaction.interval.is_zero()),
+            "--watchers and --compact-interval work only with the operation `update`"
+        );
         if operation != ObjectsOperation::Create {
             objects
                 .write_missing(pool)
@@ -146,6 +170,10 @@ impl ObjectsLoad {
         let total = match operation {
             ObjectsOperation::Create => objects.count as u64,
             ObjectsOperation::Compact => 1,
+            ObjectsOperation::Update => {
+                let updating = Box::pin(self.update(&name, pool, settings));
+                return self.compaction.during(pool, updating).await;
+            }
             _ => {
                 return measure_steps(&name, pool, settings, &|n, at| {
                     Box::pin(self.send(pool, n, at.step as usize))
@@ -173,6 +201,58 @@ impl ObjectsLoad {
         ))
     }
 
+    /// Updates random objects, while the watchers receive each change.
+    async fn update(&self, name: &str, pool: &Pool, settings: &Settings) -> anyhow::Result<Report> {
+        let mut streams = Vec::new();
+        for watcher in 0..self.watchers {
+            let RangeRequest { key, range_end, .. } = requests::with_prefix(PREFIX);
+            let mut stream = WatchStream::open(pool, watcher).await?;
+            let everything = WatchCreateRequest {
+                key,
+                range_end,
+                ..WatchCreateRequest::default()
+            };
+            stream.create(everything).await?;
+            streams.push(stream);
+        }
+        let delays = Delays::default();
+        let update = &async |client: usize, ticket: Ticket| {
+            let random = draw(settings.seed, ticket.step) as usize;
+            let n = random % self.objects.count;
+            let txn = TxnRequest {
+                compare: vec![requests::modified(key(n), CompareResult::Greater, 0)],
+                success: vec![requests::put(key(n), self.objects.value(n, random), 0)],
+                failure: vec![requests::get(requests::one_key(key(n)))],
+            };
+            let response: TxnResponse = pool.call(client, method::TXN, &txn).await?;
+            if !response.succeeded {
+                return Err(Failure::Other("an object is missing".to_owned()));
+            }
+            delays.expect(requests::revision(&response.header), self.watchers);
+            Ok(())
+        };
+        let meter = Meter::start(pool, settings).await?;
+        let run = async {
+            drive_steps(
+                settings.pace,
+                settings.clients,
+                &settings.title,
+                &|n, at| Box::pin(update(n, at)),
+            )
+            .await
+        };
+        let (run, events) = delays
+            .during(streams, settings.timeout, Box::pin(run))
+            .await?;
+        let mut report = Report::new(name, pool, settings, &run, meter.used().await?);
+        if self.watchers > 0 {
+            let part = Part::new("Watch events", &events.tally, events.elapsed);
+            report.parts.push(part);
+            report.add_errors(&events.tally);
+        }
+        Ok(report)
+    }
+
     /// Sends request number `step`.
     async fn send(&self, pool: &Pool, client: usize, step: usize) -> Result<(), Failure> {
         let objects = self.objects;
@@ -197,6 +277,7 @@ impl ObjectsLoad {
                     )
                     .await;
             }
+            ObjectsOperation::Update => unreachable!("updates have their own function"),
             ObjectsOperation::Count => RangeRequest {
                 count_only: true,
                 ..all
@@ -305,16 +386,34 @@ impl StoredObjects {
         (TXN_BYTES / self.object_size.max(1)).clamp(1, TXN_KEYS)
     }
 
-    /// Returns pods that are cut to the size of an object.
+    /// Returns one version of object `n`: that of its deployment, with some random ids.
     fn value(self, n: usize, version: usize) -> Bytes {
-        let mut value = Vec::new();
-        while value.len() < self.object_size {
-            value.extend_from_slice(
-                &Pod::running((version + value.len()) as u64, n as u64, 1000).value(),
-            );
+        let seed = draw(n as u64, version as u64);
+        if self.is_encrypted {
+            return random_value(self.object_size, seed);
         }
-        Bytes::from(value).slice(..self.object_size)
+        let mut value = shared_value(n % DEPLOYMENTS, self.object_size).to_vec();
+        for (part, number) in value.chunks_exact_mut(BYTES_PER_ID).zip(0..) {
+            let id = digest(draw(seed, number));
+            part[..id.len()].copy_from_slice(id.as_bytes());
+        }
+        value.into()
     }
+}
+
+/// Returns what the objects of a deployment share. It is the end of a pod, or of several, because
+/// the beginning has little else than field names.
+fn shared_value(deployment: usize, bytes: usize) -> Bytes {
+    thread_local!(static PODS: RefCell<HashMap<usize, Bytes>> = RefCell::default());
+    let new_pod = || Pod::running(deployment as u64, 0, 1000).value();
+    let pod = PODS.with_borrow_mut(|pods| pods.entry(deployment).or_insert_with(new_pod).clone());
+    let copies = bytes.div_ceil(pod.len());
+    let pods = if copies > 1 {
+        pod.repeat(copies).into()
+    } else {
+        pod
+    };
+    pods.slice(pods.len() - bytes..)
 }
 
 /// Returns the key of object `n`. The checksum scatters the keys within their folder.

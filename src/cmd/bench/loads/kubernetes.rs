@@ -22,6 +22,9 @@ pub(crate) struct KubernetesArgs {
     /// Answer GETs from the watch cache, with progress requests, as Kubernetes 1.38 does
     #[arg(long)]
     cached_gets: bool,
+    /// Store values that do not compress, as an API server with encryption at rest does
+    #[arg(long)]
+    encrypted: bool,
     /// Prefix for the objects; it must have no keys
     #[arg(long, default_value = "/quorate-bench/")]
     prefix: String,
@@ -39,6 +42,7 @@ impl From<KubernetesArgs> for quorate_bench::KubernetesLoad {
             pods: args.pods,
             api_servers: args.api_servers,
             has_cached_gets: args.cached_gets,
+            is_encrypted: args.encrypted,
             prefix: args.prefix,
             keep: args.keep,
             compaction: args.compaction.into(),
@@ -46,7 +50,7 @@ impl From<KubernetesArgs> for quorate_bench::KubernetesLoad {
     }
 }
 
-/// Count, list, watch, compact or hash many Kubernetes objects
+/// Update, count, list, watch, compact or hash many Kubernetes objects
 #[derive(clap::Args, Clone, Debug)]
 #[command(
     after_help = "Examples:\n  quorate bench objects pages --objects 500000 --duration 10s\n\n\
@@ -58,6 +62,11 @@ pub(crate) struct StoredArgs {
     operation: ObjectsOperation,
     #[command(flatten)]
     pub objects: StoredObjects,
+    /// Watchers of all objects, during `update`
+    #[arg(long, default_value_t = 0)]
+    watchers: usize,
+    #[command(flatten)]
+    compaction: CompactArgs,
 }
 
 impl From<StoredArgs> for quorate_bench::ObjectsLoad {
@@ -65,6 +74,8 @@ impl From<StoredArgs> for quorate_bench::ObjectsLoad {
         Self {
             operation: args.operation.into(),
             objects: args.objects.into(),
+            watchers: args.watchers,
+            compaction: args.compaction.into(),
         }
     }
 }
@@ -81,6 +92,9 @@ pub(crate) struct StoredObjects {
     /// How often each object is written
     #[arg(long, default_value_t = 3)]
     versions: usize,
+    /// Store values that do not compress, as an API server with encryption at rest does
+    #[arg(long)]
+    encrypted: bool,
 }
 
 impl From<StoredObjects> for quorate_bench::StoredObjects {
@@ -89,6 +103,7 @@ impl From<StoredObjects> for quorate_bench::StoredObjects {
             count: args.count,
             object_size: args.object_size,
             versions: args.versions,
+            is_encrypted: args.encrypted,
         }
     }
 }
@@ -97,6 +112,8 @@ impl From<StoredObjects> for quorate_bench::StoredObjects {
 pub(crate) enum ObjectsOperation {
     /// Create an object with a transaction; the run ends when all exist
     Create,
+    /// Replace a random object with a transaction
+    Update,
     /// Count all objects
     Count,
     /// Get the first object, with the number of all
@@ -125,6 +142,7 @@ impl From<ObjectsOperation> for quorate_bench::ObjectsOperation {
     fn from(value: ObjectsOperation) -> Self {
         match value {
             ObjectsOperation::Create => Self::Create,
+            ObjectsOperation::Update => Self::Update,
             ObjectsOperation::Count => Self::Count,
             ObjectsOperation::First => Self::First,
             ObjectsOperation::Page => Self::Page,

@@ -22,7 +22,7 @@ pub(crate) fn as_etcdctl(command: &Command, beyond: &[&str]) -> Command {
 
 /// The program without some commands. If they were only hidden, abbreviations would still match
 /// them.
-pub(crate) fn without_commands(root: &Command, is_removed: fn(&str) -> bool) -> Command {
+pub(crate) fn without_commands(root: &Command, is_removed: impl Fn(&str) -> bool) -> Command {
     let commands = root
         .get_subcommands()
         .filter(|command| !is_removed(command.get_name()))

@@ -4,10 +4,8 @@
 //! leader proposes an expiry when such a time has passed. The command names the time, so it has no
 //! effect on a node that was written meanwhile.
 
-use std::time::Duration;
-
 use futures_util::future::join_all;
-use quorate_server::ServerHandle;
+use quorate_server::{CHECK_INTERVAL, ServerHandle};
 use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, Reply},
@@ -16,9 +14,8 @@ use quorate_state::{
 
 use super::stats::Stats;
 
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Nodes are kept this much longer, for refreshes in progress and clocks that differ. Together with
-/// [`CHECK_INTERVAL`] this is the half second by which etcd may be late.
+/// the time between two checks, this is the half second by which etcd may be late.
 const GRACE_MILLIS: u64 = 250;
 /// Expiries that are proposed at a time. Further ones follow when these are applied.
 const BATCH_MAX: usize = 256;
@@ -49,7 +46,7 @@ pub(crate) async fn run(server: &ServerHandle, stats: &Stats) -> std::convert::I
             stats.count(&server.metrics, Action::Expire, has_expired);
         }
         if applied < BATCH_MAX {
-            server.clock.sleep(CHECK_INTERVAL).await;
+            server.next_check(is_due_soon(server)).await;
         }
     }
 }
@@ -58,6 +55,14 @@ fn may_expire(server: &ServerHandle) -> bool {
     let state = &server.state;
     let is_corrupt = state.alarms.read().is_raised(AlarmKind::Corrupt);
     server.is_leader() && !is_corrupt && !state.etcd_mode().allows_only_etcd_entries
+}
+
+/// Returns whether a node expires before the next regular check. A new one lives at least as long.
+fn is_due_soon(server: &ServerHandle) -> bool {
+    let next_check = server.clock.unix_millis() + CHECK_INTERVAL.as_millis() as u64;
+    let records = server.state.tree.records.read();
+    let first = records.deadlines().next();
+    first.is_some_and(|(at, _)| at <= next_check)
 }
 
 /// Returns the commands for the first nodes that have expired.

@@ -18,12 +18,15 @@ use std::{
 use bytes::{Buf, Bytes};
 use http::{HeaderMap, HeaderValue};
 use parking_lot::Mutex;
-use quorate_server::{Account, Charge, MemoryBudget, Phase, Unavailable, WriteAccount};
-use tokio::{sync::oneshot, time::sleep};
+use quorate_runtime::clock::Clock;
+use quorate_server::{
+    Account, CHECK_INTERVAL, Charge, MemoryBudget, Phase, Unavailable, WriteAccount,
+};
+use tokio::sync::oneshot;
 
 use crate::connection::client::Client;
 
-/// Period of the checks.
+/// Period of the checks while there are connections.
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
 /// Checks in a row that must find a connection idle before it is closed for another one: 5 seconds.
 const IDLE_CHECKS_MIN: u32 = 10;
@@ -160,7 +163,12 @@ impl Connections {
     /// Checks all connections periodically, until the future is dropped.
     pub(crate) async fn check_periodically(&self) {
         loop {
-            sleep(CHECK_PERIOD).await;
+            let period = if self.open.lock().is_empty() {
+                CHECK_INTERVAL
+            } else {
+                CHECK_PERIOD
+            };
+            Clock::System.sleep_to_multiple(period).await;
             self.check();
         }
     }

@@ -33,7 +33,7 @@ use crate::{clock, file_changes::FileChanges};
 /// calls.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// Interval of the thread's checks.
-const WATCH_PAUSE: Duration = Duration::from_millis(250);
+const WATCH_PAUSE: Duration = Duration::from_secs(1);
 /// How long files must be unusable before this is logged.
 const LOG_PROBLEM_AFTER: Duration = Duration::from_millis(750);
 /// How often the log repeats a warning about an expiry date.

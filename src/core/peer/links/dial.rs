@@ -33,7 +33,7 @@ use super::moved_members::MovedMembers;
 use crate::{
     directories::{CompareError, Directories, DirectoryMismatch},
     introduction::{Ids, Introduction, check_format},
-    keep_alive::{IdleTimeout, PING_TIMEOUT},
+    keep_alive::{IdleTimeout, KeepAlive, PING_TIMEOUT},
     link_limits::{KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX},
 };
 
@@ -240,8 +240,8 @@ pub(crate) struct Dialled {
 
 /// Connects to member `to` and verifies its ids.
 ///
-/// The connection fails if nothing arrives for [`KEEP_ALIVE_INTERVAL`] and then
-/// `keep_alive_timeout`.
+/// The connection fails if nothing arrives for [`KEEP_ALIVE_INTERVAL`] and then for the
+/// timeout of `keep_alive`.
 ///
 /// # Errors
 /// That of one of the URLs: see [`DialError::or_next`].
@@ -249,9 +249,9 @@ pub(crate) async fn dial(
     urls: &[String],
     dialer: &Dialer,
     to: u64,
-    keep_alive_timeout: Duration,
+    keep_alive: KeepAlive,
 ) -> Result<Dialled, DialError> {
-    dial_via(urls, dialer, to, None, keep_alive_timeout).await
+    dial_via(urls, dialer, to, None, keep_alive).await
 }
 
 /// Like [`dial`]. With a relay `via`, the URLs are those of the relay.
@@ -260,13 +260,13 @@ pub(crate) async fn dial_via(
     dialer: &Dialer,
     to: u64,
     via: Option<u64>,
-    keep_alive_timeout: Duration,
+    keep_alive: KeepAlive,
 ) -> Result<Dialled, DialError> {
     let mut last = DialError::NoUrl;
     for url in urls {
         match timeout(
             dialer.attempt_timeout,
-            dial_one(url, dialer, to, via, keep_alive_timeout),
+            dial_one(url, dialer, to, via, keep_alive),
         )
         .await
         {
@@ -288,17 +288,21 @@ async fn dial_one(
     dialer: &Dialer,
     to: u64,
     via: Option<u64>,
-    keep_alive_timeout: Duration,
+    keep_alive: KeepAlive,
 ) -> Result<Dialled, DialError> {
     let ids = dialer.ids;
     let connector = dialer.connector(url)?;
-    let channel = http_limits::endpoint(connector.uri(), Windows::PEER)
-        .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
-        .keep_alive_timeout(PING_TIMEOUT)
-        .keep_alive_while_idle(true)
+    let mut endpoint = http_limits::endpoint(connector.uri(), Windows::PEER);
+    if keep_alive.needs_pings {
+        endpoint = endpoint
+            .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
+            .keep_alive_timeout(PING_TIMEOUT)
+            .keep_alive_while_idle(true);
+    }
+    let channel = endpoint
         .connect_with_connector(IdleTimeoutConnector {
             connector,
-            idle_max: KEEP_ALIVE_INTERVAL + keep_alive_timeout,
+            idle_max: KEEP_ALIVE_INTERVAL + keep_alive.timeout,
         })
         .await
         .map_err(|error| DialError::unreached(url.to_owned(), &error))?;

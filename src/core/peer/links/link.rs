@@ -240,7 +240,9 @@ async fn measure_round_trips<T, E, F: Future<Output = Result<T, E>>>(
             smoothed = (smoothed * 7 + last) / 8;
             inbound.link_event(peer, LinkEvent::RoundTrip { last, smoothed });
         }
-        tokio::time::sleep(ROUND_TRIP_INTERVAL).await;
+        clock::Clock::System
+            .sleep_to_multiple(ROUND_TRIP_INTERVAL)
+            .await;
     }
 }
 

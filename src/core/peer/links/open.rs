@@ -2,7 +2,7 @@
 //!
 //! Only the second step takes the queue. So an older stream can continue during the first.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use quorate_proto::peer as wire;
 use quorate_storage::batch_compression::BatchCompressor;
@@ -18,7 +18,7 @@ use crate::{
     compression::compress,
     etcd::{client::HttpPeer, link::identify},
     inbound::Inbound,
-    link_limits::{KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK},
+    keep_alive::KeepAlive,
     message_type::Route,
 };
 
@@ -53,12 +53,12 @@ pub(super) async fn open(
 /// Makes the connection for a link to a member of Quorate.
 pub(super) async fn connect(peer: &Peer, stream: Route) -> Result<Dialled, DialError> {
     let is_bulk = stream == Route::Replicate;
-    let keep_alive_timeout = if is_bulk {
-        KEEP_ALIVE_TIMEOUT_BULK
+    let keep_alive = if is_bulk {
+        KeepAlive::REPLICATE
     } else {
-        KEEP_ALIVE_TIMEOUT
+        KeepAlive::CONTROL
     };
-    let mut dialled = dial_quorate(peer, keep_alive_timeout).await?;
+    let mut dialled = dial_quorate(peer, keep_alive).await?;
     peer.version.store(Some(Arc::new(dialled.version.clone())));
     if !is_bulk {
         let own = wire::Dialer {
@@ -110,8 +110,8 @@ async fn in_time<T>(
 }
 
 /// Like [`Peer::dial`], with a better error if the peer's URL does not lead to HTTP/2.
-async fn dial_quorate(peer: &Peer, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
-    let dialled = peer.dial(keep_alive_timeout).await;
+async fn dial_quorate(peer: &Peer, keep_alive: KeepAlive) -> Result<Dialled, DialError> {
+    let dialled = peer.dial(keep_alive).await;
     let url = match &dialled {
         Err(error) if peer.via().is_none() => error.url_if_http_2_failed().map(str::to_owned),
         _ => None,
@@ -129,7 +129,7 @@ async fn dial_quorate(peer: &Peer, keep_alive_timeout: Duration) -> Result<Diall
     if timeout(limit, client.is_quorate()).await != Ok(true) {
         return dialled;
     }
-    peer.dial(keep_alive_timeout)
+    peer.dial(keep_alive)
         .await
         .map_err(|error| match error.url_if_http_2_failed() {
             Some(_) => DialError::OnlyHttp1 { url },

@@ -139,7 +139,7 @@ impl Outbox {
         self
     }
 
-    /// Sets the interval at which peers are pinged.
+    /// Sets the interval at which [`Transport::tick`] is called.
     pub fn with_heartbeat_interval(mut self, interval: Duration) -> Self {
         self.router = Router::new(interval);
         self
@@ -236,7 +236,7 @@ impl Outbox {
         let routed = next
             .iter()
             .map(|(id, links)| (*id, Arc::clone(&links.peer)));
-        self.router.set_peers(routed.collect(), &self.runtime);
+        self.router.set_peers(routed.collect());
         // Removed links are closed when the last user of the old set drops it.
         self.peers.store(Arc::new(next));
     }
@@ -357,6 +357,14 @@ impl Transport for Outbox {
         self.link_to(&known);
     }
 
+    fn tick(&self) {
+        self.router.tick();
+    }
+
+    fn on_heartbeat(&self, from: u64) {
+        self.router.on_heartbeat(from);
+    }
+
     fn active_since(&self, member: u64) -> Option<Instant> {
         self.peers
             .load()
@@ -395,7 +403,7 @@ impl Transport for Outbox {
 
 impl Drop for Outbox {
     fn drop(&mut self) {
-        self.router.set_peers(BTreeMap::new(), &self.runtime);
+        self.router.set_peers(BTreeMap::new());
     }
 }
 

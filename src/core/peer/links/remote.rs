@@ -23,6 +23,7 @@ use super::{
 };
 use crate::{
     etcd::{client::HttpPeer, streams::Streams},
+    keep_alive::KeepAlive,
     link_limits::{
         CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, REPLICATE_QUEUE_BYTES_MAX,
         REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MIN,
@@ -141,28 +142,18 @@ impl Peer {
     }
 
     /// Makes a new connection over the current route. See [`dial`].
-    pub(crate) async fn dial(&self, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
+    pub(crate) async fn dial(&self, keep_alive: KeepAlive) -> Result<Dialled, DialError> {
         let relay = self.relay.borrow().clone();
         let Some(relay) = relay.and_then(|relay| relay.peer.upgrade()) else {
-            return self.dial_directly(keep_alive_timeout).await;
+            return self.dial_directly(keep_alive).await;
         };
         let urls = relay.urls();
-        dial_via(
-            &urls,
-            &self.dialer,
-            self.id,
-            Some(relay.id),
-            keep_alive_timeout,
-        )
-        .await
+        dial_via(&urls, &self.dialer, self.id, Some(relay.id), keep_alive).await
     }
 
     /// Makes a new connection without a relay. See [`dial`].
-    pub(crate) async fn dial_directly(
-        &self,
-        keep_alive_timeout: Duration,
-    ) -> Result<Dialled, DialError> {
-        let dialled = dial(&self.urls(), &self.dialer, self.id, keep_alive_timeout).await;
+    pub(crate) async fn dial_directly(&self, keep_alive: KeepAlive) -> Result<Dialled, DialError> {
+        let dialled = dial(&self.urls(), &self.dialer, self.id, keep_alive).await;
         match &dialled {
             Ok(_) => self.is_rejected.store(false, Ordering::Relaxed),
             Err(error) => self.note_failure(error),

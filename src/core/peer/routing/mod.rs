@@ -5,8 +5,9 @@
 //!      └───────────► relay ───────────►┘
 //! ```
 //!
-//! 1. Each member pings each other one at every heartbeat, over a direct connection: [`probes`].
-//!    A response needs both directions, so both ends notice a cut in one direction equally fast.
+//! 1. Each member pings each other one over a direct connection: [`probes`]. It does so seldom
+//!    while Raft's heartbeats arrive, and at each heartbeat interval when any member misses one. A
+//!    response needs both directions, so both ends notice a cut in one direction equally fast.
 //! 2. Each response lists the members that its sender hears. From these lists, [`routes`] chooses
 //!    a relay for a silent member, and decides when to return. It is pure.
 //! 3. [`router`] passes that choice to the links. They connect over the new route before they

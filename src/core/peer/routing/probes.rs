@@ -8,14 +8,14 @@ use tracing::debug;
 
 use super::router::Router;
 use crate::{
-    link_limits::{KEEP_ALIVE_TIMEOUT, RETRY_PAUSE_MAX},
+    link_limits::RETRY_PAUSE_MAX,
     links::{
         dial::{Client, causes},
         remote::Peer,
     },
 };
 
-/// Pings a peer at each tick of the router, until the task is aborted.
+/// Sends each ping of the router to a peer, until the task is aborted.
 pub(crate) async fn keep_probing(peer: Arc<Peer>, router: Arc<Router>) {
     let mut ticks = router.ping.subscribe();
     while ticks.changed().await.is_ok() {
@@ -23,7 +23,7 @@ pub(crate) async fn keep_probing(peer: Arc<Peer>, router: Arc<Router>) {
         if peer.client().is_none() {
             continue;
         }
-        let ended = match peer.dial_directly(KEEP_ALIVE_TIMEOUT).await {
+        let ended = match peer.dial_directly(router.keep_alive).await {
             Ok(dialled) => {
                 peer.direct_channel.store(Some(Arc::new(dialled.channel)));
                 let ended = exchange_pings(dialled.client, peer.id, &router).await;
@@ -48,7 +48,7 @@ async fn exchange_pings(mut client: Client, peer: u64, router: &Router) -> Resul
     ticks.mark_changed();
     let pings = stream::unfold(ticks, |mut ticks| async move {
         ticks.changed().await.ok()?;
-        let ping = *ticks.borrow_and_update();
+        let ping = ticks.borrow_and_update().clone();
         Some((ping, ticks))
     });
     // HTTP/2 polls the pings in another task, which must end with this one.

@@ -11,7 +11,7 @@ use tower_service::Service;
 
 use crate::{
     introduction::RelayedCall,
-    link_limits::KEEP_ALIVE_TIMEOUT_BULK,
+    keep_alive::KeepAlive,
     links::{dial::causes, outbox::Outbox},
 };
 
@@ -49,7 +49,7 @@ async fn pass_on(
         Some(shared) if !is_bulk => Channel::clone(&shared),
         // The shared connection may just have been reset.
         _ => {
-            let dialled = receiver.dial_directly(KEEP_ALIVE_TIMEOUT_BULK).await;
+            let dialled = receiver.dial_directly(KeepAlive::BULK_CALL).await;
             dialled.map_err(|error| error.to_string())?.channel
         }
     };

@@ -1,23 +1,29 @@
-//! Runs [`Routes`] with a clock, and passes its decisions to the links.
+//! Runs [`Routes`] at the ticks of the node loop, and passes its decisions to the links.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use quorate_proto::peer as wire;
-use quorate_runtime::clock::Clock;
-use tokio::{runtime::Handle, sync::watch, task::AbortHandle};
+use tokio::sync::watch;
 use tracing::info;
 
-use super::routes::{Detour, Routes};
-use crate::links::remote::{Peer, Relay};
+use super::routes::{CALM_PING_TICKS, Detour, Routes};
+use crate::{
+    keep_alive::KeepAlive,
+    link_limits::KEEP_ALIVE_INTERVAL,
+    links::remote::{Peer, Relay},
+};
 
 /// Shortest interval between pings. With less, a busy machine would cause many false alarms.
 const TICK_MIN: Duration = Duration::from_millis(50);
 
 /// Chooses the route to each peer.
 pub struct Router {
-    tick: Duration,
-    /// The ping of the current tick.
+    /// The heartbeat intervals that make one tick of the routes.
+    heartbeats_per_tick: u128,
+    /// For the connections of the pings. Their responses are signs of life, unless they are rare.
+    pub(super) keep_alive: KeepAlive,
+    /// The latest ping.
     pub(super) ping: watch::Sender<wire::Ping>,
     state: Mutex<State>,
 }
@@ -26,32 +32,53 @@ pub struct Router {
 struct State {
     routes: Routes,
     peers: BTreeMap<u64, Arc<Peer>>,
-    /// The task that counts the ticks.
-    ticker: Option<AbortHandle>,
+    heartbeats: u128,
 }
 
 impl Router {
     pub fn new(heartbeat_interval: Duration) -> Arc<Self> {
         Arc::new(Self {
-            tick: heartbeat_interval.max(TICK_MIN),
+            heartbeats_per_tick: TICK_MIN
+                .as_nanos()
+                .div_ceil(heartbeat_interval.as_nanos().max(1)),
+            keep_alive: KeepAlive {
+                needs_pings: heartbeat_interval * CALM_PING_TICKS as u32 > 2 * KEEP_ALIVE_INTERVAL,
+                ..KeepAlive::CONTROL
+            },
             ping: watch::Sender::default(),
             state: Mutex::default(),
         })
     }
 
-    /// Sets the peers. They are pinged only if there are two or more, so that one can be a relay.
-    pub fn set_peers(self: &Arc<Self>, peers: BTreeMap<u64, Arc<Peer>>, runtime: &Handle) {
+    pub fn set_peers(&self, peers: BTreeMap<u64, Arc<Peer>>) {
         let mut state = self.state.lock();
         let ids: Vec<_> = peers.keys().copied().collect();
         state.routes.set_peers(&ids);
         state.peers = peers;
         state.publish();
-        if ids.len() >= 2 {
-            let start = || runtime.spawn(Arc::clone(self).count_ticks()).abort_handle();
-            state.ticker.get_or_insert_with(start);
-        } else if let Some(ticker) = state.ticker.take() {
-            ticker.abort();
+    }
+
+    /// Advances the time by one heartbeat interval, and pings the peers if that is due.
+    pub(crate) fn tick(&self) {
+        let mut state = self.state.lock();
+        state.heartbeats += 1;
+        if state.has_pings()
+            && state.heartbeats.is_multiple_of(self.heartbeats_per_tick)
+            && let Some(ping) = state.tick()
+        {
+            self.ping.send_replace(ping);
         }
+    }
+
+    /// See [`Routes::on_heartbeat`].
+    pub(crate) fn on_heartbeat(&self, from: u64) {
+        self.state.lock().routes.on_heartbeat(from);
+    }
+
+    /// See [`Routes::is_calm`]. A member without pings is always calm.
+    pub fn is_calm(&self) -> bool {
+        let state = self.state.lock();
+        !state.has_pings() || state.routes.is_calm()
     }
 
     /// See [`Routes::detours`].
@@ -84,10 +111,12 @@ impl Router {
         self.state.lock().routes.is_unreachable_for(peers)
     }
 
-    /// Records a ping, and returns its response.
-    pub(crate) fn respond(&self, from: u64, ping: wire::Ping) -> wire::Pong {
+    /// Records a ping that has arrived at the member `own`, and returns its response.
+    pub(crate) fn respond(&self, own: u64, from: u64, ping: &wire::Ping) -> wire::Pong {
         let routes = &mut self.state.lock().routes;
-        routes.on_ping(from);
+        if let Some(own_ping) = routes.on_ping(own, from, ping) {
+            self.ping.send_replace(own_ping);
+        }
         routes.respond(ping)
     }
 
@@ -102,19 +131,15 @@ impl Router {
         state.routes.on_disconnect(peer);
         state.publish();
     }
-
-    async fn count_ticks(self: Arc<Self>) {
-        let mut ticker = Clock::System.ticker(self.tick);
-        loop {
-            ticker.tick().await;
-            let ping = self.state.lock().tick();
-            self.ping.send_replace(ping);
-        }
-    }
 }
 
 impl State {
-    fn tick(&mut self) -> wire::Ping {
+    /// Peers are pinged only if there are two or more, so that one can be a relay.
+    fn has_pings(&self) -> bool {
+        self.peers.len() >= 2
+    }
+
+    fn tick(&mut self) -> Option<wire::Ping> {
         for peer in self.peers.values() {
             self.routes.set_rejected(peer.id, peer.is_rejected());
         }

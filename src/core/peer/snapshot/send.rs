@@ -32,9 +32,10 @@ use super::{
 };
 use crate::{
     inbound::Inbound,
+    keep_alive::KeepAlive,
     link_limits::{
-        CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT_BULK, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN,
-        SNAPSHOT_FINISH_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT, SNAPSHOT_STALL_TIMEOUT,
+        CHUNK_BYTES, CHUNKS_QUEUED_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, SNAPSHOT_FINISH_TIMEOUT,
+        SNAPSHOT_RESUME_TIMEOUT, SNAPSHOT_STALL_TIMEOUT,
     },
     links::{
         dial::{Client, DialError, Dialled, causes},
@@ -191,7 +192,7 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
     let busy = scopeguard::guard(Arc::clone(&peer.is_sending_snapshot), |flag| {
         flag.store(false, Ordering::Release);
     });
-    let Dialled { mut client, .. } = peer.dial(KEEP_ALIVE_TIMEOUT_BULK).await?;
+    let Dialled { mut client, .. } = peer.dial(KeepAlive::BULK_CALL).await?;
     let mut reading = ReaderThread::start(source, message, busy)?;
     let header = reading.header().await?;
     let mut pause = RETRY_PAUSE_MIN;
@@ -219,7 +220,7 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
             }
             tokio::time::sleep(pause).await;
             pause = (pause * 2).min(RETRY_PAUSE_MAX);
-            match peer.dial(KEEP_ALIVE_TIMEOUT_BULK).await {
+            match peer.dial(KeepAlive::BULK_CALL).await {
                 Ok(dialled) => break dialled.client,
                 Err(error) if error.is_permanent() => return Err(error.into()),
                 Err(error) => {

@@ -11,7 +11,8 @@ use tonic::Code;
 use super::*;
 use crate::{
     LeaderLink as _,
-    link_limits::{KEEP_ALIVE_TIMEOUT, REPLICATE_QUEUE_MESSAGES_MAX},
+    keep_alive::KeepAlive,
+    link_limits::REPLICATE_QUEUE_MESSAGES_MAX,
     links::dial::{DialError, Dialled, dial},
 };
 
@@ -240,7 +241,7 @@ async fn wrong_cluster_id_and_wrong_member_id_are_refused() {
     let stranger =
         Member::start_with(strange, "127.0.0.1:0".parse().unwrap(), Source::default()).await;
     introduce(&[&one, &stranger]);
-    let error = dial(&[one.url()], &caller(strange), 1, KEEP_ALIVE_TIMEOUT)
+    let error = dial(&[one.url()], &caller(strange), 1, KeepAlive::CONTROL)
         .await
         .unwrap_err();
     let DialError::Refused { reason, .. } = &error else {
@@ -258,7 +259,7 @@ async fn wrong_cluster_id_and_wrong_member_id_are_refused() {
             member_id: 2,
         }),
         3,
-        KEEP_ALIVE_TIMEOUT,
+        KeepAlive::CONTROL,
     )
     .await
     .unwrap_err();
@@ -306,7 +307,7 @@ async fn removed_member_is_notified_and_its_messages_are_dropped() {
             member_id: 2,
         }),
         1,
-        KEEP_ALIVE_TIMEOUT,
+        KeepAlive::CONTROL,
     )
     .await
     .unwrap_err();
@@ -379,7 +380,7 @@ async fn misdirected_message_ends_the_stream() {
         cluster_id: CLUSTER,
         member_id: 2,
     };
-    let Dialled { client, .. } = dial(&[one.url()], &caller(ids), 1, KEEP_ALIVE_TIMEOUT)
+    let Dialled { client, .. } = dial(&[one.url()], &caller(ids), 1, KeepAlive::CONTROL)
         .await
         .unwrap();
     for wrong in [
@@ -467,18 +468,19 @@ async fn dropped_links_close_their_connections() {
     let one = Member::start(1).await;
     let two = Member::start(2).await;
     let runtime = Handle::current();
+    // Each member has one task that listens, and one that ticks.
     until("both are listening", || {
-        runtime.metrics().num_alive_tasks() == 2
+        runtime.metrics().num_alive_tasks() == 4
     })
     .await;
     introduce(&[&one, &two]);
     one.connected_to(2).await;
     two.connected_to(1).await;
-    assert!(runtime.metrics().num_alive_tasks() > 2);
+    assert!(runtime.metrics().num_alive_tasks() > 4);
     one.outbox.set_peers(Vec::new());
     two.outbox.set_peers(Vec::new());
     until("only the listeners are left", || {
-        runtime.metrics().num_alive_tasks() == 2
+        runtime.metrics().num_alive_tasks() == 4
     })
     .await;
 }

@@ -450,6 +450,12 @@ impl Member {
             own_urls,
         );
         let outbox = Arc::new(outbox.with_directories(directories));
+        let ticked = Arc::downgrade(&outbox);
+        tokio::spawn(async move {
+            while ticked.upgrade().inspect(|outbox| outbox.tick()).is_some() {
+                tokio::time::sleep(quorate_config::limits::TICK).await;
+            }
+        });
         let (stop, stopped) = oneshot::channel();
         let shutdown = Box::pin(async { stopped.await.unwrap_or_default() });
         let serving = tokio::spawn(serve(

@@ -5,7 +5,8 @@ use tokio::{net::TcpStream, sync::watch, task::JoinSet};
 use super::{links::freezing_proxy, snapshots, *};
 use crate::{
     Detour, LeaderLink as _,
-    link_limits::{KEEP_ALIVE_TIMEOUT, QUICK_RETRY_AFTER},
+    keep_alive::KeepAlive,
+    link_limits::QUICK_RETRY_AFTER,
     links::dial::{dial, dial_via},
 };
 
@@ -121,7 +122,7 @@ async fn only_calls_between_members_are_relayed() {
             cluster_id,
             member_id,
         });
-        let dialled = dial_via(&[three.url()], &dialer, to, Some(3), KEEP_ALIVE_TIMEOUT).await;
+        let dialled = dial_via(&[three.url()], &dialer, to, Some(3), KeepAlive::CONTROL).await;
         dialled.err().map(|error| error.to_string())
     };
     assert_eq!(refusal(CLUSTER, 1, 2).await, None);
@@ -148,7 +149,7 @@ async fn relay_connects_if_it_has_no_shared_connection() {
     })
     .await;
     let dialer = caller(one.ids);
-    dial_via(&[three.url()], &dialer, 2, Some(3), KEEP_ALIVE_TIMEOUT)
+    dial_via(&[three.url()], &dialer, 2, Some(3), KeepAlive::CONTROL)
         .await
         .unwrap();
 }
@@ -231,7 +232,7 @@ async fn one_closed_port_of_several_is_no_stop() {
         })
     };
     let urls = [silent, "http://127.0.0.1:1".to_owned()];
-    let error = dial(&urls, &dialer, 2, KEEP_ALIVE_TIMEOUT)
+    let error = dial(&urls, &dialer, 2, KeepAlive::CONTROL)
         .await
         .unwrap_err();
     assert!(!error.is_port_closed(), "{error}");

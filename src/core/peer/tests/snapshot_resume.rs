@@ -17,7 +17,8 @@ use super::{
 };
 use crate::{
     SnapshotReceiver, SnapshotSender,
-    link_limits::{CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT},
+    keep_alive::KeepAlive,
+    link_limits::{CHUNK_BYTES, CHUNKS_QUEUED_MAX, SNAPSHOT_RESUME_TIMEOUT},
     links::dial::{Dialled, dial},
 };
 
@@ -304,7 +305,7 @@ impl Attempt {
         };
         let (connection, url) = Connection::start(member.address).await;
         let Dialled { mut client, .. } =
-            dial(&[url], &caller(ids), member.id(), KEEP_ALIVE_TIMEOUT)
+            dial(&[url], &caller(ids), member.id(), KeepAlive::BULK_CALL)
                 .await
                 .unwrap();
         let (parts, body) = mpsc::channel(16);

@@ -7,7 +7,8 @@ use tonic::{Code, Status};
 
 use super::*;
 use crate::{
-    link_limits::{CHUNK_BYTES, KEEP_ALIVE_TIMEOUT},
+    keep_alive::KeepAlive,
+    link_limits::CHUNK_BYTES,
     links::{
         dial::{Dialled, dial},
         remote::Peer,
@@ -239,7 +240,7 @@ async fn send_parts(member: &Member, parts: Vec<Part>) -> Result<u64, Status> {
         &[member.url()],
         &caller(ids),
         member.id(),
-        KEEP_ALIVE_TIMEOUT,
+        KeepAlive::BULK_CALL,
     )
     .await
     .unwrap();

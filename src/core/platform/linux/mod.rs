@@ -53,6 +53,26 @@ pub fn start_writing(file: &File, offset: u64, bytes: NonZero<u64>) {
     let _ = fadvise(file, offset, Some(bytes), Advice::DontNeed);
 }
 
+/// Waits for the pages of a file that are being written, and starts to write its other changed
+/// pages. This is no sync.
+///
+/// # Errors
+/// If pages could not be written. The next sync of the file will not report that again.
+pub fn continue_writing(file: &File) -> io::Result<()> {
+    let flags = libc::SYNC_FILE_RANGE_WAIT_BEFORE | libc::SYNC_FILE_RANGE_WRITE;
+    #[expect(unsafe_code, reason = "rustix lacks this call")]
+    // SAFETY: the descriptor is open, and the call takes no pointer.
+    if unsafe { libc::sync_file_range(file.as_raw_fd(), 0, 0, flags) } == 0 {
+        return Ok(());
+    }
+    let error = io::Error::last_os_error();
+    // A sandbox may lack or forbid the call. The sync then writes everything.
+    match error.raw_os_error() {
+        Some(libc::ENOSYS | libc::EPERM) => Ok(()),
+        _ => Err(error),
+    }
+}
+
 /// Returns the address of a Unix socket in the abstract namespace.
 ///
 /// # Errors

@@ -70,3 +70,11 @@ pub fn trim_c_heap() {}
 pub fn resident_memory(_pid: u32) -> Option<crate::ResidentMemory> {
     None
 }
+
+/// Does nothing, because macOS has no such call. The next sync writes all changed pages.
+///
+/// # Errors
+/// Never on macOS. The signature is the same as on Linux.
+pub fn continue_writing(_file: &File) -> io::Result<()> {
+    Ok(())
+}

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use quorate_proto::peer as wire;
 use raft::eraftpb::{Message, MessageType};
 
-use super::Node;
+use super::{Node, shortcuts::is_commit_notice};
 use crate::{deferred_messages::Deferral, message_checks, messages, messages::InvalidMessage};
 
 impl Node {
@@ -61,11 +61,19 @@ impl Node {
         if must_yield {
             return;
         }
+        if self.is_confirmed_read(&message) {
+            return self.answer_read(message);
+        }
         self.take_receipt(&message);
         self.drop_obsolete_probes(&message);
         let timer = self.timer_before_vote(&message);
+        let is_notice = is_commit_notice(&message) && message.term == self.raw.raft.term;
+        let unsent = self.raw.raft.msgs.len();
         if let Err(error) = self.raw.step(message) {
             tracing::debug!("the consensus library dropped a message: {error}");
+        }
+        if is_notice {
+            self.drop_acknowledgement(unsent);
         }
         if let Some(timer) = timer {
             self.continue_timer_unless_voted(timer);

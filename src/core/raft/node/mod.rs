@@ -25,6 +25,7 @@
 //! | [`snapshots`] | reports about received and sent snapshots |
 //! | [`output`] | the effects, and what must wait for a write |
 //! | [`followers`], [`probes`] | what a leader sends to each follower |
+//! | [`shortcuts`] | messages that are left out |
 //! | [`retention`] | how much of the log is kept |
 
 mod availability;
@@ -36,6 +37,7 @@ mod output;
 mod probes;
 mod requests;
 mod retention;
+mod shortcuts;
 mod slow_disk;
 mod snapshots;
 mod succession;

@@ -105,6 +105,7 @@ impl Node {
         self.hard_state.assert_allows(hard_state);
         let term_or_vote_changed =
             hard_state.term != self.hard_state.term || hard_state.vote != self.hard_state.vote;
+        let has_committed = hard_state.commit > self.hard_state.commit;
         self.hard_state = hard_state;
         self.update_leadership(ready.ss().is_some());
 
@@ -131,7 +132,10 @@ impl Node {
             self.write(number, entries, snapshot);
         }
 
-        let immediate = self.limit_probes(ready.take_messages());
+        let mut immediate = self.limit_probes(ready.take_messages());
+        if has_committed {
+            self.mark_commit_notices(&mut immediate);
+        }
         let after_sync = ready.take_persisted_messages();
         self.raw.advance_append_async(ready);
         for message in immediate {

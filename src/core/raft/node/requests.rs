@@ -108,6 +108,8 @@ impl Node {
         };
         let mut message = Message::default();
         message.set_msg_type(MessageType::MsgReadIndex);
+        // The field `term` must stay empty in a forwarded request. See `shortcuts`.
+        message.log_term = self.raw.raft.term;
         message.set_entries(vec![entry].into());
         self.step_checked(message);
     }

@@ -278,7 +278,11 @@ impl ApplyLoop {
         self.progress.set_role(&self.members.read(), self.member_id);
         // Renewals rely on the leases being as new as the applied index.
         self.leases.applied(last.term, &effects, self.clock.now());
+        let is_new_term = last.term != self.progress.term();
         self.progress.advance(last.index, last.term);
+        if is_new_term || effects.iter().any(Effect::changes_cluster) {
+            self.progress.cluster_changed.notify_waiters();
+        }
         counts.add_to(&self.metrics, &changes, &effects);
         if !changes.is_empty() && self.watch.active() {
             self.watch
@@ -348,7 +352,7 @@ impl ApplyLoop {
                         &self.backend,
                         *revision,
                         *previous,
-                        self.members.read().etcd_mode().hashes_compactions_as_etcd,
+                        &self.members.read(),
                     );
                 }
                 Effect::MembersChanged => (self.on_members_changed)(),
@@ -417,6 +421,7 @@ impl ApplyLoop {
         self.progress.set_role(&self.members.read(), self.member_id);
         self.leases.reload();
         self.progress.advance(applied.index, applied.term);
+        self.progress.cluster_changed.notify_waiters();
         (self.on_members_changed)();
         self.watch.reset();
         self.node.progress(Progress::SnapshotInstalled(applied));

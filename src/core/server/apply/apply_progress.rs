@@ -15,6 +15,8 @@ pub struct ApplyProgress {
     /// The number of waiting requests. Without any, an update need not lock `moved`.
     waiting: AtomicU64,
     moved: Notify,
+    /// Notified when an entry has begun a term, or changed the members, an alarm or a version.
+    pub(crate) cluster_changed: Notify,
 }
 
 impl ApplyProgress {

@@ -2,8 +2,8 @@
 //!
 //! - Each kind of item has its own queue and limit, so one kind cannot displace another.
 //! - Adding an item wakes the loop only if it sleeps.
-//! - Reports of progress, and reads that must wait for a round, do not wake it. The next turn finds
-//!   them.
+//! - Reports of applied entries, and reads that must wait for a round, do not wake it. The next turn
+//!   finds them.
 
 use std::{
     collections::BTreeSet,
@@ -157,7 +157,7 @@ impl Inbox {
         let has_controls =
             !self.controls.is_empty() || !self.stopped.is_empty() || self.stop.is_some();
         let has_reads = wake_on.reads && !self.reads.is_empty();
-        let has_progress = wake_on.applied && self.applied > 0;
+        let has_progress = self.flushed.is_some() || (wake_on.applied && self.applied > 0);
         has_proposals || has_controls || has_reads || has_progress || !self.messages.is_empty()
     }
 
@@ -344,7 +344,11 @@ impl Mailbox {
     }
 
     pub(crate) fn flushed(&self, state: AppliedState) {
-        self.shared.lock().inbox.flushed = Some(state);
+        // A loop that has stopped needs no reports.
+        let _ = self.put(|inbox| {
+            inbox.flushed = Some(state);
+            Ok(())
+        });
     }
 
     /// Changes the inbox with `put`, and wakes the loop if that has work now.

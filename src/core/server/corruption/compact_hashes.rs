@@ -5,7 +5,8 @@
 //!
 //! Such a hash reads all data. So a database above 128 MiB computes it only about once in as many
 //! revisions as it has pages of 4 KiB. At the compactions in between it hashes the compacted
-//! changes, which HashKV does not use. In etcd mode each compaction hashes all data, as in etcd.
+//! changes, which HashKV does not use. A large database without other members hashes nothing. In etcd
+//! mode each compaction hashes all data, as in etcd.
 //!
 //! A separate thread computes each hash from a view that was opened before the sweep. The sweep of
 //! that compaction waits for the hash, because changes under an open view would make the file grow.
@@ -14,7 +15,10 @@ use std::{collections::VecDeque, io, sync::Arc, thread::JoinHandle};
 
 use crossbeam_channel::{Receiver, Sender, TrySendError};
 use parking_lot::Mutex;
-use quorate_state::mvcc::{View, hash_changes_in, hash_compaction_as_etcd, hash_view};
+use quorate_state::{
+    membership::Membership,
+    mvcc::{View, hash_changes_in, hash_compaction_as_etcd, hash_view},
+};
 use quorate_storage::backend::{Backend, BackendError};
 use tokio::sync::watch;
 
@@ -57,7 +61,9 @@ struct SweepOnDrop {
 impl Drop for SweepOnDrop {
     fn drop(&mut self) {
         self.sweep.compacted(self.revision);
-        self.flush.request_flush();
+        if !self.sweep.may_rest() {
+            self.flush.request_flush();
+        }
     }
 }
 
@@ -146,19 +152,23 @@ impl CompactHashes {
 
     /// Queues a hash of the history up to `revision`, without what was compacted at `previous`, and
     /// then allows the sweep. If the hash cannot be queued, the sweep is allowed at once.
-    pub fn add(&self, backend: &Arc<Backend>, revision: i64, previous: i64, as_etcd: bool) {
+    pub fn add(&self, backend: &Arc<Backend>, revision: i64, previous: i64, members: &Membership) {
         let sweep_on_drop = SweepOnDrop {
             sweep: Arc::clone(&self.sweep),
             flush: self.flush.clone(),
             revision,
         };
+        let as_etcd = members.etcd_mode().hashes_compactions_as_etcd;
+        let bytes = self.flush.disk_sizes().in_use;
+        if !as_etcd && bytes > SMALL_BYTES && members.iter().count() == 1 {
+            return;
+        }
         let view = View::new(backend.state(), revision);
         if let Err(error) = view.disk() {
             tracing::warn!(%error, revision, "no hash of a compacted revision");
             return;
         }
-        let is_full =
-            as_etcd || is_full_hash_due(self.flush.disk_sizes().in_use, previous, revision);
+        let is_full = as_etcd || is_full_hash_due(bytes, previous, revision);
         let hash = match (is_full, as_etcd) {
             (false, _) => hash_changes_in,
             (true, true) => hash_compaction_as_etcd,

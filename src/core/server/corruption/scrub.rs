@@ -4,6 +4,7 @@
 //! So damage is found before a client needs the data, and while other members have a good copy.
 
 use std::{
+    cell::Cell,
     io,
     sync::{Arc, Weak},
     thread::JoinHandle,
@@ -32,8 +33,13 @@ const STEP_NODES: usize = 64;
 const PAUSE_FACTOR: u32 = 32;
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 const PAUSE_AFTER_PAGES_MAX: Duration = Duration::from_secs(20);
+/// After a pass, the thread rests for one interval for each of these many bytes that it has read.
+/// By default, that is 4 MiB a minute.
+const BYTES_PER_INTERVAL: usize = 1 << 20;
+/// It rests for at most this many intervals, which is an hour by default.
+const INTERVALS_MAX: usize = 240;
 
-/// Starts the thread. It pauses for `interval` before each pass, and ends when `stop` is
+/// Starts the thread. It rests for at least `interval` before each pass, and ends when `stop` is
 /// disconnected.
 pub(super) fn spawn_scrubber(
     server: ServerHandle,
@@ -46,10 +52,11 @@ pub(super) fn spawn_scrubber(
         log: Arc::downgrade(log),
         runtime: Handle::current(),
         stop,
+        read_bytes: Cell::new(0),
     };
     spawn_background("scrub", move || {
         while !scrubber.is_stopped() {
-            scrubber.pause(interval);
+            scrubber.pause(rest_after(scrubber.read_bytes.take(), interval));
             if let Err(fault) = scrubber.pass() {
                 (scrubber.server.on_fault)(fault);
                 return;
@@ -58,11 +65,18 @@ pub(super) fn spawn_scrubber(
     })
 }
 
+/// Returns the rest after a pass that has read this many bytes.
+fn rest_after(bytes: usize, interval: Duration) -> Duration {
+    interval.saturating_mul((bytes / BYTES_PER_INTERVAL).clamp(1, INTERVALS_MAX) as u32)
+}
+
 struct Scrubber {
     server: ServerHandle,
     log: Weak<dyn LogStore>,
     runtime: Handle,
     stop: Receiver<()>,
+    /// The bytes of rows and entries that this pass has read.
+    read_bytes: Cell<usize>,
 }
 
 impl Scrubber {
@@ -204,7 +218,9 @@ impl Scrubber {
                 });
             }
             previous = Some(key);
-            bytes += key.len() + value.len();
+            let row_bytes = key.len() + value.len();
+            self.read_bytes.update(|read| read + row_bytes);
+            bytes += row_bytes;
             if bytes >= STEP_BYTES && key > after.as_slice() {
                 key.clone_into(after);
                 return Ok(true);
@@ -253,6 +269,19 @@ impl Scrubber {
         let entries = log
             .entries(low, high, STEP_BYTES as u64)
             .map_err(|fault| (low, fault))?;
+        let bytes: usize = entries.iter().map(|entry| entry.data.len()).sum();
+        self.read_bytes.update(|read| read + bytes);
         Ok(low + entries.len() as u64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rest_grows_with_the_data_up_to_an_hour() {
+        let rest = |bytes| rest_after(bytes, Duration::from_secs(15)).as_secs();
+        assert_eq!([0, 100 << 20, 32 << 30].map(rest), [15, 1500, 3600]);
     }
 }

@@ -15,9 +15,8 @@ use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 use quorate_state::{alarm::AlarmKind, membership::quorum, mvcc::KeptDeletes};
 use quorate_storage::backend::{BackendError, Sizes};
 
-use crate::handle::ServerHandle;
+use crate::{checks::CHECK_INTERVAL, handle::ServerHandle};
 
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Parts of the space quota above which a warning is logged, and below which the alarm ends.
 const WARN_ABOVE: f64 = 0.8;
 const DISARM_BELOW: f64 = 0.9;
@@ -76,7 +75,7 @@ pub fn space_of_quorum(mut usable: Vec<u64>, voters: usize) -> Option<u64> {
 /// Logs a warning every few minutes while space is short. It never returns.
 pub async fn run_space_warnings(server: ServerHandle) {
     loop {
-        server.clock.sleep(CHECK_INTERVAL).await;
+        server.clock.sleep_to_multiple(CHECK_INTERVAL).await;
         let Sizes {
             in_use, charged, ..
         } = server.disk.flush.disk_sizes();
@@ -110,7 +109,7 @@ pub async fn run_nospace_recovery(server: ServerHandle) {
     // The compact revision at the last defragmentation. There is at most one for each compaction.
     let mut defragmented_at = None;
     loop {
-        server.clock.sleep(CHECK_INTERVAL).await;
+        server.clock.sleep_to_multiple(CHECK_INTERVAL).await;
         let members = alarms_to_check(&server);
         raised_for = if members.is_empty() {
             Duration::ZERO

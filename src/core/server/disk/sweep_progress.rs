@@ -40,6 +40,10 @@ struct Sweep {
     pinned: BTreeMap<i64, usize>,
     /// The pins below this main revision have ended.
     pins_from: i64,
+    /// The highest compaction for whose sweep a request has waited.
+    awaited: i64,
+    /// Whether a sweep has ended recently.
+    is_resting: bool,
 }
 
 /// A slice to sweep. It is valid only for the state that existed when it was made.
@@ -60,6 +64,8 @@ impl Sweep {
             replaced: 0,
             pinned: BTreeMap::new(),
             pins_from: i64::MIN,
+            awaited: i64::MIN,
+            is_resting: false,
         }
     }
 
@@ -114,6 +120,17 @@ impl SweepProgress {
     pub fn compacted(&self, revision: i64) {
         let mut sweep = self.sweep.lock();
         sweep.wanted = sweep.wanted.max(revision);
+    }
+
+    /// Notes whether a sweep has ended so recently that the next compaction is no reason to flush.
+    pub(super) fn set_resting(&self, is_resting: bool) {
+        self.sweep.lock().is_resting = is_resting;
+    }
+
+    /// Whether a compaction may wait for a later flush, because no request waits for its sweep.
+    pub fn may_rest(&self) -> bool {
+        let sweep = self.sweep.lock();
+        sweep.is_resting && sweep.awaited <= sweep.swept
     }
 
     /// Keeps main revision `main` readable, unless it is compacted already.
@@ -250,11 +267,18 @@ impl SweepProgress {
     async fn is_complete_or_moves(&self, revision: i64) -> bool {
         let mut moved = std::pin::pin!(self.moved.notified());
         moved.as_mut().enable();
-        if self.swept() >= revision {
+        if self.note_waiting(revision) {
             return true;
         }
         moved.await;
         false
+    }
+
+    /// Notes that a request waits for the compaction at `revision`. Returns whether it is complete.
+    fn note_waiting(&self, revision: i64) -> bool {
+        let mut sweep = self.sweep.lock();
+        sweep.awaited = sweep.awaited.max(revision);
+        sweep.swept >= revision
     }
 }
 
@@ -287,6 +311,18 @@ mod tests {
         assert_eq!(slice.to, 10, "the plan ended early");
         progress.advance(slice, Some(10));
         assert_eq!(progress.slice(100), None);
+    }
+
+    #[test]
+    fn rest_ends_while_a_request_waits_for_the_sweep() {
+        let progress = SweepProgress::new(10, 5);
+        progress.set_resting(true);
+        assert!(progress.may_rest());
+        let mut context = Context::from_waker(Waker::noop());
+        assert!(pin!(progress.completed(10)).poll(&mut context).is_pending());
+        assert!(!progress.may_rest());
+        progress.advance(progress.slice(10).unwrap(), Some(10));
+        assert!(progress.may_rest());
     }
 
     #[test]

@@ -68,11 +68,12 @@ async fn write_checkpoints(server: &ServerHandle) {
     }
 }
 
-/// Clears checkpoints that were written after their lease had been renewed.
-pub(crate) async fn clear_outdated_checkpoints(server: &ServerHandle) {
+/// Clears checkpoints that were written after their lease had been renewed. Returns whether there
+/// were any.
+pub(crate) async fn clear_outdated_checkpoints(server: &ServerHandle) -> bool {
     let ids = server.leases.take_outdated(CHECKPOINTS_PER_ENTRY);
     if ids.is_empty() {
-        return;
+        return false;
     }
     let checkpoints = ids
         .iter()
@@ -86,6 +87,7 @@ pub(crate) async fn clear_outdated_checkpoints(server: &ServerHandle) {
         tracing::warn!(%error, "outdated remaining times of leases not cleared; trying again");
         server.leases.return_outdated(&ids);
     }
+    true
 }
 
 #[cfg(test)]

@@ -94,6 +94,11 @@ impl Deadlines {
         }
     }
 
+    /// Returns a time before which no lease expires. `None` without leases.
+    pub(crate) fn earliest(&self) -> Option<Duration> {
+        self.queue.peek().map(|Reverse((at, _))| *at)
+    }
+
     /// Returns leases that have expired at `now`, at most `limit`. Each is returned again at
     /// the later time `retry`, unless it is removed by then.
     pub(crate) fn due(&mut self, now: Duration, retry: Duration, limit: usize) -> Vec<i64> {

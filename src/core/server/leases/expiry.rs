@@ -1,8 +1,8 @@
 //! Lease expiry: what happens when a lease is not renewed in time.
 //!
 //! 1. The leader keeps a deadline for each lease ([`LeaseClock`]). A renewal moves it.
-//! 2. Every 250 ms the leader takes the leases whose deadline has passed ([`expire_leases`]). They
-//!    cannot be renewed any more.
+//! 2. Within 250 ms, the leader takes the leases whose deadline has passed ([`expire_leases`]). They
+//!    cannot be renewed any more. etcd checks every 500 ms.
 //! 3. It confirms its leadership. A deposed leader must not expire a lease that was renewed at its
 //!    successor.
 //! 4. It proposes a [`LeaseExpiry`] with its term. An entry that is committed in another term does
@@ -18,16 +18,13 @@
 //! [`LeaseClock`]: super::clock::LeaseClock
 //! [`LeaseClock::applied`]: super::clock::LeaseClock::applied
 
-use std::{pin::Pin, time::Duration};
+use std::pin::{Pin, pin};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_state::apply::{Command, LeaseExpiry};
 
-use crate::handle::ServerHandle;
+use crate::{checks::CHECK_INTERVAL, handle::ServerHandle};
 
-/// How often leases are checked. etcd checks every 500 ms; a shorter interval expires them closer
-/// to their TTL.
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Leases expired in one check. Source: etcd 3.7, `server/lease/lessor.go`.
 const EXPIRED_PER_CHECK: usize = 500;
 /// Proposals in flight at a time. Source: etcd 3.7, `server/etcdserver/server.go`.
@@ -38,16 +35,21 @@ type InFlight = FuturesUnordered<Pin<Box<dyn Future<Output = ()> + Send>>>;
 
 /// Expires leases while this member leads. It never returns.
 pub(crate) async fn run_lease_expiry(server: &ServerHandle) {
-    let mut ticks = server.clock.ticker(CHECK_INTERVAL);
     let mut in_flight = InFlight::new();
     loop {
-        tokio::select! {
-            // In a fixed order, so that a simulation is reproducible. Slow checks must not starve
-            // the proposals.
-            biased;
-            Some(()) = in_flight.next() => {}
-            () = ticks.tick() => expire_leases(server, &mut in_flight).await,
+        // A lease that is granted after this check lives for at least a second.
+        let next_check = server.clock.now() + CHECK_INTERVAL;
+        let mut check = pin!(server.next_check(server.leases.may_expire_by(next_check)));
+        loop {
+            tokio::select! {
+                // In a fixed order, so that a simulation is reproducible. Slow checks must not
+                // starve the proposals.
+                biased;
+                Some(()) = in_flight.next() => {}
+                () = &mut check => break,
+            }
         }
+        expire_leases(server, &mut in_flight).await;
     }
 }
 

@@ -13,7 +13,9 @@ use bytes::Bytes;
 use draw::Draw;
 use member::TestMember;
 use prost::Message;
-use quorate_proto::etcdserverpb::{RangeRequest, RangeResponse};
+use quorate_proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest, RangeResponse,
+};
 use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
     apply::{Applied, Command, Proposal, Reply, range_options},
@@ -57,8 +59,7 @@ impl World {
         }
     }
 
-    fn commit(&mut self) {
-        let command = self.draw.command(&self.model);
+    fn commit(&mut self, command: Command) {
         let index = self.log.len() as u64 + 1;
         let data = Proposal {
             id: index,
@@ -345,7 +346,8 @@ impl World {
 
     fn run(mut self) {
         for _ in 0..STEPS {
-            self.commit();
+            let command = self.draw.command(&self.model);
+            self.commit(command);
             for at in 0..self.members.len() {
                 if at > 0 {
                     self.follow(at);
@@ -416,4 +418,56 @@ fn disk_store_matches_the_model() {
         let disk = Arc::new(Lmdb::open(&dir.path().join("state.mdb")).unwrap());
         World::new(seed, vec![disk]).run();
     }
+}
+
+/// The keys of a large lease are deleted as one layer, which must not hide the keys between them.
+#[test]
+fn end_of_a_large_lease_leaves_the_keys_between_its_own() {
+    let mut world = World::new(1, memory(1));
+    let key = |n: i64| Bytes::from(format!("k{n:04}"));
+    let put = |n, lease| {
+        Command::Put(PutRequest {
+            key: key(n),
+            lease,
+            ..PutRequest::default()
+        })
+    };
+    world.commit(Command::LeaseGrant(LeaseGrantRequest { id: 7, ttl: 60 }));
+    for n in 0..1600 {
+        world.commit(put(n, if n % 4 == 0 { 0 } else { 7 }));
+        if n == 800 {
+            world.members[0].flush_all();
+        }
+    }
+    let before = world.model.revision();
+    world.commit(Command::LeaseRevoke(LeaseRevokeRequest { id: 7 }));
+    world.commit(put(5, 0));
+
+    let ranges = [(0, 9999), (3, 10), (790, 810)].map(|(start, end)| (key(start), key(end)));
+    let single_keys = [4, 5, 6, 1200, 1201].map(|n| (key(n), Bytes::new()));
+    let steps: [fn(&mut TestMember); 4] = [
+        |_| {},
+        |member| member.close(1),
+        TestMember::commit,
+        TestMember::finish,
+    ];
+    for step in steps {
+        step(&mut world.members[0]);
+        for (key, range_end) in ranges.iter().chain(&single_keys).cloned() {
+            for (revision, limit) in (before..=before + 2).flat_map(|at| [(at, 0), (at, 2)]) {
+                let request = RangeRequest {
+                    key: key.clone(),
+                    range_end: range_end.clone(),
+                    limit,
+                    ..RangeRequest::default()
+                };
+                let read = |view: &View| run_range(view, &range_options(&request));
+                let store = &world.members[0].state.store;
+                let (found, _) = store.read_at(revision, read).unwrap().unwrap();
+                world.check_range(revision, &request, found);
+            }
+        }
+    }
+    world.members[0].reopen();
+    world.members[0].check_leases(&world.model);
 }

@@ -82,9 +82,7 @@ pub(super) fn revoke(
             "an attached key exists and names its lease"
         );
     }
-    for key in &keys {
-        txn.delete(key);
-    }
+    txn.delete_keys(&keys);
     let changes = txn.end();
     let reply = Reply::LeaseRevoked {
         revision: state.store.current_revision(),

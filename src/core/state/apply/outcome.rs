@@ -169,6 +169,19 @@ pub enum Effect {
     },
 }
 
+impl Effect {
+    /// Whether this concerns the members, an alarm or a version, rather than keys and leases.
+    pub fn changes_cluster(&self) -> bool {
+        !matches!(
+            self,
+            Self::LeaseGranted { .. }
+                | Self::LeaseRevoked { .. }
+                | Self::LeaseCheckpointed { .. }
+                | Self::Compacted { .. }
+        )
+    }
+}
+
 impl Applied {
     /// The result of an entry that has no effect outside the state.
     pub(super) fn nothing() -> Self {

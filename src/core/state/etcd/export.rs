@@ -16,7 +16,7 @@ use quorate_proto::{
 };
 use quorate_raft::{AppliedState, Configuration};
 use quorate_storage::{
-    backend::{BackendError, DurableRead, Table, table::meta, unpack_record},
+    backend::{BackendError, DurableRead, Table, table::meta, unpack_record_to, unpacked_len},
     bbolt::{Buckets, Database, ReadAt},
     revision::Revision,
 };
@@ -105,11 +105,7 @@ fn export_with(
     write_rows(file, AUTH_USERS, &users)?;
     write_rows(file, CLUSTER, cluster)?;
     file.bucket(KEY)?;
-    for row in disk.scan(Table::Record, &[])? {
-        let (key, value) = row?;
-        let record = unpack_record(disk, key, value)?;
-        file.row(key, &record)?;
-    }
+    write_records(disk, file)?;
     file.bucket(LEASE)?;
     for row in disk.scan(Table::Lease, &[])? {
         let (key, value) = row?;
@@ -140,6 +136,21 @@ fn export_with(
             let (key, value) = row?;
             file.row(key, value)?;
         }
+    }
+    Ok(())
+}
+
+fn write_records(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
+    let mut record = Vec::new();
+    for row in disk.scan(Table::Record, &[])? {
+        let (key, stored) = row?;
+        if file.only_measures() {
+            record.resize(unpacked_len(stored), 0);
+        } else {
+            record.clear();
+            unpack_record_to(disk, key, stored, &mut record)?;
+        }
+        file.row(key, &record)?;
     }
     Ok(())
 }

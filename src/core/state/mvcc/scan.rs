@@ -268,6 +268,7 @@ impl<'a> Source<'a> {
                 .find(|delete| delete.hides(self.key(), bounds.main))
             {
                 None => return Ok(true),
+                Some(delete) if !delete.is_complete => start = None,
                 Some(RangeDelete { end: None, .. }) => break,
                 Some(RangeDelete { end, .. }) => start = end.as_ref(),
             }

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::key_range::KeyRange;
 
-/// The delete of a range gets a separate layer if it steps over this many versions.
+/// A delete gets a separate layer if it has this many keys, or steps over this many versions.
 const LAYER_STEPS_MIN: usize = 1024;
 
 /// The writer's read transaction on the disk, kept open for a batch of write transactions.
@@ -274,27 +274,45 @@ impl<'a> WriteTxn<'a> {
                 self.changes.reserve(expected.max(0) as usize);
             }
         }
-        let deleted = &self.changes[first.sub as usize..];
         let steps_taken = usize::MAX - scan.steps_left();
         if steps_taken < LAYER_STEPS_MIN {
             self.insert_tombstones(first);
         } else {
-            let keys = deleted.iter().map(|change| change.key.clone()).collect();
-            let delete = RangeDelete {
-                start: range.start().clone(),
-                end: range.end(),
-                main: self.revision(),
-                keys,
-                first,
-            };
-            self.state.active.delete_range(
-                delete,
-                deleted
-                    .iter()
-                    .map(|change| tombstone_of(&change.record, &change.key)),
-            );
+            self.add_layer(first, Some(range));
         }
-        Ok(deleted.len())
+        Ok((self.sub - first.sub) as usize)
+    }
+
+    /// Deletes `keys`, which must exist and be sorted.
+    pub(crate) fn delete_keys(&mut self, keys: &[Bytes]) {
+        let first = Revision::new(self.main(), self.sub);
+        self.changes.reserve(keys.len());
+        for key in keys {
+            self.add_delete(key);
+        }
+        if keys.len() < LAYER_STEPS_MIN {
+            self.insert_tombstones(first);
+        } else {
+            self.add_layer(first, None);
+        }
+    }
+
+    /// Adds the deletes from revision `first` on to the generation, as one layer. `emptied` is the
+    /// range in which they have left no key.
+    fn add_layer(&self, first: Revision, emptied: Option<&KeyRange>) {
+        let deleted = &self.changes[first.sub as usize..];
+        let delete = RangeDelete {
+            start: emptied.map(KeyRange::start).cloned().unwrap_or_default(),
+            end: emptied.and_then(KeyRange::end),
+            is_complete: emptied.is_some(),
+            main: self.revision(),
+            keys: deleted.iter().map(|change| change.key.clone()).collect(),
+            first,
+        };
+        let tombstones = deleted
+            .iter()
+            .map(|change| tombstone_of(&change.record, &change.key));
+        self.state.active.delete_range(delete, tombstones);
     }
 
     /// Makes the changes readable. Returns them, or `None` if there were none.

@@ -2,7 +2,7 @@
 //!
 //! Its versions are in a list of [`Layer`]s, which usually has only one. A delete of many keys
 //! begins a new layer. Its keys are already sorted, so they need not be inserted one by one. And
-//! reads skip its range in all older layers and on disk, instead of stepping over each deleted key.
+//! if it leaves no key in its range, reads skip that range in all older layers and on disk.
 
 use std::{
     cmp::Ordering,
@@ -27,6 +27,8 @@ const VERSION_BYTES: usize = 260;
 const COUNTED_BYTES: usize = 100;
 /// Memory of a changed row of a small table besides its key and value, in bytes.
 const SMALL_ROW_BYTES: usize = 80;
+/// From this number on, removed rows of a small table may be merged instead of inserted.
+const MERGED_ROWS_MIN: usize = 1024;
 /// Words of a [`KeyFilter`]. With 50,000 changed keys, its false-positive rate is about 3 %.
 const FILTER_WORDS: usize = 8192;
 
@@ -96,13 +98,15 @@ pub struct Found {
     pub record: Option<Bytes>,
 }
 
-/// The delete of all keys in `[start, end)`.
+/// The delete of many keys in `[start, end)`.
 #[derive(Debug)]
 pub struct RangeDelete {
     pub start: Bytes,
     /// `None` is no upper bound.
     pub end: Option<Bytes>,
-    /// From this main revision on, nothing that is older than the delete exists in the range.
+    /// Whether no key of the range is left. The end of a lease leaves the keys of others.
+    pub is_complete: bool,
+    /// The main revision from which on the keys are deleted.
     pub main: i64,
     /// The deleted keys in order. Their revisions are `first` and the following ones.
     pub keys: Vec<Bytes>,
@@ -112,7 +116,9 @@ pub struct RangeDelete {
 impl RangeDelete {
     /// Whether a read at main revision `main` must ignore the older versions of `key`.
     pub fn hides(&self, key: &[u8], main: i64) -> bool {
-        self.main <= main && *self.start <= *key && self.end.as_ref().is_none_or(|end| *key < **end)
+        let is_in_range = *self.start <= *key && self.end.as_ref().is_none_or(|end| *key < **end);
+        let is_listed = || self.keys.binary_search_by(|own| own[..].cmp(key)).is_ok();
+        self.main <= main && is_in_range && (self.is_complete || is_listed())
     }
 
     /// Returns the deleted keys in `[start, end)`, with the revisions of their tombstones.
@@ -259,11 +265,25 @@ impl Generation {
     }
 
     /// Removes rows of a small table.
-    pub fn delete_small_rows(&self, table: Table, keys: impl Iterator<Item = impl AsRef<[u8]>>) {
+    pub fn delete_small_rows(
+        &self,
+        table: Table,
+        keys: impl ExactSizeIterator<Item = impl AsRef<[u8]>>,
+    ) {
         let mut small = self.small.lock();
-        for key in keys {
-            self.change_small(&mut small, table, key.as_ref(), None);
+        if keys.len() < MERGED_ROWS_MIN.max(small.len()) {
+            for key in keys {
+                self.change_small(&mut small, table, key.as_ref(), None);
+            }
+            return;
         }
+        // Sorting and merging is several times as fast. An earlier change of a row stays counted.
+        let mut removed: SmallRows = keys
+            .map(|key| ((table, key.as_ref().into()), None))
+            .collect();
+        let bytes = removed.keys().map(|(_, key)| SMALL_ROW_BYTES + key.len());
+        self.bytes.fetch_add(bytes.sum(), Atomic::Relaxed);
+        small.append(&mut removed);
     }
 
     /// Sets a row of a small table.
@@ -505,6 +525,7 @@ mod tests {
         let delete = RangeDelete {
             start: "k".into(),
             end: None,
+            is_complete: true,
             main: 7,
             keys: vec!["k".into()],
             first: Revision::new(7, 0),

@@ -38,6 +38,11 @@ pub trait Buckets {
     /// If the output cannot be written. [`io::ErrorKind::InvalidInput`] if the key is empty, or not
     /// greater than the previous one.
     fn row(&mut self, key: &[u8], value: &[u8]) -> io::Result<()>;
+
+    /// Whether only the length of each value matters, so that it need not be decompressed.
+    fn only_measures(&self) -> bool {
+        false
+    }
 }
 
 /// Returns the size in bytes of the file with the rows that `fill` adds.
@@ -134,6 +139,10 @@ impl Buckets for FileWriter<'_> {
     fn row(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
         let (_, tree) = self.open.as_mut().expect("a bucket comes before its rows");
         tree.row(key, value, &mut self.pages)
+    }
+
+    fn only_measures(&self) -> bool {
+        self.pages.out.is_none()
     }
 }
 

@@ -302,7 +302,7 @@ impl RecordBuilder {
                 self.buffer.put_slice(&entry.data);
             }
         }
-        let is_compressed = large.is_empty() && self.compress_from(payload);
+        let is_compressed = large.is_empty() && self.compress_from(payload, entries.len());
 
         let at = self.at.after(self.bytes);
         let bytes = self.buffer.len() - begin + large.len();
@@ -330,9 +330,9 @@ impl RecordBuilder {
     }
 
     /// Compresses the end of the buffer if that pays, and returns whether it did.
-    fn compress_from(&mut self, begin: usize) -> bool {
+    fn compress_from(&mut self, begin: usize, entries: usize) -> bool {
         let plain = &self.buffer[begin..];
-        let Some(compressed) = self.compressor.compress(plain.len(), || plain) else {
+        let Some(compressed) = self.compressor.compress(entries, plain.len(), || plain) else {
             return false;
         };
         self.buffer.truncate(begin);

@@ -1,7 +1,10 @@
 //! Decides whether each peer is reached directly or through a relay. Pure.
 //!
-//! Time is counted in *ticks*, and each peer gets one ping per tick. A member that is paused counts
-//! no ticks, so it does not take its own pause for the silence of others.
+//! Time is counted in *ticks*. A member that is paused counts no ticks, so it does not take its own
+//! pause for the silence of others.
+//!
+//! A member is *calm* while Raft's heartbeats arrive and no member doubts a link. It then pings at
+//! every 20th tick, and assumes that its links work in between. Otherwise it pings at every tick.
 
 use std::collections::BTreeMap;
 
@@ -30,6 +33,13 @@ const REPORT_TICKS: u64 = 5;
 /// A peer that can connect to this member sends a ping within these ticks and round trips.
 const CONNECT_TICKS: u64 = 10;
 const CONNECT_ROUND_TRIPS: u64 = 10;
+/// A calm member pings its peers once in this many ticks.
+pub(super) const CALM_PING_TICKS: u64 = 20;
+/// A heartbeat, or the response to one, is missed this many ticks after the last one.
+const MISSED_TICKS: u64 = 2;
+/// Missed heartbeats and urgent pings end the calm for this long. Heartbeats also stop for a good
+/// reason, when another member leads.
+const ALERT_TICKS: u64 = 10;
 
 /// A cut link that is being routed around.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +62,8 @@ impl Detour {
 pub struct Routes {
     now: u64,
     links: BTreeMap<u64, Link>,
+    /// Until when a peer has asked for a ping at each tick.
+    alert_until: u64,
     /// The space for new data on this member's disk, which its responses report.
     pub usable_bytes: Option<u64>,
 }
@@ -60,8 +72,14 @@ pub struct Routes {
 #[derive(Debug, Default)]
 struct Link {
     /// When the last response arrived.
+    responded_at: u64,
+    /// When the link was last known to work: by a response, or by the calm.
     heard_at: u64,
-    /// How long that response took.
+    /// The oldest ping since the last response.
+    awaited_since: Option<u64>,
+    /// When the last heartbeat or response to one arrived, unless they have ceased.
+    heartbeat_at: Option<u64>,
+    /// How long the last response took.
     round_trip: u64,
     /// When the first response after a silence arrived. `None` during a silence.
     works_since: Option<u64>,
@@ -81,6 +99,8 @@ struct Link {
     /// The space for new data on the peer's disk, likewise.
     peer_usable_bytes: Option<u64>,
     /// When the peer's last ping arrived.
+    last_ping_at: u64,
+    /// When the peer could last connect to this member, as a ping or the calm has shown.
     pinged_at: u64,
     /// For how long its pings have arrived, while ours had no response.
     one_way_ticks: u64,
@@ -123,27 +143,78 @@ impl Routes {
         }
     }
 
-    /// Advances the time, which may end detours. Returns the ping for all peers.
-    pub fn tick(&mut self) -> wire::Ping {
+    /// Advances the time, which may end detours. Returns the ping for all peers, if one is due.
+    pub fn tick(&mut self) -> Option<wire::Ping> {
         self.now += 1;
+        let is_calm = self.is_calm();
         for link in self.links.values_mut() {
+            if is_calm {
+                link.assume_working(self.now);
+            }
             link.tick(self.now);
             link.check_direction(self.now);
         }
-        wire::Ping { tick: self.now }
+        (!is_calm || self.now.is_multiple_of(CALM_PING_TICKS)).then(|| self.ping())
     }
 
-    /// Records that a ping has arrived.
-    pub fn on_ping(&mut self, from: u64) {
-        if let Some(link) = self.links.get_mut(&from) {
-            link.pinged_at = self.now;
+    /// Returns whether heartbeats arrive, and no member doubts a link.
+    pub fn is_calm(&self) -> bool {
+        self.now >= self.alert_until && !self.has_doubt()
+    }
+
+    /// Returns whether this member itself has a reason to check its links at each tick.
+    fn has_doubt(&self) -> bool {
+        let links = || self.links.values();
+        links().all(|link| link.heartbeat_at.is_none())
+            || links().any(|link| link.is_doubtful(self.now))
+    }
+
+    /// Returns a ping for all peers, and records that their responses are awaited.
+    fn ping(&mut self) -> wire::Ping {
+        for link in self.links.values_mut() {
+            link.awaited_since.get_or_insert(self.now);
+        }
+        let links = self.links.iter();
+        let missed = links.filter(|(_, link)| link.misses_heartbeat(self.now));
+        wire::Ping {
+            tick: self.now,
+            is_urgent: self.has_doubt(),
+            missed: missed.map(|(id, _)| *id).collect(),
         }
     }
 
+    /// Records a heartbeat of the leader, or the response of a follower to one.
+    pub fn on_heartbeat(&mut self, from: u64) {
+        if let Some(link) = self.links.get_mut(&from) {
+            link.heartbeat_at = Some(self.now);
+        }
+    }
+
+    /// Records a ping that has arrived at the member `own`. If it ends the calm, the result is a
+    /// ping for all peers: the sender may soon need this member as its relay.
+    pub fn on_ping(&mut self, own: u64, from: u64, ping: &wire::Ping) -> Option<wire::Ping> {
+        let was_calm = self.is_calm();
+        let link = self.links.get_mut(&from)?;
+        link.last_ping_at = self.now;
+        link.pinged_at = self.now;
+        if !ping.is_urgent {
+            return None;
+        }
+        if was_calm
+            && ping.missed.contains(&own)
+            && let Some(heartbeat_at) = link.heartbeat_at
+        {
+            // The last heartbeat has arrived here, but its response was lost.
+            link.heard_at = heartbeat_at.saturating_sub(1);
+        }
+        self.alert_until = self.now + ALERT_TICKS;
+        was_calm.then(|| self.ping())
+    }
+
     /// Returns the response to another member's ping.
-    pub fn respond(&self, ping: wire::Ping) -> wire::Pong {
+    pub fn respond(&self, ping: &wire::Ping) -> wire::Pong {
         let offered = self.links.iter().filter(|(_, link)| {
-            let is_current = self.now <= link.heard_at + 1 + link.round_trip;
+            let is_current = self.now <= link.responded_at + 1 + link.round_trip;
             is_current && link.has_worked_for(OFFER_TICKS, self.now)
         });
         let relayed = self.links.iter().filter(|(_, link)| {
@@ -155,6 +226,7 @@ impl Routes {
             hears: offered.map(|(id, _)| *id).collect(),
             relayed: relayed.map(|(id, _)| *id).collect(),
             usable_bytes: self.usable_bytes,
+            is_urgent: self.has_doubt(),
         }
     }
 
@@ -164,7 +236,12 @@ impl Routes {
         let Some(sender) = self.links.get_mut(&from) else {
             return;
         };
+        if pong.is_urgent {
+            self.alert_until = now + ALERT_TICKS;
+        }
+        sender.responded_at = now;
         sender.heard_at = now;
+        sender.awaited_since = None;
         sender.round_trip = now.saturating_sub(pong.tick);
         sender.works_since.get_or_insert(now);
         sender.peer_detours.clone_from(&pong.relayed);
@@ -264,6 +341,26 @@ impl Routes {
 }
 
 impl Link {
+    /// Returns whether anything suggests that the link does not work in both directions.
+    fn is_doubtful(&self, now: u64) -> bool {
+        let is_late = |sent| now > sent + 1 + self.round_trip;
+        self.works_since.is_none()
+            || self.relay.is_some()
+            || self.misses_heartbeat(now)
+            || self.awaited_since.is_some_and(is_late)
+            || now > self.last_ping_at + 2 * CALM_PING_TICKS
+    }
+
+    fn misses_heartbeat(&self, now: u64) -> bool {
+        self.heartbeat_at.is_some_and(|at| now >= at + MISSED_TICKS)
+    }
+
+    /// Replaces the pings that calm members do not send.
+    fn assume_working(&mut self, now: u64) {
+        self.heard_at = self.heard_at.max(self.heartbeat_at.unwrap_or(now));
+        self.pinged_at = now;
+    }
+
     /// Returns the ticks without a response after which the link is silent.
     fn patience(&self) -> u64 {
         SILENCE_TICKS + 2 * self.round_trip
@@ -296,6 +393,7 @@ impl Link {
     }
 
     fn tick(&mut self, now: u64) {
+        self.heartbeat_at.take_if(|at| now >= *at + ALERT_TICKS);
         let is_silent = self.is_silent(now);
         if is_silent {
             self.works_since = None;

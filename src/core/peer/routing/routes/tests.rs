@@ -22,10 +22,10 @@ impl Network {
         let size = self.0.len();
         let mut routes = vec![self.route()];
         for from in (0..ticks).flat_map(|_| 0..size) {
-            let ping = self.0[from].tick();
+            let ping = self.0[from].tick().unwrap();
             for to in (0..size).filter(|to| *to != from) {
                 if !cut.contains(&(from, to)) && !cut.contains(&(to, from)) {
-                    let pong = self.0[to].respond(ping);
+                    let pong = self.0[to].respond(&ping);
                     self.0[from].on_response(to as u64, &pong);
                 }
             }
@@ -39,10 +39,10 @@ impl Network {
     fn run_one_way(&mut self, ticks: u64, blocked: &[(usize, usize)]) {
         let size = self.0.len();
         for from in (0..ticks).flat_map(|_| 0..size) {
-            let ping = self.0[from].tick();
+            let ping = self.0[from].tick().unwrap();
             for to in (0..size).filter(|to| *to != from && !blocked.contains(&(from, *to))) {
-                self.0[to].on_ping(from as u64);
-                let pong = self.0[to].respond(ping);
+                self.0[to].on_ping(to as u64, from as u64, &ping);
+                let pong = self.0[to].respond(&ping);
                 self.0[from].on_response(to as u64, &pong);
             }
         }
@@ -253,4 +253,117 @@ fn peer_is_reached_until_it_has_been_silent_for_all() {
     assert!(network.0[0].is_reached(1));
     network.run(1, &[(0, 1), (2, 1)]);
     assert!(!network.0[0].is_reached(1));
+}
+
+/// Three members, of which the first leads. Messages arrive within their tick.
+struct LedNetwork {
+    members: Vec<Routes>,
+    /// The directions in which nothing arrives.
+    blocked: Vec<(usize, usize)>,
+    pings: usize,
+}
+
+impl LedNetwork {
+    fn calm() -> Self {
+        let mut network = Self {
+            members: Network::healthy(3).0,
+            blocked: Vec::new(),
+            pings: 0,
+        };
+        network.run(45);
+        assert!(network.members.iter().all(Routes::is_calm));
+        network
+    }
+
+    fn run(&mut self, ticks: usize) {
+        for _ in 0..ticks {
+            for from in 0..3 {
+                if let Some(ping) = self.members[from].tick() {
+                    self.send(from, &ping);
+                }
+            }
+            for follower in [1, 2] {
+                if !self.blocked.contains(&(0, follower)) {
+                    self.members[follower].on_heartbeat(0);
+                    if !self.blocked.contains(&(follower, 0)) {
+                        self.members[0].on_heartbeat(follower as u64);
+                    }
+                }
+            }
+        }
+    }
+
+    fn send(&mut self, from: usize, ping: &wire::Ping) {
+        self.pings += 1;
+        for to in 0..3 {
+            if to == from || self.blocked.contains(&(from, to)) {
+                continue;
+            }
+            let own_ping = self.members[to].on_ping(to as u64, from as u64, ping);
+            if !self.blocked.contains(&(to, from)) {
+                let pong = self.members[to].respond(ping);
+                self.members[from].on_response(to as u64, &pong);
+            }
+            if let Some(own_ping) = own_ping {
+                self.send(to, &own_ping);
+            }
+        }
+    }
+
+    /// Returns the relays that two members use for each other.
+    fn relays(&self, one: usize, other: usize) -> [Option<u64>; 2] {
+        [(one, other), (other, one)].map(|(from, to)| self.members[from].relay(to as u64))
+    }
+}
+
+#[test]
+fn calm_members_ping_at_every_20th_tick() {
+    let mut network = LedNetwork::calm();
+    network.pings = 0;
+    network.run(1000);
+    assert_eq!(network.pings, 3 * 50);
+    assert!(network.members[1].is_reached(2));
+    assert!(!network.members[0].is_unreachable_for(&[1, 2]));
+}
+
+#[test]
+fn cut_link_of_the_leader_is_noticed_as_soon_during_the_calm() {
+    for blocked in [&[(0, 1), (1, 0)][..], &[(0, 1)], &[(1, 0)]] {
+        for phase in 0..20 {
+            let mut network = LedNetwork::calm();
+            network.run(phase);
+            network.blocked = blocked.to_vec();
+            network.run(2);
+            assert_eq!(network.relays(0, 1), [None; 2], "{blocked:?} {phase}");
+            network.run(1);
+            assert_eq!(network.relays(0, 1), [Some(2); 2], "{blocked:?} {phase}");
+            network.blocked.clear();
+            network.run(25);
+            assert!(network.members.iter().all(Routes::is_calm));
+        }
+    }
+}
+
+#[test]
+fn cut_link_between_followers_is_noticed_after_the_next_ping() {
+    for phase in 0..20 {
+        let mut network = LedNetwork::calm();
+        network.run(phase);
+        network.blocked = vec![(1, 2), (2, 1)];
+        network.run(25);
+        assert_eq!(network.relays(1, 2), [Some(0); 2]);
+    }
+}
+
+#[test]
+fn member_that_stops_during_the_calm_gets_no_relay() {
+    for phase in 0..20 {
+        let mut network = LedNetwork::calm();
+        network.run(phase);
+        network.blocked = vec![(0, 1), (1, 0), (1, 2), (2, 1)];
+        for _ in 0..20 {
+            network.run(1);
+            assert_eq!([network.relays(0, 1), network.relays(1, 2)], [[None; 2]; 2]);
+        }
+    }
 }

@@ -10,8 +10,7 @@ use std::time::{Duration, Instant};
 use quorate_peer::message_type::{APPEND, PROPOSE, READ_INDEX};
 use quorate_proto::peer::Message;
 
-/// A notice waits this long, and only if an append followed the last one as quickly. The timer
-/// counts whole milliseconds, so it may take up to 2 ms longer.
+/// A notice waits this long, and only if an append followed the last one as quickly.
 const DELAY: Duration = Duration::from_millis(1);
 /// No notice waits for this time after one has waited in vain, or after a request of a follower's
 /// client.

@@ -34,6 +34,7 @@ use std::{
 
 use futures_util::FutureExt;
 use quorate_peer::SharedTransport;
+use quorate_platform::Timer;
 use quorate_raft::{
     AppliedState, Committed, Leadership, LogFault, LogStore, Node, NodeOptions, Role, recover,
 };
@@ -41,13 +42,13 @@ use quorate_runtime::clock::Clock;
 use tokio::{
     sync::watch,
     task::{spawn_blocking, yield_now},
-    time::{sleep, timeout_at},
+    time::sleep,
 };
 
 use self::{
     apply_backlog::Backlog, commit_notices::CommitNotices, in_flight::InFlight,
     proposing::Resending, queued_changes::QueuedChanges, queued_proposals::QueuedProposals,
-    reads::PendingReads,
+    reads::PendingReads, ticks::Heartbeats,
 };
 use super::{
     group_writer::{GroupWriter, StartWriter},
@@ -59,6 +60,8 @@ use crate::{metrics::Metrics, unavailable::Unavailable};
 
 /// How long a stopping leader tries to transfer leadership.
 const TRANSFER_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long a member that [needs no ticks](NodeLoop::needs_no_ticks) sleeps.
+const TICK_PAUSE_ALONE: Duration = Duration::from_secs(60);
 
 /// Settings of the node loop.
 #[derive(Clone, Copy, Debug)]
@@ -133,8 +136,18 @@ pub struct NodeLoop {
     /// entries up to it to clients before they are applied here.
     alone_since_index: u64,
     first_wait_skipped: bool,
+    last_tick: Instant,
     next_tick: Instant,
     transfer_deadline: Option<Instant>,
+}
+
+/// Why the loop cannot continue.
+#[derive(Debug, thiserror::Error)]
+enum LoopFault {
+    #[error(transparent)]
+    Log(#[from] LogFault),
+    #[error("the timer of the raft thread failed: {0}; check the limit of open files")]
+    Timer(#[from] std::io::Error),
 }
 
 /// What follows a turn.
@@ -172,6 +185,7 @@ impl NodeLoop {
             is_sole_voter: node.configuration().is_sole_voter(options.node.id),
             is_alone: node.configuration().is_alone(options.node.id),
             alone_since_index: 0,
+            last_tick: now,
             next_tick: now + options.tick,
             options,
             node,
@@ -218,7 +232,7 @@ impl NodeLoop {
         // The member begins to stop first, so that its listeners know why the requests end.
         match ended {
             Ok(Ok(())) => {}
-            Ok(Err(log_fault)) => fault(log_fault.to_string()),
+            Ok(Err(reason)) => fault(reason.to_string()),
             Err(panic) => fault(format!(
                 "consensus broke an invariant: {}; {:?}",
                 panic_text(&*panic),
@@ -233,8 +247,11 @@ impl NodeLoop {
     }
 
     /// Runs turns until one stops the loop or the log fails. Waits while there is no work.
-    async fn run_turns(&mut self) -> Result<(), LogFault> {
+    async fn run_turns(&mut self) -> Result<(), LoopFault> {
         self.begin()?;
+        // The runtime's timers wake the thread twice for each tick: once more to sort themselves.
+        let timer = Timer::new()?;
+        let mut timer_due = None;
         while self.turn()? == Turn::Continue {
             if self.node.has_more_to_send() {
                 // The next turn reads the log for a follower. The links must send and receive all
@@ -243,14 +260,19 @@ impl NodeLoop {
             } else if self.has_work() {
                 yield_now().await;
             } else {
-                let mailbox = &self.mailbox;
+                let next_turn = self.next_turn();
+                if timer_due.replace(next_turn) != Some(next_turn) {
+                    timer.set(next_turn);
+                }
                 let wake_on = self.wakes_on();
-                // After a timeout, a turn is due as well.
-                let _ = timeout_at(
-                    self.next_turn().into(),
-                    poll_fn(|cx| mailbox.poll_work(cx, wake_on)),
-                )
-                .await;
+                tokio::select! {
+                    biased;
+                    () = poll_fn(|cx| self.mailbox.poll_work(cx, wake_on)) => {}
+                    fired = timer.fired() => {
+                        fired?;
+                        timer_due = None;
+                    }
+                }
             }
         }
         Ok(())
@@ -272,6 +294,9 @@ impl NodeLoop {
 
     /// When the next turn is due, even if the mailbox stays empty.
     pub fn next_turn(&self) -> Instant {
+        if self.needs_no_ticks() {
+            return self.next_tick + TICK_PAUSE_ALONE;
+        }
         self.commit_notices
             .due()
             .map_or(self.next_tick, |due| due.min(self.next_tick))
@@ -300,14 +325,13 @@ impl NodeLoop {
             self.wiring.transport.send(notices);
         }
         self.take_reports(&mut inbox)?;
+        let heartbeats = Heartbeats::among(&inbox.messages);
         self.take_messages(&mut inbox, now);
         // The last messages of a stopped member must not make it seem alive.
         for member in inbox.stopped.drain(..) {
             self.node.report_stopped(member);
         }
-        if now >= self.next_tick {
-            self.next_tick = self.tick(now, self.next_tick);
-        }
+        self.tick_if_due(now, &heartbeats);
         self.campaign_early();
         self.resend_if_due(now);
         self.take_proposals(&mut inbox, now);

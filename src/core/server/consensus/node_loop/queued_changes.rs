@@ -18,6 +18,10 @@ const CHANGES_MAX: usize = 64;
 pub(super) struct QueuedChanges(VecDeque<(Instant, ProposedChange)>);
 
 impl QueuedChanges {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Returns whether the change fits.
     pub(crate) fn push(&mut self, deadline: Instant, change: ProposedChange) -> bool {
         let fits = self.0.len() < CHANGES_MAX;

@@ -40,6 +40,10 @@ pub(super) struct QueuedProposals {
 }
 
 impl QueuedProposals {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.data.is_empty()
+    }
+
     /// Returns whether the proposal fits. Forwarded proposals have separate capacity, which this
     /// member's clients cannot use.
     pub(crate) fn push(&mut self, deadline: Instant, id: u64, data: Bytes) -> bool {

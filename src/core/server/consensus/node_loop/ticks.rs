@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_peer::message_type::{HEARTBEAT, HEARTBEAT_RESPONSE};
+use quorate_proto::peer::Message;
 use quorate_raft::Role;
 
 use super::NodeLoop;
@@ -10,14 +12,72 @@ use crate::unavailable::Unavailable;
 /// Missed ticks that are made up for after a pause. More would only cause needless elections.
 const MISSED_TICKS_MAX: u32 = 2;
 
+/// A follower waits this part (1/8) of a tick for a heartbeat that is late.
+const HEARTBEAT_DELAY_PART: u32 = 8;
+
+/// The heartbeats among the messages of one turn.
+pub(super) struct Heartbeats {
+    /// The members that have sent a heartbeat, or the response to one.
+    senders: Vec<u64>,
+    /// Whether there is one that the leader has sent at its tick, and not for a read.
+    has_periodic: bool,
+}
+
+impl Heartbeats {
+    pub(super) fn among(messages: &[Message]) -> Self {
+        let of_heartbeats = messages
+            .iter()
+            .filter(|message| matches!(message.r#type, HEARTBEAT | HEARTBEAT_RESPONSE));
+        let is_periodic =
+            |message: &Message| message.r#type == HEARTBEAT && message.context.is_empty();
+        Self {
+            senders: of_heartbeats.map(|message| message.from).collect(),
+            has_periodic: messages.iter().any(is_periodic),
+        }
+    }
+}
+
 impl NodeLoop {
+    /// Ticks if that is due, and reports the heartbeats to the transport.
+    ///
+    /// A follower ticks when its leader's heartbeat arrives, if half a tick has passed. So its own
+    /// timer wakes it only when a heartbeat is late.
+    pub(super) fn tick_if_due(&mut self, now: Instant, heartbeats: &Heartbeats) {
+        let tick = self.options.tick;
+        if heartbeats.has_periodic {
+            if now >= self.last_tick + tick / 2 {
+                self.tick(now, now);
+            }
+            self.next_tick = now + tick + tick / HEARTBEAT_DELAY_PART;
+        } else if now >= self.next_tick {
+            self.next_tick = self.tick(now, self.next_tick);
+        }
+        for sender in &heartbeats.senders {
+            self.wiring.transport.on_heartbeat(*sender);
+        }
+    }
+
+    /// Whether time changes nothing: this member leads alone, and no request waits in the loop.
+    pub(super) fn needs_no_ticks(&self) -> bool {
+        self.is_alone
+            && self.node.status().decides_alone
+            && self.writing == 0
+            && self.reads.is_idle()
+            && !self.reads.has_round()
+            && self.queued_proposals.is_empty()
+            && self.queued_changes.is_empty()
+            && self.transfer_deadline.is_none()
+    }
+
     /// Ticks once for each interval that has passed, up to a limit. Returns when the next tick is
     /// due.
-    pub(super) fn tick(&mut self, now: Instant, due: Instant) -> Instant {
+    fn tick(&mut self, now: Instant, due: Instant) -> Instant {
         let (ticks, next) = ticks_due(now, due, self.options.tick);
+        self.last_tick = now;
         for _ in 0..ticks {
             self.node.tick();
         }
+        self.wiring.transport.tick();
         let sends_heartbeats = !self.is_alone && self.node.status().role == Role::Leader;
         if ticks > 1 && sends_heartbeats {
             self.wiring.metrics.heartbeat_send_failures.inc();

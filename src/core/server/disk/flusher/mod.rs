@@ -49,8 +49,6 @@ use crate::{
 
 /// The sweep pauses when the file has grown by this part (1/8) during a read transaction.
 const GROWTH_PART: u64 = 8;
-/// Records in one sweep plan. More records save writes but take up to 64 bytes of memory each.
-const RECORDS_PER_PLAN: usize = 500_000;
 /// A defragmentation runs for this time between two flushes, or for as long as the last flush took.
 const DEFRAGMENT_TURN_MIN: Duration = Duration::from_millis(500);
 /// A sweep or packing runs for this time between two flushes, unless one is requested.
@@ -65,6 +63,9 @@ const SWEEP_PART: usize = 32;
 const SWEEP_ROWS_ALONE: usize = 2_000;
 /// What a changed or swept row is assumed to cost the disk: a page.
 const BYTES_PER_ROW: usize = 4096;
+/// A compaction causes no flush within this time after a sweep. Frequent compactions then share
+/// one sweep, and do not make the flushes small.
+const SWEEP_REST: Duration = Duration::from_secs(10);
 
 /// How often a flush checks whether the raft log has caught up.
 const LOG_CHECK_INTERVAL: Duration = Duration::from_millis(2);
@@ -82,6 +83,8 @@ pub struct Flusher {
     pub signal: FlushSignal,
     pub woken: Receiver<Wake>,
     pub sweep: Arc<SweepProgress>,
+    /// Records in one plan of a sweep; see [`records_per_plan`].
+    pub records_per_plan: usize,
     pub files: Arc<dyn BackendFiles>,
     pub metrics: Arc<Metrics>,
     pub clock: Clock,
@@ -118,6 +121,8 @@ pub struct OnDisk {
     compact_revision: i64,
     /// When the unfinished sweep began.
     sweep_started: Option<Instant>,
+    /// When a slice of a sweep was last committed.
+    last_swept: Option<Instant>,
 }
 
 /// A flush in progress.
@@ -164,7 +169,7 @@ impl Flusher {
             let first = if has_work {
                 None
             } else {
-                self.wait_for_next_flush(began, &mut pauses)?
+                self.wait_for_next_flush(began, &on_disk, &mut pauses)?
             };
             // One flush serves all queued requests for a flush.
             let queued = self.woken.try_iter().take(WAKES_MAX);
@@ -177,13 +182,23 @@ impl Flusher {
     }
 
     /// Waits for a request, or until the next flush is due. The last one began at `last`.
-    fn wait_for_next_flush(&self, last: Instant, pauses: &mut Pauses) -> Result<Option<Wake>> {
+    fn wait_for_next_flush(
+        &self,
+        last: Instant,
+        on_disk: &OnDisk,
+        pauses: &mut Pauses,
+    ) -> Result<Option<Wake>> {
         loop {
+            let is_recent = |swept| self.clock.now() - swept < SWEEP_REST;
+            self.sweep
+                .set_resting(on_disk.last_swept.is_some_and(is_recent));
             let entries_before = self.signal.replay().entries;
             // A timeout is the normal case: the interval has passed.
             let request = self.woken.recv_timeout(CHECK_INTERVAL).ok();
             // A compaction that is not on the disk yet needs a flush before its sweep.
-            let may_sweep = self.sweep.slice(i64::MAX).is_some() && !self.is_growing();
+            let may_sweep = self.sweep.slice(i64::MAX).is_some()
+                && !self.is_growing()
+                && !self.sweep.may_rest();
             if request.is_some() || may_sweep {
                 return Ok(request);
             }
@@ -226,6 +241,7 @@ impl Flusher {
             applied_index: applied.index,
             compact_revision: StoredRevisions::read(disk.as_ref())?.compact,
             sweep_started: None,
+            last_swept: None,
         })
     }
 
@@ -297,7 +313,10 @@ impl Flusher {
         let started = self.clock.now();
         let rows_max = self.sweep_rows(SWEEP_ROWS_PER_CHANGE * versions);
         let rows = match slice {
-            Some(slice) => Some(self.sweep.rows(slice, &state, RECORDS_PER_PLAN, rows_max)?),
+            Some(slice) => Some(
+                self.sweep
+                    .rows(slice, &state, self.records_per_plan, rows_max)?,
+            ),
             None => None,
         };
         let swept_records = rows.as_ref().map_or(0, |swept| swept.records.len());
@@ -433,6 +452,13 @@ impl Flusher {
             .expect("only this thread closes generations, and it discards each before the next");
         Some((closed, slice))
     }
+}
+
+/// Returns the records for one plan of a sweep, on a member with this share of memory for unflushed
+/// changes. A plan takes up to 64 bytes for each record, which is at most a quarter of a large share.
+/// If a compaction needs several plans, each of them reads and rewrites pages all over the file.
+pub(crate) fn records_per_plan(unflushed_bytes_max: usize) -> usize {
+    (unflushed_bytes_max / 4 / 64).max(500_000)
 }
 
 fn log_error(detail: String) -> BackendError {

@@ -9,8 +9,7 @@ use quorate_state::mvcc::Flush;
 use quorate_storage::backend::Result;
 
 use super::{
-    BYTES_PER_ROW, DEFRAGMENT_TURN_MIN, Flusher, MAINTENANCE_TURN, OnDisk, RECORDS_PER_PLAN,
-    SWEEP_ROWS_ALONE,
+    BYTES_PER_ROW, DEFRAGMENT_TURN_MIN, Flusher, MAINTENANCE_TURN, OnDisk, SWEEP_ROWS_ALONE,
 };
 
 impl Flusher {
@@ -47,7 +46,9 @@ impl Flusher {
 
         let started = self.clock.now();
         let rows_max = self.sweep_rows(SWEEP_ROWS_ALONE);
-        let rows = self.sweep.rows(slice, &state, RECORDS_PER_PLAN, rows_max)?;
+        let rows = self
+            .sweep
+            .rows(slice, &state, self.records_per_plan, rows_max)?;
         let bytes = BYTES_PER_ROW * rows.records.len();
         let no_changes = Arc::default();
         let flush = Flush::new(state, no_changes, Some(rows));

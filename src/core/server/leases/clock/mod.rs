@@ -271,6 +271,12 @@ impl LeaseClock {
         }
     }
 
+    /// Returns whether this member leads, and a lease may expire by this time.
+    pub(crate) fn may_expire_by(&self, time: Instant) -> bool {
+        let earliest = self.leading().and_then(|inner| inner.deadlines.earliest());
+        earliest.is_some_and(|at| at <= self.since_origin(time))
+    }
+
     /// Takes up to `limit` leases whose checkpoint must be cleared.
     pub(crate) fn take_outdated(&self, limit: usize) -> Vec<i64> {
         let mut inner = self.inner.lock();

@@ -1,4 +1,9 @@
 //! The writes of one commit.
+//!
+//! A commit of a large store changes hundreds of megabytes. If its sync passed all of them to the
+//! disk at once, each sync of the Raft log would wait behind them. So LMDB writes changed pages to
+//! the file while the commit is filled, and the batch passes them on in small steps. These pages
+//! belong to no commit until the sync has ended and the meta page is written.
 
 use std::io::Write;
 
@@ -15,6 +20,10 @@ use super::{
 
 /// A larger value is copied directly into its pages, without a buffer.
 const BUFFERED_BYTES_MAX: usize = 64 * 1024;
+/// Pages are passed to the disk after changes of about this many bytes.
+const WRITEBACK_STEP_BYTES: usize = 1 << 20;
+/// What a change of a row counts besides its value. Several neighbours share one changed page.
+const ROW_BYTES: usize = 1024;
 
 pub(crate) struct LmdbBatch<'a, 't> {
     txn: &'a mut RwTxn<'t>,
@@ -27,6 +36,8 @@ pub(crate) struct LmdbBatch<'a, 't> {
     pub etcd_bytes: i64,
     /// Buffer for the value and checksum of the row that is being written.
     row: Vec<u8>,
+    /// An estimate of the bytes that were changed since pages were last passed to the disk.
+    changed_bytes: usize,
 }
 
 impl<'a, 't> LmdbBatch<'a, 't> {
@@ -45,6 +56,7 @@ impl<'a, 't> LmdbBatch<'a, 't> {
             deleted_records: 0,
             etcd_bytes: 0,
             row: Vec::new(),
+            changed_bytes: 0,
         })
     }
 
@@ -59,8 +71,19 @@ impl<'a, 't> LmdbBatch<'a, 't> {
         self.subtract(table, key)?;
         self.tree(table, key)
             .delete(self.txn, key)
-            .map(drop)
-            .map_err(fault(&self.file.place, "write"))
+            .map_err(fault(&self.file.place, "write"))?;
+        self.count_change(0)
+    }
+
+    /// Counts a changed row, and passes pages to the disk if a step is complete.
+    fn count_change(&mut self, value_bytes: usize) -> Result<()> {
+        self.changed_bytes += ROW_BYTES + value_bytes;
+        if self.changed_bytes < WRITEBACK_STEP_BYTES {
+            return Ok(());
+        }
+        self.changed_bytes = 0;
+        quorate_platform::continue_writing(&self.file.handle.file)
+            .map_err(|error| fault(&self.file.place, "write")(error.into()))
     }
 
     /// Takes a record out of `etcd_bytes`, before it is replaced or deleted.
@@ -114,7 +137,8 @@ impl<'a, 't> LmdbBatch<'a, 't> {
                     })
                 })
         };
-        written.map_err(fault(&self.file.place, "write"))
+        written.map_err(fault(&self.file.place, "write"))?;
+        self.count_change(value.len())
     }
 }
 
@@ -141,5 +165,48 @@ impl Batch for LmdbBatch<'_, '_> {
             self.deleted_records += 1;
         }
         self.remove(table, key)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backend::{BackendError, Durable, Lmdb};
+
+    /// LMDB writes pages before the commit then, and reads some of them back to change them again.
+    #[test]
+    fn large_commit_reaches_the_file_early_and_stays_atomic() {
+        const ROWS: u32 = 20_000;
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("db");
+        let key = |n: u32| crc32c::crc32c(&n.to_le_bytes()).to_be_bytes();
+        let value = |n: u32, round: u8| vec![round; 100 + (n as usize * 37) % 5000];
+        let fill = |batch: &mut dyn Batch, round| {
+            (0..ROWS).try_for_each(|n| batch.put(Table::Token, &key(n), &value(n, round)))
+        };
+        let lmdb = Lmdb::open(&path).unwrap();
+        lmdb.commit(&mut |batch| {
+            fill(batch, 1)?;
+            assert!(path.metadata().unwrap().len() > 20 << 20);
+            fill(batch, 2)?;
+            (0..ROWS / 2).try_for_each(|n| batch.delete(Table::Token, &key(2 * n)))
+        })
+        .unwrap();
+        lmdb.commit(&mut |batch| {
+            fill(batch, 3)?;
+            Err(BackendError::damaged(Table::Token, b""))
+        })
+        .unwrap_err();
+        drop(lmdb);
+
+        // This checks all pages.
+        let disk = Lmdb::open_read_only(&path).unwrap().read().unwrap();
+        for n in 0..ROWS {
+            let expected = (n % 2 == 1).then(|| value(n, 2));
+            assert_eq!(
+                disk.get(Table::Token, &key(n)).unwrap(),
+                expected.as_deref()
+            );
+        }
     }
 }

@@ -108,7 +108,7 @@ fn member_with(
     });
     let raft = thread::spawn(|| {
         tokio::runtime::Builder::new_current_thread()
-            .enable_time()
+            .enable_all()
             .build()
             .unwrap()
             .block_on(raft);
@@ -361,7 +361,7 @@ fn three_members_accept_proposals_and_reads_everywhere() {
     let (_switch, members) = cluster();
     leader_of(&members);
     let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_time()
+        .enable_all()
         .build()
         .unwrap();
     for (round, member) in (1..).zip(members.values()) {

@@ -81,6 +81,7 @@ struct Stepped {
     raft: NodeLoop,
     tasks: Receiver<ApplyTask>,
     sent: Arc<SentMessages>,
+    clock: Arc<SimulatedClock>,
     configuration: Configuration,
     writer_dropped_on: Arc<OnceLock<ThreadId>>,
 }
@@ -98,6 +99,8 @@ impl Stepped {
         let (tasks_in, tasks) = unbounded();
         let sent = Arc::new(SentMessages::default());
         let writer_dropped_on = Arc::default();
+        let unix_millis = quorate_runtime::clock::unix_millis();
+        let clock = Arc::new(SimulatedClock::new(Instant::now(), unix_millis));
         let wiring = Wiring {
             on_effects: Box::new(|_| {}),
             may_have_etcd: Box::new(|| false),
@@ -117,10 +120,7 @@ impl Stepped {
                     }))
                 })
             },
-            clock: Clock::Custom(Arc::new(SimulatedClock::new(
-                Instant::now(),
-                quorate_runtime::clock::unix_millis(),
-            ))),
+            clock: Clock::Custom(clock.clone()),
         };
         let mut options = LoopOptions {
             tick: Duration::from_secs(3600),
@@ -146,6 +146,7 @@ impl Stepped {
             raft,
             tasks,
             sent,
+            clock,
             configuration,
             writer_dropped_on,
         };
@@ -415,4 +416,30 @@ async fn stopping_loop_waits_for_the_disk_on_another_thread() {
         *leader.writer_dropped_on.get().unwrap(),
         thread::current().id()
     );
+}
+
+/// Regression: a follower whose timer was just ahead of the heartbeats woke twice in each tick.
+#[test]
+fn timer_of_a_follower_stays_behind_the_heartbeats() {
+    const TICK: Duration = Duration::from_secs(3600);
+    for eighths in 0..8 {
+        let mut follower = Stepped::new();
+        let mut now = follower.clock.now() + TICK / 8 * eighths;
+        for _ in 0..30 {
+            follower.clock.set(now, 0);
+            follower.receive(wire::Message {
+                r#type: message_type::HEARTBEAT,
+                term: 2,
+                ..Default::default()
+            });
+            now += TICK;
+            assert_eq!(follower.raft.next_turn(), now + TICK / 8);
+        }
+        // Without heartbeats, it campaigns within two election timeouts.
+        for _ in 0..20 {
+            follower.clock.set(follower.raft.next_turn(), 0);
+            follower.settle();
+        }
+        assert_eq!(follower.handle.status().role, Role::Candidate);
+    }
 }

@@ -177,6 +177,7 @@ impl World {
     fn flusher(&self) -> (Flusher, FlushSignal) {
         let (signal, woken) = FlushSignal::new(Duration::from_secs(1));
         let flusher = Flusher {
+            records_per_plan: super::records_per_plan(0),
             applier: Arc::clone(&self.applier),
             backend: Arc::clone(&self.backend),
             node: NodeHandle::disconnected(),

@@ -222,7 +222,7 @@ fn sweep_waits_for_the_hash_of_its_compaction() {
     world.apply([put(1, "k"), put(2, "k")]);
     let (flusher, signal) = world.flusher();
     let (hashes, jobs) = CompactHashes::new(Arc::clone(&world.sweep), signal);
-    hashes.add(&world.backend, 3, -1, false);
+    hashes.add(&world.backend, 3, -1, &Default::default());
     assert_eq!(world.sweep.slice(3), None);
     assert!(flusher.woken.is_empty());
     assert!(jobs.step().unwrap());
@@ -230,7 +230,7 @@ fn sweep_waits_for_the_hash_of_its_compaction() {
     assert!(!flusher.woken.is_empty(), "it begins at once");
     // Without a hash thread, the sweep does not wait.
     drop(jobs);
-    hashes.add(&world.backend, 4, 3, false);
+    hashes.add(&world.backend, 4, 3, &Default::default());
     assert_eq!(world.sweep.slice(4).unwrap().compact, 4);
 }
 

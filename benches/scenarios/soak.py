@@ -8,28 +8,15 @@ import time
 from pathlib import Path
 
 import lab
+import plot
 
 COLUMNS = ["heap in MB", "files in MB", "p99 in ms"]
 
 
-def plot(rows):
-    """Returns an SVG image with a panel for each column. Each row begins with its minute."""
-    parts = ['<svg xmlns="http://www.w3.org/2000/svg" width="700" height="480" font-size="13" '
-             'font-family="sans-serif"><rect width="700" height="480" fill="white"/>']
-    minutes = rows[-1][0]
-    for column, title in enumerate(COLUMNS, 1):
-        top, base = max(row[column] for row in rows), 150 * column
-        points = " ".join(
-            f"{60 + 620 * row[0] / minutes:.0f},{base - 110 * row[column] / top:.0f}" for row in rows)
-        parts += [
-            f'<text x="60" y="{base - 120}">{title}</text>',
-            f'<text x="54" y="{base - 105}" text-anchor="end">{top:.0f}</text>',
-            f'<text x="54" y="{base}" text-anchor="end">0</text>',
-            f'<path d="M60 {base - 110}v110h620" fill="none" stroke="gray"/>',
-            f'<polyline points="{points}" fill="none" stroke="steelblue" stroke-width="2"/>',
-        ]
-    parts.append(f'<text x="680" y="470" text-anchor="end">{minutes:.0f} minutes</text></svg>\n')
-    return "\n".join(parts)
+def panels(rows):
+    """Returns a panel for each column. Each row begins with its minute."""
+    return {title: {"": [(row[0], row[column]) for row in rows]}
+            for column, title in enumerate(COLUMNS, 1)}
 
 
 def soak(args, members):
@@ -44,7 +31,7 @@ def soak(args, members):
         minute = (time.monotonic() - began) / 60
         rows.append([minute, observed.heap_bytes() / 1e6, observed.file_bytes() / 1e6, p99])
         print(*(f"{figure:.1f}" for figure in rows[-1]), sep=",", flush=True)
-        args.plot.write_text(plot(rows))
+        args.plot.write_text(plot.over_time(panels(rows), "minutes"))
         if number % 5 == 0:
             restarted = others[number % 2]
             restarted.kill()

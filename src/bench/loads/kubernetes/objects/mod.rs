@@ -19,7 +19,7 @@ use std::{
 use bytes::Bytes;
 
 use crate::{
-    data::random::draw,
+    data::random::{draw, random_value},
     loads::kubernetes::{
         container::Container,
         encoding::{Fields, fields},
@@ -32,6 +32,8 @@ const PODS_PER_DEPLOYMENT: u64 = 5;
 const PODS_PER_NAMESPACE: u64 = 50;
 /// The pods that exist at the start have a random age up to this limit.
 const AGE_SECONDS_MAX: u64 = 30 * 86_400;
+/// All pods have the same second container, as with a service mesh.
+const SIDECAR_SEED: u64 = 0x51de_ca75_0000_0003;
 /// Above this number, the cached templates are dropped.
 const TEMPLATES_MAX: usize = 4096;
 
@@ -48,6 +50,8 @@ const CONDITIONS: [&str; 5] = [
 pub(crate) enum Stage {
     Pending,
     Bound,
+    /// The containers run, and are not ready yet.
+    Started,
     Running,
     Terminating,
     Deleted,
@@ -87,6 +91,10 @@ impl Pod {
                 ..self
             },
             Stage::Bound => Pod {
+                stage: Stage::Started,
+                ..self
+            },
+            Stage::Started => Pod {
                 stage: Stage::Running,
                 ..self
             },
@@ -119,8 +127,8 @@ impl Pod {
     pub(crate) fn value(&self) -> Bytes {
         let template = self.template();
         fields()
-            .with(1, self.metadata(&template.managed_fields))
-            .with(2, self.spec(&template.containers))
+            .with(1, self.metadata(&template.metadata))
+            .with(2, self.spec(&template))
             .with(3, self.status(&template.containers))
             .stored("v1", "Pod")
     }
@@ -146,7 +154,9 @@ impl Pod {
                     seed % 9000
                 ),
             ),
-            Stage::Running => ("Started", format!("Started container {}", container.name)),
+            Stage::Started | Stage::Running => {
+                ("Started", format!("Started container {}", container.name))
+            }
             Stage::Terminating | Stage::Deleted => {
                 ("Killing", format!("Stopping container {}", container.name))
             }
@@ -161,18 +171,22 @@ impl Pod {
             .with(2, &namespace)
             .with(3, pod)
             .with(4, uid(self.own))
-            .with(5, "v1");
+            .with(5, "v1")
+            .with(6, (seed % 1_000_000).to_string())
+            .with(7, format!("spec.containers{{{}}}", container.name));
         let event = fields()
             .with(1, metadata)
             .with(2, involved)
             .with(3, reason)
             .with(4, message)
-            .entry(5, "kubelet", node);
+            .entry(5, "kubelet", &node);
         let event = event
             .time(6, time)
             .time(7, time)
             .number(8, 1)
-            .with(9, "Normal");
+            .with(9, "Normal")
+            .with(14, "kubelet")
+            .with(15, node);
         (
             format!("events/{namespace}/{name}"),
             event.stored("v1", "Event"),
@@ -188,13 +202,11 @@ impl Pod {
                 known.clear();
             }
             Rc::clone(known.entry(self.deployment).or_insert_with(|| {
-                let has_sidecar = self.deployment % 3 == 2;
-                let count = if has_sidecar { 2 } else { 1 };
-                let containers: Vec<_> = (0..count)
-                    .map(|n| Container::new(draw(self.deployment, 10 + n)))
-                    .collect();
+                let seeds = [draw(self.deployment, 10), SIDECAR_SEED];
+                let containers = Vec::from(seeds.map(Container::new));
                 Rc::new(Template {
-                    managed_fields: self.controller_fields(&containers),
+                    metadata: self.shared_metadata(&containers),
+                    spec: self.shared_spec(),
                     containers,
                 })
             }))
@@ -219,6 +231,10 @@ impl Pod {
         format!("{}-{}", self.replica_set(), suffix(self.own, 8))
     }
 
+    fn token_volume(&self) -> String {
+        format!("kube-api-access-{}", suffix(draw(self.own, 4), 5))
+    }
+
     fn node(&self) -> u64 {
         self.own % self.nodes
     }
@@ -228,14 +244,15 @@ impl Pod {
         self.created + 1 + self.own % 19
     }
 
-    /// Encodes the pod's `ObjectMeta`: labels (11), annotations (12), owner (13) and managers (17).
-    fn metadata(&self, managed_fields: &str) -> Fields {
+    /// Encodes what the `ObjectMeta` of a deployment's pods share: labels (11), annotations (12),
+    /// owner (13) and managers (17).
+    fn shared_metadata(&self, containers: &[Container]) -> Fields {
         let owner = fields()
             .with(1, "ReplicaSet")
             .with(3, self.replica_set())
             .with(4, uid(self.deployment))
             .with(5, "apps/v1");
-        let mut metadata = metadata(&self.name(), &self.namespace(), self.own, self.created)
+        fields()
             .with(2, self.replica_set() + "-")
             .entry(11, "app.kubernetes.io/name", self.app())
             .entry(11, "pod-template-hash", suffix(self.deployment, 10))
@@ -247,10 +264,16 @@ impl Pod {
                     "kube-controller-manager",
                     "v1",
                     self.created,
-                    managed_fields,
+                    &self.controller_fields(containers),
                 ),
-            );
-        if self.stage >= Stage::Running {
+            )
+    }
+
+    /// Encodes the pod's `ObjectMeta`.
+    fn metadata(&self, shared: &Fields) -> Fields {
+        let mut metadata =
+            metadata(&self.name(), &self.namespace(), self.own, self.created).join(shared);
+        if self.stage >= Stage::Started {
             static OWNED: LazyLock<String> = LazyLock::new(|| {
                 let conditions = CONDITIONS.map(|name| {
                     list_item(
@@ -297,19 +320,30 @@ impl Pod {
         )
     }
 
-    /// Encodes the `PodSpec`, with the volume and the tolerations that Kubernetes adds to every
-    /// pod.
-    fn spec(&self, containers: &[Container]) -> Fields {
-        let volume = format!("kube-api-access-{}", suffix(draw(self.own, 4), 5));
-        let token = fields().with(4, fields().number(2, 3607).with(3, "token"));
-        let authority = fields().with(
-            3,
-            fields()
+    /// Encodes the `PodSpec`, with the volume that Kubernetes adds to every pod.
+    fn spec(&self, template: &Template) -> Fields {
+        static PROJECTED: LazyLock<Fields> = LazyLock::new(|| {
+            let token = fields().with(4, fields().number(2, 3607).with(3, "token"));
+            let authority = fields()
                 .with(1, fields().with(1, "kube-root-ca.crt"))
-                .entry(2, "ca.crt", "ca.crt"),
-        );
-        let projected = fields().with(1, token).with(1, authority).number(2, 420);
-        let spec = fields().entry(1, &volume, fields().with(26, projected));
+                .entry(2, "ca.crt", "ca.crt");
+            let sources = fields().with(1, token).with(1, fields().with(3, authority));
+            fields().with(26, sources.number(2, 420))
+        });
+        let volume = self.token_volume();
+        let node = match self.stage {
+            Stage::Pending => String::new(),
+            _ => node_name(self.node()),
+        };
+        let mut spec = fields().entry(1, &volume, &*PROJECTED);
+        for container in &template.containers {
+            spec = spec.with(2, container.spec(&volume));
+        }
+        spec.with(10, node).join(&template.spec)
+    }
+
+    /// Encodes the defaults of the `PodSpec`, and the tolerations that Kubernetes adds.
+    fn shared_spec(&self) -> Fields {
         let toleration = |key: &str| {
             fields()
                 .with(1, key)
@@ -317,24 +351,12 @@ impl Pod {
                 .with(4, "NoExecute")
                 .number(5, 300)
         };
-        containers
-            .iter()
-            .fold(spec, |spec, container| {
-                spec.with(2, container.spec(&volume))
-            })
+        fields()
             .with(3, "Always")
             .number(4, 30)
             .with(6, "ClusterFirst")
             .with(8, self.app())
             .with(9, self.app())
-            .with(
-                10,
-                if self.stage == Stage::Pending {
-                    String::new()
-                } else {
-                    node_name(self.node())
-                },
-            )
             .with(19, "default-scheduler")
             .with(22, toleration("node.kubernetes.io/not-ready"))
             .with(22, toleration("node.kubernetes.io/unreachable"))
@@ -347,6 +369,7 @@ impl Pod {
         let (phase, reached) = match self.stage {
             Stage::Pending => ("Pending", 0),
             Stage::Bound => ("Pending", 1),
+            Stage::Started => ("Running", 3),
             _ => ("Running", CONDITIONS.len()),
         };
         let mut status = fields().with(1, phase);
@@ -362,12 +385,13 @@ impl Pod {
                     .time(4, time),
             );
         }
-        if self.stage >= Stage::Running {
+        if self.stage >= Stage::Started {
             let host = node_address(self.node());
             let own = address(self.own);
             status = status.with(5, &host).with(6, &own).time(7, self.created);
+            let volume = self.token_volume();
             status = containers.iter().fold(status, |status, container| {
-                status.with(8, container.status(self.own, self.started()))
+                status.with(8, container.status(self.own, self.started(), &volume))
             });
             status = status
                 .with(12, fields().with(1, own))
@@ -413,10 +437,20 @@ pub(crate) fn node_lease(node: u64) -> (String, Bytes) {
     )
 }
 
+/// Returns what an API server with encryption at rest stores for `value`: a prefix that names the
+/// key, and bytes that look random. `seed` must differ for each write.
+pub(crate) fn encrypted(value: &[u8], seed: u64) -> Bytes {
+    const PREFIX: &[u8] = b"k8s:enc:aesgcm:v1:key1:";
+    const NONCE_AND_TAG_BYTES: usize = 28;
+    let ciphertext = random_value(value.len() + NONCE_AND_TAG_BYTES, seed);
+    [PREFIX, &ciphertext].concat().into()
+}
+
 /// What the pods of a deployment share.
 struct Template {
     containers: Vec<Container>,
-    managed_fields: String,
+    metadata: Fields,
+    spec: Fields,
 }
 
 fn metadata(name: &str, namespace: &str, seed: u64, created: u64) -> Fields {
@@ -433,3 +467,6 @@ fn metadata(name: &str, namespace: &str, seed: u64, created: u64) -> Fields {
 fn now() -> Duration {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,10 +1,12 @@
 """What the scripts of this folder share: members on loopback, and the load generator."""
 
 import argparse
+import base64
 import contextlib
 import json
 import os
 import socket
+import ssl
 import subprocess
 import tempfile
 import time
@@ -31,6 +33,10 @@ def run(*command):
     return done.stdout
 
 
+def encoded(text):
+    return base64.b64encode(text.encode()).decode()
+
+
 def seconds(work):
     began = time.monotonic()
     work()
@@ -51,11 +57,32 @@ def scratch(parent="."):
         yield Path(folder).resolve()
 
 
+class Certificates:
+    """The files for mutual TLS on 127.0.0.1."""
+
+    def __init__(self, quorate, folder):
+        run(quorate, "cert", "init", "127.0.0.1", "--dir", folder)
+        self.authority = folder / "ca.pem"
+        self.client_certificate, self.client_key = folder / "client-root.pem", folder / "client-root.key"
+        self.client_flags = [
+            f"--cacert={self.authority}", f"--cert={self.client_certificate}", f"--key={self.client_key}"]
+        self.server_flags = [
+            f"--trusted-ca-file={self.authority}", f"--cert-file={folder}/member-127.0.0.1.pem",
+            f"--key-file={folder}/member-127.0.0.1.key", "--client-cert-auth"]
+
+    def context(self):
+        context = ssl.create_default_context(cafile=self.authority)
+        context.load_cert_chain(self.client_certificate, self.client_key)
+        return context
+
+
 class Member:
     """A process of Quorate or etcd. The program `quorate` is its client."""
 
-    def __init__(self, quorate, command, data, url):
+    def __init__(self, quorate, command, data, url, tls=None):
         self.quorate, self.command, self.data, self.url = quorate, command, data, url
+        handlers = [urllib.request.HTTPSHandler(context=tls.context())] if tls else []
+        self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), *handlers)
         self.process = None
         # The log is not on the measured disk.
         self.log = tempfile.TemporaryFile()
@@ -83,9 +110,13 @@ class Member:
 
     def revision(self):
         """Returns the revision of a linearizable read."""
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(f"{self.url}/v3/kv/range", b'{"key": "AA=="}', 30) as answer:
-            return int(json.load(answer)["header"]["revision"])
+        return int(self.call("kv/range", {"key": encoded("\0")})["header"]["revision"])
+
+    def call(self, method, request, timeout=30):
+        """Sends a request through the JSON gateway, and returns the response."""
+        body = json.dumps(request).encode()
+        with self.opener.open(f"{self.url}/v3/{method}", body, timeout) as response:
+            return json.load(response)
 
     def ctl(self, *words):
         return run(self.quorate, "--endpoints", self.url, f"--command-timeout={TIMEOUT}s", *words)
@@ -95,9 +126,13 @@ class Member:
         common = ["--endpoints", self.url, "--timeout=60s", "-o", "json"]
         return json.loads(run(self.quorate, "bench", *load.split(), *common))
 
-    def heap_bytes(self):
+    def memory_bytes(self, name):
+        """Returns a figure of /proc/PID/status."""
         status = Path(f"/proc/{self.process.pid}/status").read_text()
-        return int(status.split("RssAnon:")[1].split()[0]) * 1024
+        return int(status.split(f"{name}:")[1].split()[0]) * 1024
+
+    def heap_bytes(self):
+        return self.memory_bytes("RssAnon")
 
     def file_bytes(self):
         total = 0
@@ -114,25 +149,50 @@ def free_urls(count):
         return [f"http://127.0.0.1:{each.getsockname()[1]}" for each in bound]
 
 
+def member_flags(name, data, peer, client, peers):
+    """Returns the flags of a member with these URLs. `peers` is the value of --initial-cluster."""
+    return [
+        f"--name={name}", f"--data-dir={data}", f"--initial-cluster={peers}",
+        f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
+        f"--listen-client-urls={client}", f"--advertise-client-urls={client}",
+        f"--quota-backend-bytes={128 << 30}",
+    ]
+
+
 @contextlib.contextmanager
-def cluster(quorate, server, parent, size=1):
-    """Runs members with the command `server`, and removes their data below `parent` afterwards."""
+def cluster(quorate, server, parent, size=1, tls=None):
+    """Runs members with the command `server`, and removes their data below `parent` afterwards.
+    With `tls`, their clients need those certificates."""
     urls = free_urls(2 * size)
     peers = ",".join(f"m{n}={url}" for n, url in enumerate(urls[:size]))
     with scratch(parent) as folder, contextlib.ExitStack() as stack:
         members = []
         for n, (peer, client) in enumerate(zip(urls, urls[size:])):
             data = folder / f"m{n}"
-            flags = [
-                f"--name=m{n}", f"--data-dir={data}", f"--initial-cluster={peers}",
-                f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
-                f"--listen-client-urls={client}", f"--advertise-client-urls={client}",
-                f"--quota-backend-bytes={64 << 30}",
-            ]
-            member = Member(quorate, server + flags, data, client)
-            member.peer_port = peer.rsplit(":", 1)[1]
+            client = client.replace("http:", "https:") if tls else client
+            flags = member_flags(f"m{n}", data, peer, client, peers) + (tls.server_flags if tls else [])
+            member = Member(quorate, server + flags, data, client, tls)
+            member.peer_url = peer
             stack.callback(member.kill)
             member.launch()
             members.append(member)
         wait_until("the members serve", lambda: all(member.serves() for member in members))
         yield members
+
+
+def control_group(stack, controller):
+    """Creates a control group until `stack` ends. Returns its folder, whether it has version 1, and
+    the words that run a command in it."""
+    root = Path("/sys/fs/cgroup")
+    is_v1 = (root / controller).exists()
+    group = Path(tempfile.mkdtemp(prefix="quorate-bench-", dir=root / controller if is_v1 else root))
+    stack.callback(group.rmdir)
+    return group, is_v1, ["sh", "-c", 'echo $$ >"$0" && exec "$@"', str(group / "cgroup.procs")]
+
+
+def empty_cache(folder):
+    """Removes the files below `folder` from the system's cache, as a reboot would."""
+    for path in filter(Path.is_file, folder.rglob("*")):
+        with path.open() as file:
+            os.fsync(file)
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

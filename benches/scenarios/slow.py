@@ -13,6 +13,7 @@ import lab
 
 OPERATIONS, BYTES = 3000, 125_000_000
 SIZES = "--key-size 48 --val-size 600"
+QUEUE_RATE, QUEUE_BACKLOG = 200, 1000
 # Quorate flushes a change within this time. etcd needs 0.1 s.
 FLUSH_SECONDS = 32
 
@@ -33,19 +34,13 @@ class Disk:
         stack.callback(lab.run, "umount", self.path)
         self.number = lab.run("mountpoint", "-d", self.path).strip()
 
-        root = Path("/sys/fs/cgroup")
-        is_v1 = (root / "blkio").exists()
-        group = (root / "blkio" if is_v1 else root) / f"quorate-bench-{os.getpid()}"
-        group.mkdir()
-        stack.callback(group.rmdir)
+        group, is_v1, self.throttled = lab.control_group(stack, "blkio")
         for way in ["read", "write"]:
             for unit, limit in [("iops", OPERATIONS), ("bps", BYTES)]:
                 if is_v1:
                     (group / f"blkio.throttle.{way}_{unit}_device").write_text(f"{self.number} {limit}")
                 else:
                     (group / "io.max").write_text(f"{self.number} {way[0]}{unit}={limit}")
-        # The words that run a command in the group.
-        self.throttled = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', str(group / "cgroup.procs")]
 
     def counter(self, column):
         return int(Path(f"/sys/dev/block/{self.number}/stat").read_text().split()[column])
@@ -65,12 +60,6 @@ class Disk:
                 break
         return total
 
-    def empty_cache(self):
-        for path in filter(Path.is_file, self.path.rglob("*")):
-            with path.open() as file:
-                os.fsync(file)
-                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-
 
 def bytes_per_write(disk, member, *loads, pause_seconds=0):
     written, revision = disk.written_bytes(), member.revision()
@@ -78,6 +67,19 @@ def bytes_per_write(disk, member, *loads, pause_seconds=0):
         member.bench(load)
         time.sleep(pause_seconds)
     return (disk.written_bytes() - written) / (member.revision() - revision)
+
+
+def run_queue(member, items):
+    """Appends items. Once there is a backlog, a consumer reads and deletes the oldest one each time."""
+    everything = {"key": lab.encoded("queue/"), "range_end": lab.encoded("queue0")}
+    began = time.monotonic()
+    for number in range(items):
+        time.sleep(max(0, began + number / QUEUE_RATE - time.monotonic()))
+        item = {"key": lab.encoded(f"queue/{number:012}"), "value": lab.encoded(os.urandom(300).hex())}
+        member.call("kv/put", item)
+        if number >= QUEUE_BACKLOG:
+            [oldest] = member.call("kv/range", {**everything, "limit": 1})["kvs"]
+            member.call("kv/deleterange", {"key": oldest["key"]})
 
 
 def measure(args, disk, server, uncompressed):
@@ -93,6 +95,11 @@ def measure(args, disk, server, uncompressed):
 
     plain = disk.throttled + server + uncompressed
     with lab.cluster(args.quorate, plain, disk.path) as [member]:
+        written, items = disk.written_bytes(), int(QUEUE_RATE * 60 * args.scale)
+        run_queue(member, items)
+        yield f"a queue of {QUEUE_RATE} items a second: bytes per item", (disk.written_bytes() - written) / items
+
+    with lab.cluster(args.quorate, plain, disk.path) as [member]:
         for keys, rate in [(2000, 10), (int(300_000 * args.scale), 500)]:
             member.bench(f"load {SIZES} --clients 500 --total {keys}")
             updates = f"put {SIZES} --clients 200 --key-space-size {keys}"
@@ -101,6 +108,8 @@ def measure(args, disk, server, uncompressed):
         bursts = [f"{updates} --total 100 --seed {n + 1}" for n in range(math.ceil(20 * args.scale))]
         figure = bytes_per_write(disk, member, *bursts, pause_seconds=3)
         yield "100 of these updates at once, every 3 s: bytes per update", figure
+        figure = bytes_per_write(disk, member, f"{updates} {duration} --rate 500 --compact-interval 1s")
+        yield "500 of these updates a second, and a compaction each second: bytes per update", figure
         report = member.bench(f"{updates} {duration} --compact-interval {15 * args.scale}s")
         yield "updates with compactions: per second", report["requests_per_second"]
         yield "updates with compactions: p99 in ms", report["latency_us"]["p99"] / 1000
@@ -110,7 +119,7 @@ def measure(args, disk, server, uncompressed):
         keys = int(1_000_000 * args.scale)
         member.bench(f"load {SIZES} --clients 500 --total {keys}")
         member.kill()
-        disk.empty_cache()
+        lab.empty_cache(disk.path)
         before, began = disk.reads(), time.monotonic()
         member.start()
         yield f"reboot with {keys:,} keys: ms to start", 1000 * (time.monotonic() - began)
@@ -121,7 +130,7 @@ def measure(args, disk, server, uncompressed):
     with lab.cluster(args.quorate, server, disk.path, 3) as members:
         members[0].bench(f"{kubernetes} --target-leader" + "".join(
             f" --endpoints {member.url}" for member in members[1:]))
-        ports = " or ".join(f"sport = :{member.peer_port}" for member in members)
+        ports = " or ".join(f"sport = :{member.peer_url.rsplit(':', 1)[1]}" for member in members)
         counts = re.findall(r"bytes_(?:acked|received):(\d+)", lab.run("ss", "-tin", ports))
         figure = sum(map(int, counts)) / members[0].revision()
         yield "Kubernetes: bytes between three members per write", figure
