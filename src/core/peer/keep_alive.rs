@@ -109,7 +109,7 @@ impl IdleTimeout {
                 return Poll::Ready(());
             }
             // An earlier check costs nothing if the thread wakes then anyway.
-            let earliest = until - KEEP_ALIVE_INTERVAL.min(until - now);
+            let earliest = now + (until - now).saturating_sub(KEEP_ALIVE_INTERVAL);
             let check = clock::next_multiple(KEEP_ALIVE_INTERVAL, earliest).min(until);
             self.sleep.as_mut().reset(check.into());
         }

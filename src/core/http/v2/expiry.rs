@@ -57,7 +57,8 @@ fn may_expire(server: &ServerHandle) -> bool {
     server.is_leader() && !is_corrupt && !state.etcd_mode().allows_only_etcd_entries
 }
 
-/// Returns whether a node expires before the next regular check. A new one lives at least as long.
+/// Returns whether a node expires before the next regular check. A new one lives at least as long,
+/// unless its TTL is 0. Such a node may stay for 1.25 s.
 fn is_due_soon(server: &ServerHandle) -> bool {
     let next_check = server.clock.unix_millis() + CHECK_INTERVAL.as_millis() as u64;
     let records = server.state.tree.records.read();

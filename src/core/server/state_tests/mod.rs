@@ -453,7 +453,7 @@ fn end_of_a_large_lease_leaves_the_keys_between_its_own() {
     ];
     for step in steps {
         step(&mut world.members[0]);
-        for (key, range_end) in ranges.iter().chain(&single_keys).cloned() {
+        for (key, range_end) in ranges.iter().chain(&single_keys) {
             for (revision, limit) in (before..=before + 2).flat_map(|at| [(at, 0), (at, 2)]) {
                 let request = RangeRequest {
                     key: key.clone(),

@@ -301,9 +301,17 @@ impl<'a> WriteTxn<'a> {
     /// range in which they have left no key.
     fn add_layer(&self, first: Revision, emptied: Option<&KeyRange>) {
         let deleted = &self.changes[first.sub as usize..];
+        let (start, end) = match (emptied, deleted) {
+            (Some(range), _) => (range.start().clone(), range.end()),
+            (None, [lowest, .., highest]) => {
+                let behind_highest = [&highest.key[..], &[0]].concat();
+                (lowest.key.clone(), Some(behind_highest.into()))
+            }
+            (None, _) => unreachable!("a layer for a lease has many keys"),
+        };
         let delete = RangeDelete {
-            start: emptied.map(KeyRange::start).cloned().unwrap_or_default(),
-            end: emptied.and_then(KeyRange::end),
+            start,
+            end,
             is_complete: emptied.is_some(),
             main: self.revision(),
             keys: deleted.iter().map(|change| change.key.clone()).collect(),

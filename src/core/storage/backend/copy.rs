@@ -15,14 +15,22 @@ use super::{
     unpack_record,
 };
 
+/// Recorded changes that one commit repeats. They may append records and delete them again, and
+/// LMDB fails a commit that fills and then empties about 4,000 leaves: see
+/// `findings/lmdb-emptied-pages-fill-transaction.sh`. A leaf takes two of these changes at least.
+const CHANGES_PER_COMMIT: usize = 6000;
+
+/// A row with its new value. `None` deletes it.
+type Change = (Table, Vec<u8>, Option<Vec<u8>>);
+
 /// A copy in progress.
 pub struct StoreCopy {
     target: Arc<dyn Durable>,
     compression: Compression,
     /// The last copied row. An empty key is the start of its table.
     position: (Table, Vec<u8>),
-    /// Changes at or before `position`. `None` deletes a row.
-    changes: Vec<(Table, Vec<u8>, Option<Vec<u8>>)>,
+    /// Changes at or before `position`.
+    changes: Vec<Change>,
 }
 
 /// How the records of a copy are compressed.
@@ -75,17 +83,11 @@ impl StoreCopy {
                 .commit(&mut |batch| trained.write_dictionaries(batch))?;
             self.compression = Compression::With(trained);
         }
+        for changes in std::mem::take(&mut self.changes).chunks(CHANGES_PER_COMMIT) {
+            Arc::clone(&self.target).commit(&mut |batch| self.repeat(batch, changes))?;
+        }
         let mut is_complete = false;
         Arc::clone(&self.target).commit(&mut |batch| {
-            for (table, key, value) in std::mem::take(&mut self.changes) {
-                match value {
-                    Some(value) if table == Table::Record => {
-                        self.append_record(batch, &key, &value, &value)?;
-                    }
-                    Some(value) => batch.put(table, &key, &value)?,
-                    None => batch.delete(table, &key)?,
-                }
-            }
             is_complete = self.copy_rows(source, batch, bytes_max)?;
             Ok(())
         })?;
@@ -98,6 +100,19 @@ impl StoreCopy {
             }
         }
         Ok(is_complete)
+    }
+
+    fn repeat(&mut self, batch: &mut dyn Batch, changes: &[Change]) -> Result<()> {
+        for (table, key, value) in changes {
+            match value {
+                Some(value) if *table == Table::Record => {
+                    self.append_record(batch, key, value, value)?;
+                }
+                Some(value) => batch.put(*table, key, value)?,
+                None => batch.delete(*table, key)?,
+            }
+        }
+        Ok(())
     }
 
     /// Copies the next rows after `position`. Returns whether it has reached the end of the last
@@ -209,6 +224,25 @@ mod tests {
                 batch.put(table, &key, &[random.random()])
             }
         })
+    }
+
+    #[test]
+    fn many_records_may_come_and_go_between_two_steps() {
+        let directory = tempfile::tempdir().unwrap();
+        let target = crate::backend::Lmdb::open_unsynced(&directory.path().join("db")).unwrap();
+        let mut copy = StoreCopy::new(Arc::new(target));
+        copy.position = (Table::Record, vec![u8::MAX]);
+        let source = MemoryStore::default();
+        let keys = || (0..20_000_u32).map(u32::to_be_bytes);
+        let changed = source.commit(&mut |batch| {
+            let mut batch = copy.wrap(batch);
+            keys().try_for_each(|key| batch.append(Table::Record, &key, &[1; 1900]))?;
+            keys()
+                .rev()
+                .try_for_each(|key| batch.delete(Table::Record, &key))
+        });
+        changed.unwrap();
+        assert!(copy.step(&*source.read().unwrap(), 1).unwrap());
     }
 
     #[test]
