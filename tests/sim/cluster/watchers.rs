@@ -62,6 +62,8 @@ struct Watch {
     /// First revision that the client has not seen, or 0 before the first event.
     next: i64,
     canceled: bool,
+    /// Whether the server has ended it on this stream, because its start was compacted.
+    is_compacted: bool,
 }
 
 /// An open stream.
@@ -130,6 +132,7 @@ impl Watch {
             request,
             next: 0,
             canceled: false,
+            is_compacted: false,
         }
     }
 }
@@ -185,6 +188,7 @@ impl Cluster {
         let mut creates = Vec::new();
         for watch in &mut watcher.watches {
             watch.canceled = false;
+            watch.is_compacted = false;
             watch.request.start_revision = match watch.next {
                 // Start in the future, at the compacted revision, now, at the beginning, or at any
                 // revision.
@@ -420,6 +424,14 @@ impl Cluster {
     fn act_on_stream(&mut self, at: usize) {
         let has_cached_gets = self.plan.watching.has_cached_gets;
         if has_cached_gets {
+            // A stream with a compacted watcher gets no progress. An API server starts anew.
+            if self.watchers[at]
+                .watches
+                .iter()
+                .any(|watch| watch.is_compacted)
+            {
+                return self.close(at);
+            }
             self.advance_cached_get(at);
         }
         let watcher = &mut self.watchers[at];
@@ -492,6 +504,7 @@ fn update_positions(watches: &mut [Watch], response: &WatchResponse) {
     if response.compact_revision > 0 {
         // The history was compacted: the watch resumes at the compacted revision.
         watch.next = response.compact_revision;
+        watch.is_compacted = true;
         return;
     }
     if response.created || response.canceled || response.fragment {
