@@ -254,12 +254,12 @@ impl PrefixQuotas {
         let state = store.backend().state();
         let view = View::new(state.clone(), *revision);
         let keys: BTreeSet<_> = changes
-            .iter()
-            .map(|change| &change.key)
+            .keys()
             .filter(|key| self.covering(key).next().is_some())
+            .map(Bytes::copy_from_slice)
             .collect();
         let mut changed = BTreeSet::new();
-        for key in keys {
+        for key in &keys {
             let before = size_at(&view, key, revision - 1)?;
             let after = size_at(&view, key, *revision)?;
             for quota in self

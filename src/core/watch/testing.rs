@@ -104,7 +104,8 @@ impl MemoryHistory {
                     }
                 }
             })
-            .collect();
+            .collect::<Vec<_>>()
+            .into();
         let changes = Arc::new(RevisionChanges { revision, changes });
         inner.revisions.insert(revision, Arc::clone(&changes));
         inner.current = Some(revision);
@@ -119,7 +120,7 @@ impl MemoryHistory {
         let mut rest = inner.revisions.split_off(&(at + 1));
         for (revision, changes) in std::mem::take(&mut inner.revisions).into_iter().rev() {
             let mut left = Vec::new();
-            for change in &changes.changes {
+            for change in changes.changes.iter() {
                 let newest = kept.insert(change.key.clone());
                 if newest && (change.kind == ChangeKind::Put || revision == at) {
                     left.push(change.clone());
@@ -130,7 +131,7 @@ impl MemoryHistory {
                     revision,
                     Arc::new(RevisionChanges {
                         revision,
-                        changes: left,
+                        changes: left.into(),
                     }),
                 );
             }
@@ -209,7 +210,7 @@ impl History for MemoryHistory {
             (!changes.is_empty()).then(|| {
                 Arc::new(RevisionChanges {
                     revision: one.revision,
-                    changes,
+                    changes: changes.into(),
                 })
             })
         };

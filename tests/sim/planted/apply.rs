@@ -172,7 +172,7 @@ fn install_without_watchers(assembly: &mut Assembly) -> Result<bool, Fault> {
                 .map(|revision| {
                     Arc::new(RevisionChanges {
                         revision,
-                        changes: Vec::new(),
+                        changes: Vec::new().into(),
                     })
                 })
                 .collect(),

@@ -3,7 +3,7 @@
 
 use quorate_state::{
     apply::{Effect, OpReply, Reply},
-    mvcc::{ChangeKind, RevisionChanges},
+    mvcc::RevisionChanges,
     refusal::Refusal,
 };
 
@@ -49,8 +49,7 @@ impl AppliedCounts {
     ) {
         let puts = revisions
             .iter()
-            .flat_map(|revision| &revision.changes)
-            .filter(|change| change.kind == ChangeKind::Put);
+            .flat_map(|revision| revision.changes.puts());
         metrics
             .put_size
             .add(puts.map(|put| put.record.len() as i64).sum());

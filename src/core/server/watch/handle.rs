@@ -63,11 +63,7 @@ impl WatchHandle {
         if changes.is_empty() || !self.active() {
             return;
         }
-        let bytes: usize = changes
-            .iter()
-            .flat_map(|one| &one.changes)
-            .map(|change| change.key.len() + change.record.len())
-            .sum();
+        let bytes: usize = changes.iter().map(|one| one.changes.bytes()).sum();
         // Dropped revisions are freed only after the lock is released.
         let mut dropped = Vec::new();
         self.shared.update_mailbox(|mailbox| {

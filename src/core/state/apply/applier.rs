@@ -470,7 +470,11 @@ impl Applier {
         }
         let mut records = self.state.tree.records.write();
         if records.deadlines().next().is_some() {
-            records.remove_ttls(changed.revision, &changed.changes, &self.state.generation());
+            records.remove_ttls(
+                changed.revision,
+                changed.changes.keys(),
+                &self.state.generation(),
+            );
         }
     }
 

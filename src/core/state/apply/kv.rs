@@ -126,7 +126,6 @@ pub(crate) fn delete_range(
             if found.version.lease != 0 {
                 lessor.detach(found.version.lease, key, &generation);
             }
-            Ok(())
         },
     )?;
     let previous = previous.finish(&txn.view())?;

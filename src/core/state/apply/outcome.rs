@@ -1,8 +1,8 @@
 //! The result of applying an entry: the reply for a waiting client, changes for watchers, and
 //! effects for the server.
 
-use bytes::Bytes;
 use quorate_raft::Configuration;
+use quorate_storage::backend::KeyList;
 
 use super::{
     super::{
@@ -48,7 +48,7 @@ pub enum Reply {
     /// `keys` were deleted with the lease.
     LeaseRevoked {
         revision: i64,
-        keys: Vec<Bytes>,
+        keys: KeyList,
     },
     /// `auth_revision` is the revision of users and roles after the change.
     UsersChanged {

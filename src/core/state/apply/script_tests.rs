@@ -274,7 +274,7 @@ fn show(record: &[u8]) -> String {
 }
 
 fn show_changes(changes: &RevisionChanges, out: &mut String) {
-    for change in &changes.changes {
+    for change in changes.changes.iter() {
         let creates = if change.creates { " (creates)" } else { "" };
         writeln!(
             out,

@@ -147,7 +147,7 @@ impl Changes {
         lessor: &mut Lessor,
         reads: &mut Reads,
     ) -> Result<(), BackendError> {
-        let earlier = txn.changes().len();
+        let earlier = txn.changes().count();
         for change in self.of_keys {
             change_key(txn, lessor, change, reads)?;
         }
@@ -159,7 +159,11 @@ impl Changes {
             .write()
             .record_directories(&directories(&self.versions), txn.generation());
         let mut records = state.tree.records.write();
-        records.remove_ttls(txn.main(), &txn.changes()[..earlier], txn.generation());
+        records.remove_ttls(
+            txn.main(),
+            txn.changes().keys().take(earlier),
+            txn.generation(),
+        );
         for version in &self.versions {
             records.add(txn.main(), version, txn.generation());
         }

@@ -82,7 +82,7 @@ pub fn check_txn(
     request: &TxnRequest,
 ) -> Result<std::result::Result<CheckedTxn, Refusal>> {
     let mut path = BranchPath::new();
-    choose_branches(&mut Compares::new(&txn.view(), request), request, &mut path)?;
+    choose_branches(&mut Compares::new(txn, request), request, &mut path)?;
     let mut at = 0;
     if let Err(refusal) = check(txn, store, lessor, request, &path, &mut at)? {
         return Ok(Err(refusal));
@@ -130,7 +130,7 @@ pub(super) fn first_refusal_of_older_etcd(
     request: &TxnRequest,
 ) -> Result<Option<Refusal>> {
     let mut ops = Vec::new();
-    collect_chosen_ops(&mut Compares::new(&txn.view(), request), request, &mut ops)?;
+    collect_chosen_ops(&mut Compares::new(txn, request), request, &mut ops)?;
     if state.etcd_mode().txn_checks_puts_first {
         // This moves the ranges to the end, and keeps the order otherwise.
         ops.sort_by_key(|op| matches!(op, Request::RequestRange(_)));
@@ -160,7 +160,7 @@ pub(super) fn first_refusal_of_older_etcd(
 
 /// Lists the operations that would run, with those of nested transactions in their place.
 fn collect_chosen_ops<'r>(
-    compares: &mut Compares<'_>,
+    compares: &mut Compares<'_, '_>,
     request: &'r TxnRequest,
     ops: &mut Vec<&'r Request>,
 ) -> Result<()> {
@@ -175,7 +175,7 @@ fn collect_chosen_ops<'r>(
 
 /// Appends to `path` whether the compares hold, for `request` and the transactions that it runs.
 fn choose_branches(
-    compares: &mut Compares<'_>,
+    compares: &mut Compares<'_, '_>,
     request: &TxnRequest,
     path: &mut BranchPath,
 ) -> Result<()> {

@@ -6,7 +6,9 @@ use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 use bytes::Bytes;
 use parking_lot::RwLock;
 use quorate_storage::{
-    backend::{BackendError, DurableRead, Generation, Result, Table, table},
+    backend::{
+        BackendError, DurableRead, Generation, KeyList, KeyListBuilder, Result, Table, table,
+    },
     revision::Revision,
 };
 
@@ -170,16 +172,18 @@ impl Lessor {
 
     /// Removes a lease. Returns the attached keys in order, which the caller must delete. `None` if
     /// there is no such lease.
-    pub fn remove(&mut self, id: i64, out: &Generation) -> Option<Vec<Bytes>> {
+    pub fn remove(&mut self, id: i64, out: &Generation) -> Option<KeyList> {
         let lease = self.leases.remove(&id)?;
-        let keys = std::mem::take(&mut *lease.keys.0.write());
+        let attached = std::mem::take(&mut *lease.keys.0.write());
+        let mut keys = KeyListBuilder::default();
+        let mut revisions = Vec::with_capacity(attached.len());
+        for (key, revision) in attached {
+            keys.push(&key);
+            revisions.push(revision);
+        }
         out.delete_small(Table::Lease, &table::lease_key(id));
-        out.delete_small_rows(
-            Table::Attach,
-            keys.values()
-                .map(|revision| table::attach_key(id, *revision)),
-        );
-        Some(keys.into_keys().map(Bytes::from).collect())
+        out.delete_attachments(id, &revisions);
+        Some(keys.finish())
     }
 
     /// Records the remaining seconds that the leader has counted; 0 stands for the full TTL. An
@@ -206,11 +210,11 @@ impl Lessor {
     }
 
     /// Detaches `key` from lease `id`.
-    pub fn detach(&mut self, id: i64, key: &Bytes, out: &Generation) {
+    pub fn detach(&mut self, id: i64, key: &[u8], out: &Generation) {
         if let Some(lease) = self.leases.get_mut(&id)
-            && let Some(revision) = lease.keys.0.write().remove(key.as_ref())
+            && let Some(revision) = lease.keys.0.write().remove(key)
         {
-            out.delete_small(Table::Attach, &table::attach_key(id, revision));
+            out.delete_attachments(id, &[revision]);
         }
     }
 }

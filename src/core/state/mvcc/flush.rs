@@ -6,8 +6,9 @@
 
 use std::sync::Arc;
 
-use quorate_storage::backend::{
-    Backend, Batch, Durable, Generation, Result, State, Table, index, table::meta,
+use quorate_storage::{
+    backend::{Backend, Batch, Durable, Generation, Result, State, Table, index, table::meta},
+    revision::Revision,
 };
 
 use super::compact::SweepSlice;
@@ -65,7 +66,7 @@ impl Flush {
 }
 
 fn write_generation(batch: &mut dyn Batch, generation: &Generation) -> Result<()> {
-    for row in generation.records().iter() {
+    for row in generation.records(Revision::default()) {
         batch.append(
             Table::Record,
             row.revision.record_key(row.tombstone).as_ref(),

@@ -192,7 +192,7 @@ impl Collected {
             Some(last) => last.changes.push(change),
             None => self.revisions.push(RevisionChanges {
                 revision: revision.main,
-                changes: vec![change],
+                changes: vec![change].into(),
             }),
         }
         Ok(())

@@ -38,7 +38,7 @@ mod write_txn;
 pub(crate) use collect::Collector;
 pub use collect::RangeBudget;
 pub use compact::{SweepPlan, SweepSlice};
-pub use event::{Change, ChangeKind, RevisionChanges};
+pub use event::{Change, ChangeKind, ChangeList, RevisionChanges};
 pub use flush::Flush;
 pub use hash::{
     KvHash, hash_changes, hash_changes_in, hash_compaction_as_etcd, hash_kv, hash_state, hash_view,

@@ -124,9 +124,8 @@ impl World {
         if kind == 0 {
             let expected = self.visible(&range, i64::MAX);
             let mut found = Vec::new();
-            let each = |key: &Bytes, last: &Found| {
-                found.push((key.clone(), last.revision.main));
-                Ok(())
+            let each = |key: &[u8], last: &Found| {
+                found.push((Bytes::copy_from_slice(key), last.revision.main));
             };
             txn.delete_range(&range, each).unwrap();
             assert!(found == expected, "{range:?}");
@@ -402,10 +401,8 @@ fn reads_do_not_step_over_what_they_do_not_return() {
 
     let mut disk = WriterDisk::default();
     let mut txn = WriteTxn::begin(&world.store, &mut disk);
-    txn.delete_range(&KeyRange::Between("a/".into(), "a/49999".into()), |_, _| {
-        Ok(())
-    })
-    .unwrap();
+    txn.delete_range(&KeyRange::Between("a/".into(), "a/49999".into()), |_, _| ())
+        .unwrap();
     txn.end();
     assert_eq!(
         count_cheaply(&world, 0, |options| options.limit = 0),

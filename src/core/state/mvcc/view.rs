@@ -14,9 +14,6 @@ use quorate_storage::{
 
 use crate::key_range::KeyRange;
 
-/// Records that are copied out of a generation at a time. Its writer waits meanwhile.
-const RECORDS_PER_LOCK: usize = 256;
-
 /// A change of a key that is only in memory.
 pub(super) struct UnflushedChange {
     pub revision: Revision,
@@ -134,7 +131,7 @@ impl View {
             let deleted = layer
                 .delete
                 .iter()
-                .flat_map(|delete| delete.keys_in(&first.key, end.as_deref()));
+                .flat_map(|delete| delete.revisions_in(&first.key, end.as_deref()));
             let versions = layer
                 .versions
                 .range(&first..)
@@ -143,7 +140,7 @@ impl View {
                 revision: entry.key().revision,
                 tombstone: entry.value().version.tombstone,
             });
-            let deleted = deleted.map(|(_, revision)| UnflushedChange {
+            let deleted = deleted.map(|revision| UnflushedChange {
                 revision,
                 tombstone: true,
             });
@@ -258,16 +255,11 @@ impl View {
         // The closed generation may already be on disk, so continue after what was read there.
         let held: Vec<_> = self.generations().collect();
         for generation in held.into_iter().rev() {
-            loop {
-                let rows = generation.records_from(next, RECORDS_PER_LOCK);
-                let Some(last) = rows.last() else { break };
-                next = Revision::new(last.revision.main, last.revision.sub + 1);
-                for row in &rows {
-                    if row.revision > self.upper || !each(row.revision, row.tombstone, &row.record)?
-                    {
-                        return Ok(());
-                    }
+            for row in generation.records(next) {
+                if row.revision > self.upper || !each(row.revision, row.tombstone, &row.record)? {
+                    return Ok(());
                 }
+                next = Revision::new(row.revision.main, row.revision.sub + 1);
             }
         }
         Ok(())

@@ -5,13 +5,14 @@ use std::{cell::RefCell, sync::Arc};
 use bytes::Bytes;
 use quorate_storage::{
     backend::{
-        DurableRead, Found, Generation, OverlayVersion, RangeDelete, Result, State, Version,
+        DurableRead, Found, Generation, KeyList, KeyListBuilder, OverlayVersion, RangeDelete,
+        Result, State, Version,
     },
     revision::Revision,
 };
 
 use super::{
-    event::{Change, ChangeKind, RevisionChanges},
+    event::{Change, ChangeKind, ChangeList, RevisionChanges},
     record::{DeleteEncoder, encode_record, key_of, tombstone_of},
     store::MvccStore,
     view::{View, get_on_disk},
@@ -64,8 +65,10 @@ pub struct WriteTxn<'a> {
     reads_only: bool,
     /// Number of changes so far.
     sub: u32,
-    changes: Vec<Change>,
+    changes: ChangeList,
     deletes: DeleteEncoder,
+    /// The last key that was compared, with its version, until the first change.
+    compared: RefCell<Option<(Bytes, Option<Found>)>>,
 }
 
 impl<'a> WriteTxn<'a> {
@@ -80,8 +83,9 @@ impl<'a> WriteTxn<'a> {
             before,
             reads_only: false,
             sub: 0,
-            changes: Vec::new(),
+            changes: ChangeList::default(),
             deletes: DeleteEncoder::default(),
+            compared: RefCell::default(),
         }
     }
 
@@ -141,6 +145,11 @@ impl<'a> WriteTxn<'a> {
         if self.reads_only {
             return self.view().get(key);
         }
+        if let Some((compared, found)) = &*self.compared.borrow()
+            && compared == key
+        {
+            return Ok(found.clone());
+        }
         let mut generations = std::iter::once(&self.state.active).chain(self.state.closed.as_ref());
         match generations.find_map(|generation| generation.get(key, i64::MAX)) {
             Some(latest) => Ok(latest),
@@ -152,6 +161,17 @@ impl<'a> WriteTxn<'a> {
         }
     }
 
+    /// Like [`Self::get`], for a compare. `view` must be that of this point. Most transactions
+    /// write the key that they compare, and then need no second search.
+    pub(crate) fn get_compared(&self, view: &View, key: &Bytes) -> Result<Option<Found>> {
+        if self.reads_only {
+            return view.get(key);
+        }
+        let found = self.get(key)?;
+        self.compared.replace(Some((key.clone(), found.clone())));
+        Ok(found)
+    }
+
     /// Puts `key`, whose version at this point is `previous`. Returns the revision of the change.
     pub fn put(
         &mut self,
@@ -160,7 +180,7 @@ impl<'a> WriteTxn<'a> {
         lease: i64,
         previous: Option<&Found>,
     ) -> Revision {
-        let revision = self.take_revision();
+        let revision = self.take_revisions(1);
         let version = Version {
             create: previous.map_or(revision.main, |found| found.version.create),
             version: previous.map_or(1, |found| found.version.version + 1),
@@ -192,37 +212,18 @@ impl<'a> WriteTxn<'a> {
 
     /// Deletes `key`, which must exist.
     pub fn delete(&mut self, key: &[u8]) -> Revision {
-        let revision = self.add_delete(key);
-        self.insert_tombstones(revision);
+        let revision = self.take_revisions(1);
+        let change = Change::delete(key, revision.main, &mut self.deletes);
+        let tombstone = OverlayVersion {
+            version: Version::TOMBSTONE,
+            record: tombstone_of(&change.record, key),
+            existed: true,
+        };
+        self.state
+            .active
+            .insert(change.key.clone(), revision, tombstone);
+        self.changes.push(change);
         revision
-    }
-
-    /// Gives a delete its revision and its event.
-    fn add_delete(&mut self, key: &[u8]) -> Revision {
-        let (key, record) = self.deletes.encode(key, self.main());
-        self.changes.push(Change {
-            kind: ChangeKind::Delete,
-            key,
-            record,
-            creates: false,
-        });
-        self.take_revision()
-    }
-
-    /// Adds the deletes from revision `first` on to the generation, one by one.
-    fn insert_tombstones(&self, first: Revision) {
-        for (sub, Change { key, record, .. }) in
-            (first.sub..).zip(&self.changes[first.sub as usize..])
-        {
-            let tombstone = OverlayVersion {
-                version: Version::TOMBSTONE,
-                record: tombstone_of(record, key),
-                existed: true,
-            };
-            self.state
-                .active
-                .insert(key.clone(), Revision::new(first.main, sub), tombstone);
-        }
     }
 
     /// Makes sure that the transaction has a revision, even if it changes no key of a client.
@@ -241,7 +242,7 @@ impl<'a> WriteTxn<'a> {
     }
 
     /// The changes so far.
-    pub(crate) fn changes(&self) -> &[Change] {
+    pub(crate) fn changes(&self) -> &ChangeList {
         &self.changes
     }
 
@@ -250,7 +251,7 @@ impl<'a> WriteTxn<'a> {
     pub(crate) fn delete_range(
         &mut self,
         range: &KeyRange,
-        mut each: impl FnMut(&Bytes, &Found) -> Result<()>,
+        mut each: impl FnMut(&[u8], &Found),
     ) -> Result<usize> {
         let view = self.view();
         if let KeyRange::One(key) = range {
@@ -258,69 +259,66 @@ impl<'a> WriteTxn<'a> {
                 return Ok(0);
             };
             self.delete(key);
-            each(key, &found)?;
+            each(key, &found);
             return Ok(1);
         }
-        let first = Revision::new(self.main(), self.sub);
+        let mut keys = KeyListBuilder::default();
         let mut scan = view.scan(range)?;
         while let Some((key, found)) = scan.next_key()? {
-            let sub = self.add_delete(key).sub;
-            each(&self.changes[sub as usize].key, found)?;
-            if (sub - first.sub) as usize == LAYER_STEPS_MIN {
+            each(key, found);
+            if keys.push(key) == LAYER_STEPS_MIN {
                 // Growing in steps would touch twice the memory. A count that gives up is only a
                 // worse guess.
                 let mut steps_left = LAYER_STEPS_MIN;
                 let expected = view.count(range, &mut steps_left)?;
-                self.changes.reserve(expected.max(0) as usize);
+                keys.reserve(expected.max(0) as usize);
             }
         }
+        let keys = keys.finish();
         let steps_taken = usize::MAX - scan.steps_left();
         if steps_taken < LAYER_STEPS_MIN {
-            self.insert_tombstones(first);
+            self.delete_each(&keys);
         } else {
-            self.add_layer(first, Some(range));
+            self.add_layer(&keys, Some(range));
         }
-        Ok((self.sub - first.sub) as usize)
+        Ok(keys.len())
     }
 
-    /// Deletes `keys`, which must exist and be sorted.
-    pub(crate) fn delete_keys(&mut self, keys: &[Bytes]) {
-        let first = Revision::new(self.main(), self.sub);
-        self.changes.reserve(keys.len());
-        for key in keys {
-            self.add_delete(key);
-        }
+    /// Deletes `keys`, which must exist.
+    pub(crate) fn delete_keys(&mut self, keys: &KeyList) {
         if keys.len() < LAYER_STEPS_MIN {
-            self.insert_tombstones(first);
+            self.delete_each(keys);
         } else {
-            self.add_layer(first, None);
+            self.add_layer(keys, None);
         }
     }
 
-    /// Adds the deletes from revision `first` on to the generation, as one layer. `emptied` is the
-    /// range in which they have left no key.
-    fn add_layer(&self, first: Revision, emptied: Option<&KeyRange>) {
-        let deleted = &self.changes[first.sub as usize..];
-        let (start, end) = match (emptied, deleted) {
-            (Some(range), _) => (range.start().clone(), range.end()),
-            (None, [lowest, .., highest]) => {
-                let behind_highest = [&highest.key[..], &[0]].concat();
-                (lowest.key.clone(), Some(behind_highest.into()))
+    fn delete_each(&mut self, keys: &KeyList) {
+        for key in keys.iter() {
+            self.delete(key);
+        }
+    }
+
+    /// Adds the delete of `keys` to the generation, as one layer. `emptied` is the range in which
+    /// it leaves no key.
+    fn add_layer(&mut self, keys: &KeyList, emptied: Option<&KeyRange>) {
+        let (start, end) = match emptied {
+            Some(range) => (range.start().clone(), range.end()),
+            None => {
+                let behind_highest = [&keys.key(keys.len() - 1)[..], &[0]].concat();
+                (keys.key(0), Some(behind_highest.into()))
             }
-            (None, _) => unreachable!("a layer for a lease has many keys"),
         };
-        let delete = RangeDelete {
+        let first = self.take_revisions(keys.len());
+        self.changes.push_deletes(keys.clone(), first.main);
+        self.state.active.delete_range(RangeDelete {
             start,
             end,
             is_complete: emptied.is_some(),
             main: self.revision(),
-            keys: deleted.iter().map(|change| change.key.clone()).collect(),
+            keys: keys.clone(),
             first,
-        };
-        let tombstones = deleted
-            .iter()
-            .map(|change| tombstone_of(&change.record, &change.key));
-        self.state.active.delete_range(delete, tombstones);
+        });
     }
 
     /// Makes the changes readable. Returns them, or `None` if there were none.
@@ -335,7 +333,7 @@ impl<'a> WriteTxn<'a> {
             "one write transaction at a time"
         );
         assert_eq!(
-            self.changes.len(),
+            self.changes.count(),
             self.sub as usize,
             "each change has one watch event"
         );
@@ -346,14 +344,13 @@ impl<'a> WriteTxn<'a> {
         })
     }
 
-    /// Returns the revision for the next change, and counts that change.
-    fn take_revision(&mut self) -> Revision {
+    /// Counts this many changes, and returns the revision of the first.
+    fn take_revisions(&mut self, changes: usize) -> Revision {
         assert!(!self.reads_only, "a reading transaction changes nothing");
+        self.compared.take();
         let revision = Revision::new(self.main(), self.sub);
-        self.sub = self
-            .sub
-            .checked_add(1)
-            .expect("a request limited in bytes cannot make 2^32 changes");
+        self.sub = u32::try_from(self.sub as usize + changes)
+            .expect("one revision has fewer than 2^32 changes");
         revision
     }
 }

@@ -22,7 +22,6 @@ use super::{
     path,
     records::{DIRECTORY, EXPIRY, Expiry, LAST_WRITE, Record},
 };
-use crate::mvcc::Change;
 
 /// Past revisions at which a wait may begin. Source: etcd 3.4, `etcdserver/api/v2store/store.go`.
 pub const HISTORY_REVISIONS: i64 = 1000;
@@ -139,13 +138,18 @@ impl Records {
 
     /// Deletes the TTLs of the files that a v3 command has changed at revision `main`. They have no
     /// effect any more, so readers may already see that revision.
-    pub(crate) fn remove_ttls(&mut self, main: i64, changes: &[Change], out: &Generation) {
-        for change in changes {
-            if self.has_ttl_of_file(&change.key) {
+    pub(crate) fn remove_ttls<'k>(
+        &mut self,
+        main: i64,
+        changed: impl Iterator<Item = &'k [u8]>,
+        out: &Generation,
+    ) {
+        for key in changed {
+            if self.has_ttl_of_file(key) {
                 self.add(
                     main,
                     &Record {
-                        name: path::concat(EXPIRY, &change.key),
+                        name: path::concat(EXPIRY, key),
                         ..Record::default()
                     },
                     out,
@@ -240,7 +244,9 @@ impl Records {
         let before = self.oldest;
         let forgotten = self.forget_in_memory(main);
         if self.oldest != before {
-            out.delete_small_rows(Table::Tree, forgotten.iter());
+            for key in forgotten {
+                out.delete_small(Table::Tree, &key);
+            }
             out.put_small(Table::Tree, &TREE_OLDEST_ROW, &self.oldest.to_le_bytes());
         }
     }

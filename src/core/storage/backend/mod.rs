@@ -20,6 +20,7 @@
 
 mod compression;
 mod copy;
+mod deleted_keys;
 mod dictionaries;
 mod durable;
 mod error;
@@ -36,13 +37,14 @@ pub use compression::{
     Compressor, append_record_crc, unpack_record, unpack_record_to, unpacked_len,
 };
 pub use copy::StoreCopy;
+pub use deleted_keys::{KeyList, KeyListBuilder, RangeDelete};
 pub use dictionaries::Dictionaries;
 pub use durable::{Batch, Durable, DurableRead, Row, Rows, Sizes};
 pub use error::{BackendError, DAMAGE_REMEDY, OLD_DATA_REMEDY, Result};
 pub use index::Version;
 pub use lmdb::{Lmdb, Preload, SizeEstimate, etcd_record_bytes};
 pub use node_cache::NodeCache;
-pub use overlay::{Found, Generation, IndexKey, OverlayVersion, RangeDelete};
+pub use overlay::{Found, Generation, IndexKey, OverlayVersion};
 pub use pages::{
     commits::IntactCommit,
     is_state_file,

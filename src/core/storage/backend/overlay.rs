@@ -16,39 +16,45 @@ use std::{
 
 use bytes::Bytes;
 use crossbeam_skiplist::SkipMap;
-use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 
-use super::{Table, Version, index::KeyVersion};
+use super::{
+    RangeDelete, Table, Version, deleted_keys::tombstone_record, index::KeyVersion,
+    table::attach_key,
+};
 use crate::revision::Revision;
 
 /// Memory of a version besides its record, in bytes.
-const VERSION_BYTES: usize = 260;
+const VERSION_BYTES: usize = 290;
+/// Memory of a key of a [`RangeDelete`] besides its bytes. Most of it is needed during the flush.
+const DELETED_KEY_BYTES: usize = 100;
 /// Further memory of a version that creates or deletes its key.
-const COUNTED_BYTES: usize = 100;
+const COUNTED_BYTES: usize = 140;
 /// Memory of a changed row of a small table besides its key and value, in bytes.
 const SMALL_ROW_BYTES: usize = 80;
-/// From this number on, removed rows of a small table may be merged instead of inserted.
-const MERGED_ROWS_MIN: usize = 1024;
+/// Records that are copied out of a generation at a time. Its writer waits meanwhile.
+const RECORDS_PER_LOCK: usize = 256;
+/// Words in the head of an [`IndexKey`]. Keys of Kubernetes share their resource and namespace.
+const HEAD_WORDS: usize = 6;
 /// Words of a [`KeyFilter`]. With 50,000 changed keys, its false-positive rate is about 3 %.
 const FILTER_WORDS: usize = 8192;
 
 /// The position of a version in a layer: ordered by key, then from newest to oldest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexKey {
-    /// The first 16 bytes of the key. Where they differ, a comparison need not load the keys.
-    head: (u64, u64),
+    /// The first bytes of the key. Where they differ, a comparison need not load the keys.
+    head: [u64; HEAD_WORDS],
     pub key: Bytes,
     pub revision: Revision,
 }
 
 impl IndexKey {
     pub fn new(key: Bytes, revision: Revision) -> Self {
-        let mut head = [0; 16];
-        let length = key.len().min(16);
-        head[..length].copy_from_slice(&key[..length]);
-        let head = u128::from_be_bytes(head);
+        let mut head = [[0; 8]; HEAD_WORDS];
+        let length = key.len().min(size_of_val(&head));
+        head.as_flattened_mut()[..length].copy_from_slice(&key[..length]);
         Self {
-            head: ((head >> 64) as u64, head as u64),
+            head: head.map(u64::from_be_bytes),
             key,
             revision,
         }
@@ -96,46 +102,6 @@ pub struct Found {
     pub version: Version,
     /// The record, if it is in memory.
     pub record: Option<Bytes>,
-}
-
-/// The delete of many keys in `[start, end)`.
-#[derive(Debug)]
-pub struct RangeDelete {
-    pub start: Bytes,
-    /// `None` is no upper bound.
-    pub end: Option<Bytes>,
-    /// Whether no key of the range is left. The end of a lease leaves the keys of others.
-    pub is_complete: bool,
-    /// The main revision from which on the keys are deleted.
-    pub main: i64,
-    /// The deleted keys in order. Their revisions are `first` and the following ones.
-    pub keys: Vec<Bytes>,
-    pub first: Revision,
-}
-
-impl RangeDelete {
-    /// Whether a read at main revision `main` must ignore the older versions of `key`.
-    pub fn hides(&self, key: &[u8], main: i64) -> bool {
-        let is_in_range = *self.start <= *key && self.end.as_ref().is_none_or(|end| *key < **end);
-        let is_listed = || self.keys.binary_search_by(|own| own[..].cmp(key)).is_ok();
-        self.main <= main && is_in_range && (self.is_complete || is_listed())
-    }
-
-    /// Returns the deleted keys in `[start, end)`, with the revisions of their tombstones.
-    pub fn keys_in(
-        &self,
-        start: &[u8],
-        end: Option<&[u8]>,
-    ) -> impl ExactSizeIterator<Item = (&Bytes, Revision)> {
-        let place = |bound: &[u8]| self.keys.partition_point(|key| **key < *bound);
-        let places = place(start)..end.map_or(self.keys.len(), place);
-        places.map(|at| {
-            (
-                &self.keys[at],
-                Revision::new(self.first.main, self.first.sub + at as u32),
-            )
-        })
-    }
 }
 
 /// A delete of a range, and the versions that were written after it.
@@ -186,11 +152,16 @@ impl KeyFilter {
 #[derive(Default)]
 pub struct Generation {
     first: Layer,
+    /// The records, except the tombstones of the layers' deletes.
     records: RwLock<Vec<RecordRow>>,
+    /// The number of those tombstones.
+    deleted_keys: AtomicUsize,
     /// The versions that create a key (1) or delete it (-1). Counts need no others.
     counted: RwLock<BTreeMap<IndexKey, i8>>,
     keys: KeyFilter,
     small: Mutex<SmallRows>,
+    /// The removed rows of [`Table::Attach`] that are not in `small` yet.
+    detached: Mutex<Vec<(i64, Revision)>>,
     bytes: AtomicUsize,
     read_steps: AtomicUsize,
 }
@@ -233,30 +204,12 @@ impl Generation {
         records.push(row);
     }
 
-    /// Adds the delete of a range, with the record of each key's tombstone.
-    pub fn delete_range(
-        &self,
-        delete: RangeDelete,
-        tombstones: impl ExactSizeIterator<Item = Bytes>,
-    ) {
-        assert_eq!(
-            delete.keys.len(),
-            tombstones.len(),
-            "each deleted key has a tombstone"
-        );
-        let mut bytes = 0;
-        let mut records = self.records.write();
-        records.reserve(tombstones.len());
-        for ((_, revision), record) in delete.keys_in(&[], None).zip(tombstones) {
-            bytes += record.len() + VERSION_BYTES;
-            records.push(RecordRow {
-                revision,
-                tombstone: true,
-                record,
-            });
-        }
-        drop(records);
+    /// Adds the delete of a range. Its revisions must be greater than all earlier ones.
+    pub fn delete_range(&self, delete: RangeDelete) {
+        let keys = &delete.keys;
+        let bytes = keys.key_bytes() + keys.len() * DELETED_KEY_BYTES;
         self.bytes.fetch_add(bytes, Atomic::Relaxed);
+        self.deleted_keys.fetch_add(keys.len(), Atomic::Relaxed);
         let added = self.last_layer().next.set(Box::new(Layer {
             delete: Some(delete),
             ..Layer::default()
@@ -264,26 +217,16 @@ impl Generation {
         assert!(added.is_ok(), "only one thread writes");
     }
 
-    /// Removes rows of a small table.
-    pub fn delete_small_rows(
-        &self,
-        table: Table,
-        keys: impl ExactSizeIterator<Item = impl AsRef<[u8]>>,
-    ) {
-        let mut small = self.small.lock();
-        if keys.len() < MERGED_ROWS_MIN.max(small.len()) {
-            for key in keys {
-                self.change_small(&mut small, table, key.as_ref(), None);
-            }
-            return;
-        }
-        // Sorting and merging is several times as fast. An earlier change of a row stays counted.
-        let mut removed: SmallRows = keys
-            .map(|key| ((table, key.as_ref().into()), None))
-            .collect();
-        let bytes = removed.keys().map(|(_, key)| SMALL_ROW_BYTES + key.len());
-        self.bytes.fetch_add(bytes.sum(), Atomic::Relaxed);
-        small.append(&mut removed);
+    /// Removes the rows of [`Table::Attach`] that a lease got at these revisions.
+    ///
+    /// Sorting a million rows takes most of a second, so it is left to [`Self::small`]. No later
+    /// change can have the same row, because its key contains its revision.
+    pub fn delete_attachments(&self, lease: i64, revisions: &[Revision]) {
+        let row_bytes = SMALL_ROW_BYTES + attach_key(lease, Revision::default()).len();
+        self.bytes
+            .fetch_add(revisions.len() * row_bytes, Atomic::Relaxed);
+        let rows = revisions.iter().map(|revision| (lease, *revision));
+        self.detached.lock().extend(rows);
     }
 
     /// Sets a row of a small table.
@@ -312,6 +255,11 @@ impl Generation {
         std::iter::successors(Some(&self.first), |layer| layer.next.get().map(Box::as_ref))
     }
 
+    /// The deletes of the layers, oldest first.
+    fn deletes(&self) -> impl Iterator<Item = &RangeDelete> {
+        self.layers().filter_map(|layer| layer.delete.as_ref())
+    }
+
     fn last_layer(&self) -> &Layer {
         self.layers().last().unwrap_or(&self.first)
     }
@@ -323,8 +271,8 @@ impl Generation {
             let deleted = layer
                 .delete
                 .iter()
-                .flat_map(|delete| delete.keys_in(&[], None));
-            all.extend(deleted.map(|(key, revision)| (key.clone(), revision, Version::TOMBSTONE)));
+                .flat_map(|delete| delete.keys_from(delete.first));
+            all.extend(deleted.map(|(key, revision)| (key, revision, Version::TOMBSTONE)));
             let first = all.len();
             all.extend(layer.versions.iter().map(|entry| {
                 (
@@ -396,39 +344,72 @@ impl Generation {
                 added += i64::from(*difference);
             }
         }
-        for delete in self.layers().filter_map(|layer| layer.delete.as_ref()) {
+        for delete in self.deletes() {
             if is_wanted(delete.first) {
-                let deleted = delete.keys_in(start, end.map(|end| &end[..])).len();
+                let deleted = delete.revisions_in(start, end.map(|end| &end[..])).len();
                 added -= deleted.cast_signed() as i64;
             }
         }
         (added, visited)
     }
 
-    /// All records in the order of revisions. Release the guard soon, because it blocks the writer.
-    pub fn records(&self) -> RwLockReadGuard<'_, Vec<RecordRow>> {
-        self.records.read()
-    }
-
-    /// Returns at most `limit` records, starting at revision `from`.
-    pub fn records_from(&self, from: Revision, limit: usize) -> Vec<RecordRow> {
-        let records = self.records.read();
-        let start = records.partition_point(|row| row.revision < from);
-        records[start..].iter().take(limit).cloned().collect()
+    /// Returns all records from revision `from` on, in order. The writer may continue meanwhile.
+    pub fn records(&self, from: Revision) -> impl Iterator<Item = RecordRow> {
+        let mut next = from;
+        let parts = std::iter::from_fn(move || {
+            let rows = self.next_records(next, RECORDS_PER_LOCK);
+            let last = rows.last()?.revision;
+            next = Revision::new(last.main, last.sub + 1);
+            Some(rows)
+        });
+        parts.flatten()
     }
 
     /// Returns the record of exactly this revision.
     pub fn record(&self, revision: Revision) -> Option<Bytes> {
+        let row = self.next_records(revision, 1).pop()?;
+        (row.revision == revision).then_some(row.record)
+    }
+
+    /// Returns the first records from revision `from` on, at most `limit`. If there are any, it
+    /// returns at least one.
+    fn next_records(&self, from: Revision, limit: usize) -> Vec<RecordRow> {
+        // While this is locked, the writer cannot add a record and then a delete behind it.
         let records = self.records.read();
-        let at = records
-            .binary_search_by_key(&revision, |row| row.revision)
-            .ok()?;
-        Some(records[at].record.clone())
+        let rows = &records[records.partition_point(|row| row.revision < from)..];
+        let next_delete = self
+            .deletes()
+            .find(|delete| delete.keys_from(from).next().is_some());
+        let before_delete = next_delete.map_or(rows.len(), |delete| {
+            rows.partition_point(|row| row.revision < delete.first)
+        });
+        if before_delete > 0 {
+            return rows[..before_delete.min(limit)].to_vec();
+        }
+        drop(records);
+        let deleted = next_delete
+            .into_iter()
+            .flat_map(|delete| delete.keys_from(from));
+        let tombstones = deleted.take(limit).map(|(key, revision)| RecordRow {
+            revision,
+            tombstone: true,
+            record: tombstone_record(key),
+        });
+        tombstones.collect()
     }
 
     /// The changed rows of the small tables.
     pub fn small(&self) -> MutexGuard<'_, SmallRows> {
-        self.small.lock()
+        let mut small = self.small.lock();
+        let detached = std::mem::take(&mut *self.detached.lock());
+        let keys = detached.iter().map(|(lease, at)| attach_key(*lease, *at));
+        // Sorting and merging is several times as fast as inserting each row.
+        small.append(
+            &mut keys
+                .map(|key| ((Table::Attach, key.into()), None))
+                .collect(),
+        );
+        small
     }
 
     /// The approximate memory usage, in bytes.
@@ -450,13 +431,13 @@ impl Generation {
 
     /// The number of versions.
     pub fn len(&self) -> usize {
-        self.records.read().len()
+        self.records.read().len() + self.deleted_keys.load(Atomic::Relaxed)
     }
 
     /// Returns whether there are no changes to flush. The applied index may have changed
     /// nevertheless.
     pub fn is_empty(&self) -> bool {
-        self.records.read().is_empty() && self.small.lock().is_empty()
+        self.len() == 0 && self.small().is_empty()
     }
 }
 
@@ -508,7 +489,7 @@ mod tests {
 
     #[test]
     fn index_keys_have_the_order_of_their_bytes() {
-        let keys: Vec<_> = (0..19)
+        let keys: Vec<_> = (0..8 * HEAD_WORDS + 3)
             .flat_map(|zeros| [&[][..], &[1], &[255, 0]].map(|end| [&vec![0; zeros], end].concat()))
             .collect();
         let index_key = |key: &Vec<u8>| IndexKey::new(key.clone().into(), Revision::default());
@@ -527,10 +508,10 @@ mod tests {
             end: None,
             is_complete: true,
             main: 7,
-            keys: vec!["k".into()],
+            keys: ["k"].into_iter().collect(),
             first: Revision::new(7, 0),
         };
-        generation.delete_range(delete, [Bytes::new()].into_iter());
+        generation.delete_range(delete);
         put(&generation, 9);
         let at = |main| {
             generation
@@ -548,6 +529,15 @@ mod tests {
             ]
         );
         assert!(generation.get(&"j".into(), 9).is_none());
+
+        let records = |from| -> Vec<_> {
+            let rows = generation.records(Revision::new(from, 0));
+            rows.map(|row| (row.revision.main, row.tombstone)).collect()
+        };
+        assert_eq!(records(3), [(5, false), (7, true), (9, false)]);
+        assert_eq!(records(8), [(9, false)]);
+        assert_eq!(generation.record(Revision::new(7, 0)).unwrap(), "\n\x01k");
+        assert_eq!(generation.record(Revision::new(6, 0)), None);
     }
 
     #[test]
@@ -557,7 +547,17 @@ mod tests {
         generation.put_small(Table::Lease, b"a", &[0; 20]);
         assert_eq!(generation.bytes(), SMALL_ROW_BYTES + 21);
         generation.delete_small(Table::Lease, b"a");
-        generation.delete_small_rows(Table::Attach, [b"a", b"b"].into_iter());
-        assert_eq!(generation.bytes(), 3 * (SMALL_ROW_BYTES + 1));
+        assert_eq!(generation.bytes(), SMALL_ROW_BYTES + 1);
+    }
+
+    #[test]
+    fn end_of_a_lease_replaces_only_its_own_rows() {
+        let generation = Generation::default();
+        let [flushed, unflushed, later] = [2, 3, 4].map(|main| Revision::new(main, 0));
+        generation.put_small(Table::Attach, &attach_key(1, unflushed), b"k");
+        generation.delete_attachments(1, &[unflushed, flushed]);
+        generation.put_small(Table::Attach, &attach_key(1, later), b"k");
+        let are_kept: Vec<_> = generation.small().values().map(Option::is_some).collect();
+        assert_eq!(are_kept, [false, false, true]);
     }
 }

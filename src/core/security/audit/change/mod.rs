@@ -224,7 +224,7 @@ impl Change {
         };
         match reply {
             Reply::LeaseRevoked { keys, .. } => {
-                for key in keys {
+                for key in keys.iter() {
                     change.add("delete", key, &[]);
                 }
             }

@@ -100,7 +100,7 @@ fn revoked_lease_lists_deleted_keys_and_role_changes_have_an_auth_revision() {
     let revoke = Command::LeaseRevoke(LeaseRevokeRequest { id: 7 });
     let reply = Reply::LeaseRevoked {
         revision: 7,
-        keys: vec!["a".into(), "b".into()],
+        keys: ["a", "b"].into_iter().collect(),
     };
     assert_eq!(
         json(Change::done(&revoke, &reply)),

@@ -23,7 +23,7 @@ use self::{
 };
 use crate::{
     key_range::KeyRange,
-    mvcc::{Found, RangeBudget, View},
+    mvcc::{Found, RangeBudget, View, WriteTxn},
 };
 
 /// What may be read to evaluate compares one by one: a few milliseconds of work.
@@ -34,18 +34,20 @@ const SEPARATE_LIMIT: RangeBudget = RangeBudget {
 };
 
 /// Evaluates the compares of one request.
-pub(crate) struct Compares<'a> {
-    view: &'a View,
+pub(crate) struct Compares<'a, 't> {
+    txn: &'a WriteTxn<'t>,
+    view: View,
     request: &'a TxnRequest,
     budget: RangeBudget,
     /// The result of each compare, after a sweep.
     swept: Option<HashMap<*const Compare, bool>>,
 }
 
-impl<'a> Compares<'a> {
-    pub(crate) fn new(view: &'a View, request: &'a TxnRequest) -> Self {
+impl<'a, 't> Compares<'a, 't> {
+    pub(crate) fn new(txn: &'a WriteTxn<'t>, request: &'a TxnRequest) -> Self {
         Self {
-            view,
+            txn,
+            view: txn.view(),
             request,
             budget: SEPARATE_LIMIT,
             swept: None,
@@ -69,12 +71,14 @@ impl<'a> Compares<'a> {
             return Ok(result_holds(compare, Ordering::Equal));
         };
         if self.swept.is_none() {
-            if let Some(holds) = holds_within(self.view, compare, target, &mut self.budget)? {
+            if let Some(holds) =
+                holds_within(self.txn, &self.view, compare, target, &mut self.budget)?
+            {
                 return Ok(holds);
             }
             let mut all = Vec::new();
             add_all(self.request, &mut all);
-            self.swept = Some(sweep(self.view, &all)?);
+            self.swept = Some(sweep(&self.view, &all)?);
         }
         let swept = self.swept.as_ref().expect("set just above");
         Ok(*swept
@@ -100,6 +104,7 @@ fn add_all<'a>(request: &'a TxnRequest, all: &mut Vec<&'a Compare>) {
 ///
 /// Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
 fn holds_within(
+    txn: &WriteTxn<'_>,
     view: &View,
     compare: &Compare,
     target: CompareTarget,
@@ -114,7 +119,7 @@ fn holds_within(
     };
     let range = KeyRange::new(&compare.key, &compare.range_end);
     if let KeyRange::One(key) = &range {
-        return match view.get(key)? {
+        return match txn.get_compared(view, key)? {
             Some(found) => holds_for(&found, budget),
             None => Ok(Some(holds_without_keys(compare, target))),
         };

@@ -72,14 +72,15 @@ fn compares() -> Vec<Compare> {
 fn a_sweep_gives_the_same_results_as_separate_compares() {
     let store = store();
     let all = compares();
-    let view = View::new(store.backend().state(), store.current_revision());
+    let mut disk = WriterDisk::default();
+    let txn = WriteTxn::begin(&store, &mut disk);
     let request = TxnRequest {
         compare: all.clone(),
         ..TxnRequest::default()
     };
     let mut alone = Compares {
         budget: RangeBudget::UNLIMITED,
-        ..Compares::new(&view, &request)
+        ..Compares::new(&txn, &request)
     };
     let none = RangeBudget {
         keys_max: 0,
@@ -88,7 +89,7 @@ fn a_sweep_gives_the_same_results_as_separate_compares() {
     };
     let mut together = Compares {
         budget: none,
-        ..Compares::new(&view, &request)
+        ..Compares::new(&txn, &request)
     };
     let mut held = 0;
     for compare in &request.compare {
@@ -134,8 +135,9 @@ fn many_compares_of_many_keys_read_each_key_a_few_times() {
         compare: all,
         ..TxnRequest::default()
     };
-    let view = View::new(store.backend().state(), store.current_revision());
-    let mut compares = Compares::new(&view, &request);
+    let mut disk = WriterDisk::default();
+    let txn = WriteTxn::begin(&store, &mut disk);
+    let mut compares = Compares::new(&txn, &request);
     assert!(compares.hold(&request.compare).unwrap());
     assert!(compares.swept.is_some());
 }

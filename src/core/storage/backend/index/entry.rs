@@ -177,7 +177,11 @@ impl Entry {
     }
 
     /// Decodes an entry. Returns `None` if the bytes are invalid.
-    #[inline]
+    #[expect(
+        clippy::inline_always,
+        reason = "scans would spend their time on copies of results"
+    )]
+    #[inline(always)]
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         let (&flags, mut rest) = bytes.split_first()?;
         let has = |flag: u8| flags & flag != 0;

@@ -109,7 +109,11 @@ impl<'a> Reader<'a> {
     }
 
     /// Moves to the next pair.
-    #[inline]
+    #[expect(
+        clippy::inline_always,
+        reason = "scans would spend their time on copies of results"
+    )]
+    #[inline(always)]
     pub(super) fn advance(&mut self) -> Option<()> {
         self.value = None;
         if !self.rest.is_empty() {
