@@ -8,6 +8,7 @@ use std::{io::Write, time::Duration};
 use quorate_client::{Connection, Error as RpcError, Status};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use quorate_state::etcd::Users;
+use quorate_storage::writeback::Writeback;
 use tokio::time::{Instant, timeout};
 
 use crate::{
@@ -140,6 +141,7 @@ pub(super) async fn download(
 ) -> Result<Downloaded> {
     let began = Instant::now();
     let mut file = scratch_file()?;
+    let mut writeback = Writeback::default();
     let mut first_bytes_at = None;
     let mut pieces = receive(connection.maintenance().snapshot(SnapshotRequest {}))
         .await?
@@ -147,6 +149,7 @@ pub(super) async fn download(
     while let Some(piece) = receive(pieces.message()).await? {
         first_bytes_at.get_or_insert_with(now);
         file.write_all(&piece.blob)?;
+        writeback.start(&file);
     }
 
     let pack = move || {

@@ -1,6 +1,7 @@
 //! Joins the small writes of an HTTP/2 connection, which saves system calls.
 
 use std::{
+    cell::Cell,
     io::{self, IoSlice},
     pin::Pin,
     task::{Context, Poll, ready},
@@ -14,6 +15,12 @@ const JOINED_BYTES_MAX: usize = 64 * 1024;
 
 /// Most writes fit into a buffer of this size.
 const FIRST_BUFFER_BYTES: usize = 4 * 1024;
+
+thread_local! {
+    /// The last large buffer that this thread has written. Unlike a new one, it is still in the
+    /// processor's cache.
+    static SPARE: Cell<BytesMut> = Cell::default();
+}
 
 /// Frames that are not written yet.
 ///
@@ -42,6 +49,9 @@ impl JoinedWrites {
         self.is_new = true;
         if is_large {
             return Pin::new(io).poll_write_vectored(cx, data);
+        }
+        if self.bytes.capacity() == 0 {
+            self.bytes = SPARE.take();
         }
         let capacity = if self.bytes.len() + length <= FIRST_BUFFER_BYTES {
             FIRST_BUFFER_BYTES
@@ -76,7 +86,10 @@ impl JoinedWrites {
             }
         }
         // An idle connection keeps no buffer.
-        self.bytes = BytesMut::new();
+        let mut written = std::mem::take(&mut self.bytes);
+        if written.try_reclaim(JOINED_BYTES_MAX) {
+            SPARE.set(written);
+        }
         Pin::new(io).poll_flush(cx)
     }
 }

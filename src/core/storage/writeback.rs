@@ -7,11 +7,14 @@ use std::{fs::File, num::NonZero};
 
 /// The file is passed to the disk in multiples of this many bytes.
 const STEP_BYTES: u64 = 1 << 20;
+/// The disk has most likely written what lies this many bytes before the end.
+const WRITING_BYTES: u64 = 64 << 20;
 
 /// How much of a growing file was passed to the disk.
 #[derive(Default)]
 pub struct Writeback {
     started: u64,
+    released: u64,
 }
 
 impl Writeback {
@@ -23,6 +26,17 @@ impl Writeback {
         if let Some(bytes) = NonZero::new(end.saturating_sub(self.started)) {
             quorate_platform::start_writing(file, self.started, bytes);
             self.started = end;
+        }
+    }
+
+    /// Like [`Self::start`], for a file that is not read soon. Its written part leaves the system's
+    /// cache, where it would displace the state file of a member.
+    pub fn start_uncached(&mut self, file: &File) {
+        self.start(file);
+        let end = self.started.saturating_sub(WRITING_BYTES);
+        if let Some(bytes) = NonZero::new(end.saturating_sub(self.released)) {
+            quorate_platform::start_writing(file, self.released, bytes);
+            self.released = end;
         }
     }
 }

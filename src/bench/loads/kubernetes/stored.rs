@@ -219,10 +219,11 @@ impl ObjectsLoad {
         let update = &async |client: usize, ticket: Ticket| {
             let random = draw(settings.seed, ticket.step) as usize;
             let n = random % self.objects.count;
+            let key = key(n);
             let txn = TxnRequest {
-                compare: vec![requests::modified(key(n), CompareResult::Greater, 0)],
-                success: vec![requests::put(key(n), self.objects.value(n, random), 0)],
-                failure: vec![requests::get(requests::one_key(key(n)))],
+                compare: vec![requests::modified(key.clone(), CompareResult::Greater, 0)],
+                success: vec![requests::put(key.clone(), self.objects.value(n, random), 0)],
+                failure: vec![requests::get(requests::one_key(key))],
             };
             let response: TxnResponse = pool.call(client, method::TXN, &txn).await?;
             if !response.succeeded {

@@ -62,7 +62,7 @@ impl IncomingBackup {
         self.file
             .write_all(&self.last)
             .map_err(io_at(&self.temporary))?;
-        self.writeback.start(self.file.get_mut());
+        self.writeback.start_uncached(self.file.get_mut());
         piece.clone_into(&mut self.last);
         Ok(())
     }

@@ -47,7 +47,8 @@ pub fn start_reading(file: &File, offset: u64, bytes: NonZero<u64>) -> io::Resul
     Ok(fadvise(file, offset, Some(bytes), Advice::WillNeed)?)
 }
 
-/// Starts to write the changed pages in a part of a file. Does not wait.
+/// Starts to write the changed pages in a part of a file, and removes the others from the system's
+/// cache. Does not wait.
 pub fn start_writing(file: &File, offset: u64, bytes: NonZero<u64>) {
     // This is only advice. The next sync reports errors.
     let _ = fadvise(file, offset, Some(bytes), Advice::DontNeed);

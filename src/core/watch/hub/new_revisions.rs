@@ -124,9 +124,11 @@ impl WatchHub {
                 continue;
             }
 
-            // The last watcher of the list takes this slot, and is served next.
             watcher.state = State::Blocked { from: revision };
+            // It has got many recent changes, so a search for its keys would most likely give up.
+            watcher.reads_all_until = revision;
             self.refused.entry(watcher.stream).or_default().push(index);
+            // The last watcher of the list takes this slot, and is served next.
             synced.swap_remove(slot);
             if let Some(&moved) = synced.get(slot) {
                 self.watchers[moved].set_slot(slot);
