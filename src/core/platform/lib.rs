@@ -8,6 +8,7 @@
 //! needs nothing else. LMDB does not use it for its meta page, so its caller checks
 //! [`FSYNC_IS_DURABLE`].
 
+mod faults;
 #[cfg(target_os = "linux")]
 mod linux;
 #[cfg(target_os = "macos")]
@@ -17,6 +18,7 @@ mod tests;
 
 use std::time::Duration;
 
+pub use faults::major_page_faults;
 #[cfg(target_os = "linux")]
 pub use linux::*;
 #[cfg(target_os = "macos")]

@@ -5,6 +5,7 @@
 //! - [`wal`]: the Raft log, [`wal::SegmentLog`], and the thread that writes it, [`wal::LogWriter`].
 //! - [`batch_compression`]: compresses entries for that log, and for the links between members.
 //! - [`data_dir`]: [`data_dir::DataDir`] holds the state, the Raft log and the member's identity.
+//! - [`directory_lock`]: keeps other processes out of that directory.
 //! - [`bbolt`]: etcd's file format, for backups: [`bbolt::Database`] and [`bbolt::write()`].
 //! - [`etcd_log`]: etcd's write-ahead log, for migration: [`etcd_log::read_etcd_log`].
 //! - [`revision`]: a [`revision::Revision`] is a position in the history, and orders the records.
@@ -19,6 +20,7 @@ pub mod backend;
 pub mod batch_compression;
 pub mod bbolt;
 pub mod data_dir;
+pub mod directory_lock;
 pub mod disk_space;
 pub mod etcd_log;
 #[cfg(any(test, feature = "testing"))]

@@ -8,18 +8,19 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
+use quorate_platform::major_page_faults;
 use quorate_raft::{Committed, EntryKind};
 use quorate_runtime::clock::Clock;
 use quorate_security::users::Authenticator;
 use quorate_state::{
-    apply::{Applied, Applier, Effect, Fault, Reads},
+    apply::{Applied, Applier, Effect, Fault, Reads, request_written_keys},
     membership::Membership,
     mvcc::{RevisionChanges, StoredRevisions},
 };
 use quorate_storage::backend::{Backend, Durable};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use super::apply_progress::ApplyProgress;
+use super::{apply_progress::ApplyProgress, cold_index::ColdIndex};
 use crate::{
     admission::memory::{Account, Phase},
     consensus::{
@@ -37,6 +38,8 @@ use crate::{
 /// Longest time to apply a batch before its outcomes are delivered. So early entries of a large
 /// batch do not wait for the later ones.
 const BATCH_TIME_MAX: Duration = Duration::from_millis(20);
+/// With a [cold index](ColdIndex), the leaves for this many entries are requested together.
+const ENTRIES_PER_REQUEST: usize = 256;
 /// How often a wait for the flusher checks whether that has stopped.
 const FLUSHER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -95,9 +98,17 @@ impl SharedApplyLoop {
         });
         let of_thread = Arc::clone(&shared);
         let work = move || {
+            let mut cold_index = ColdIndex::default();
             while let Some((queued, task)) = tasks.blocking_recv() {
                 let mut slot = of_thread.apply.lock();
-                of_thread.run(&mut slot, |apply| apply.do_task(task, queued));
+                of_thread.run(&mut slot, |apply| match task {
+                    ApplyTask::Entries(entries)
+                        if cold_index.check(entries.len(), major_page_faults) =>
+                    {
+                        apply.apply_with_cold_index(&entries, queued)
+                    }
+                    task => apply.do_task(task, queued),
+                });
             }
         };
         (shared, work)
@@ -206,6 +217,19 @@ impl ApplyLoop {
             let unflushed_bytes = batch.unflushed_bytes;
             self.publish(batch, last);
             self.wait_for_flusher(unflushed_bytes);
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::apply_entries`], but lets the disk read for many entries at a time.
+    fn apply_with_cold_index(
+        &self,
+        entries: &[Committed],
+        committed: Instant,
+    ) -> Result<(), Fault> {
+        for entries in entries.chunks(ENTRIES_PER_REQUEST) {
+            request_written_keys(&*self.backend.state().durable.read()?, entries)?;
+            self.apply_entries(entries, committed)?;
         }
         Ok(())
     }

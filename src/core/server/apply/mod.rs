@@ -6,3 +6,4 @@
 
 pub mod apply_loop;
 pub(crate) mod apply_progress;
+mod cold_index;

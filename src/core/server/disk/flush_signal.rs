@@ -146,6 +146,11 @@ impl FlushSignal {
         }
     }
 
+    /// Whether a flush was requested for the size of the active generation.
+    pub(super) fn is_full(&self) -> bool {
+        self.shared.is_full.load(Ordering::Relaxed)
+    }
+
     /// Counts entries that were applied to the active generation in this `time`.
     pub(crate) fn count_applied(&self, entries: &[Committed], time: Duration) {
         let bytes: usize = entries.iter().map(|entry| entry.data.len()).sum();

@@ -210,6 +210,7 @@ impl SweepProgress {
             }
         };
         let rows = plan.next_slice(&*disk, pages_max)?;
+        state.durable.expect_deletes(&rows.records)?;
         if rows.end.is_none() {
             *self.plan.lock() = Some((slice.replaced, plan));
         }

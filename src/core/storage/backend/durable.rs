@@ -45,6 +45,13 @@ pub trait Durable: Send + Sync + 'static {
     fn plan_sweep(&self, _records: &[(Revision, bool)]) -> Result<()> {
         Ok(())
     }
+    /// Starts to read the pages of sorted records that the next commit deletes. Changes no row.
+    ///
+    /// # Errors
+    /// Those of [`Self::read`].
+    fn expect_deletes(&self, _records: &[(Revision, bool)]) -> Result<()> {
+        Ok(())
+    }
     /// Continues to fill the gaps that deleted records have left in pages. Handles about this many
     /// bytes, and changes no row. In etcd mode it first counts the remaining records for
     /// [`Sizes::charged`]. Returns whether there may be more to do.
@@ -97,6 +104,13 @@ pub trait DurableRead: Send {
     /// [`BackendError::Damaged`] if the row is damaged, and [`BackendError::Lmdb`] if LMDB cannot
     /// read the table.
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<&[u8]>>;
+    /// Starts to read the first page of a row's value, and does not wait for it.
+    ///
+    /// # Errors
+    /// [`BackendError::Lmdb`] if LMDB cannot read the table.
+    fn request(&self, _table: Table, _key: &[u8]) -> Result<()> {
+        Ok(())
+    }
     /// Returns all rows from `from` on.
     ///
     /// # Errors

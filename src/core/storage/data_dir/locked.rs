@@ -12,7 +12,6 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use rustix::fs::{FlockOperation, flock};
 
 use super::{
     error::{DataDirError, Result},
@@ -28,11 +27,12 @@ use super::{
 };
 use crate::{
     backend::{Lmdb, Removal, repeat_last_commit},
+    directory_lock::DirectoryLock,
     disk_space::{Disk, DiskSpace},
 };
 
-/// Locks the lock file of a directory, if it exists. The lock is released when the file is closed.
-pub(super) fn lock_if_present(root: &Path) -> Result<Option<File>> {
+/// Locks the lock file of a directory, if it exists.
+pub(super) fn lock_if_present(root: &Path) -> Result<Option<DirectoryLock>> {
     let path = member_dir(root).join(LOCK);
     let file = match File::options()
         .read(true)
@@ -43,12 +43,11 @@ pub(super) fn lock_if_present(root: &Path) -> Result<Option<File>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         file => file.map_err(io_error(&path))?,
     };
-    match flock(&file, FlockOperation::NonBlockingLockExclusive) {
-        Ok(()) => Ok(Some(file)),
-        Err(rustix::io::Errno::WOULDBLOCK) => Err(DataDirError::Locked {
+    match DirectoryLock::take(file).map_err(io_error(&path))? {
+        Some(lock) => Ok(Some(lock)),
+        None => Err(DataDirError::Locked {
             path: root.display().to_string(),
         }),
-        Err(other) => Err(io_error(&path)(other.into())),
     }
 }
 
@@ -56,8 +55,8 @@ pub(super) fn lock_if_present(root: &Path) -> Result<Option<File>> {
 pub struct DataDir {
     pub(super) root: PathBuf,
     pub(super) log: PathBuf,
-    /// The lock is released when this file is closed.
-    lock: Option<Arc<File>>,
+    /// The open state files share it.
+    lock: Option<Arc<DirectoryLock>>,
     /// Number in the name of the next new state file.
     next_state: AtomicU64,
     /// The state files that were opened, by their present name.

@@ -5,13 +5,13 @@
 //! file is locked.
 
 use std::{
-    fs::{self, File},
+    fs,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use super::{
-    super::backend::Lmdb,
+    super::{backend::Lmdb, directory_lock::DirectoryLock},
     error::DataDirError,
     etcd_files::has_etcd_files,
     files::{files_in, files_with_extension, io_error},
@@ -26,7 +26,7 @@ pub struct ReadOnlyDir {
     root: PathBuf,
     identity: StoredIdentity,
     /// The lock is released when this file is closed.
-    _lock: Option<File>,
+    _lock: Option<DirectoryLock>,
 }
 
 impl ReadOnlyDir {
@@ -73,7 +73,7 @@ pub struct DamagedDir {
     pub is_guessed: bool,
     /// `None` if it cannot be read.
     pub identity: Option<StoredIdentity>,
-    _lock: Option<File>,
+    _lock: Option<DirectoryLock>,
 }
 
 impl DamagedDir {
@@ -105,7 +105,7 @@ impl DamagedDir {
 /// - [`DataDirError::Moving`] if a move of its log was interrupted.
 /// - [`DataDirError::Unfinished`] if a restore or a recovery has not finished filling it.
 /// - [`DataDirError::Io`] if it is missing or cannot be read.
-pub fn lock_unchanged(root: &Path) -> Result<Option<File>, DataDirError> {
+pub fn lock_unchanged(root: &Path) -> Result<Option<DirectoryLock>, DataDirError> {
     fs::read_dir(root).map_err(io_error(root))?;
     let path = root.display().to_string();
     match check_layout(root) {

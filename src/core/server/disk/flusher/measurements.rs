@@ -94,6 +94,7 @@ impl Flusher {
             .inc_by(swept.records.len() as u64);
         let millis_since = |start: Instant| (self.clock.now() - start).as_secs_f64() * 1000.0;
         self.metrics.compaction_pause.observe(millis_since(started));
+        on_disk.sweep_debt = on_disk.sweep_debt.saturating_sub(swept.records.len());
         on_disk.last_swept = Some(self.clock.now());
         let sweep_started = *on_disk.sweep_started.get_or_insert(started);
         if swept.end == Some(slice.compact) {

@@ -51,7 +51,7 @@ use crate::{
 const GROWTH_PART: u64 = 8;
 /// A defragmentation runs for this time between two flushes, or for as long as the last flush took.
 const DEFRAGMENT_TURN_MIN: Duration = Duration::from_millis(500);
-/// A sweep or packing runs for this time between two flushes, unless one is requested.
+/// A sweep or packing runs for this time between two flushes, unless it gives way earlier.
 const MAINTENANCE_TURN: Duration = Duration::from_secs(4);
 /// Rows deleted in one slice of the sweep. Each may copy a page, so small slices keep the file
 /// small. They grow with the writes, so that the sweep keeps up, but only to a part of the file.
@@ -123,6 +123,8 @@ pub struct OnDisk {
     sweep_started: Option<Instant>,
     /// When a slice of a sweep was last committed.
     last_swept: Option<Instant>,
+    /// The records that a sweep may still delete before a full generation is flushed.
+    sweep_debt: usize,
 }
 
 /// A flush in progress.
@@ -242,6 +244,7 @@ impl Flusher {
             compact_revision: StoredRevisions::read(disk.as_ref())?.compact,
             sweep_started: None,
             last_swept: None,
+            sweep_debt: 0,
         })
     }
 
@@ -387,6 +390,7 @@ impl Flusher {
             applied,
             compact_revision,
             slice,
+            versions,
             started,
             ..
         } = flushing;
@@ -403,6 +407,8 @@ impl Flusher {
         self.signal.set_flushed(&applied);
         on_disk.applied_index = applied.index;
         on_disk.compact_revision = compact_revision;
+        // The extra half lets a sweep that is behind catch up.
+        on_disk.sweep_debt = versions + versions / 2;
         self.node.progress(Progress::Flushed(applied));
         if let Some(slice) = slice
             && let Some(swept) = swept

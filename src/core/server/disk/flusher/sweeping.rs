@@ -2,6 +2,10 @@
 //!
 //! A sweep has hundreds of slices. With a flush for each, the generations would be tiny, and each
 //! change would rewrite two leaves of the index.
+//!
+//! Under heavy writes, the next generation is full as soon as a flush has ended. If the sweep gave
+//! way to each of them, the file would grow without limit. So a full generation waits until the
+//! sweep has deleted more records than the last flush has added.
 
 use std::sync::Arc;
 
@@ -13,7 +17,7 @@ use super::{
 };
 
 impl Flusher {
-    /// Sweeps until the sweep ends, a flush is requested, or the turn is over.
+    /// Sweeps until the sweep ends, it must give way to a flush, or the turn is over.
     pub(super) fn continue_sweep(&self, on_disk: &mut OnDisk) -> Result<()> {
         let is_defragmenting = self.defragmenting.lock().running.is_some();
         let turn = if is_defragmenting {
@@ -22,12 +26,19 @@ impl Flusher {
             MAINTENANCE_TURN
         };
         let until = self.clock.now() + turn;
-        while self.woken.is_empty() && self.clock.now() < until {
+        while !self.must_give_way(on_disk) && self.clock.now() < until {
             if !self.sweep_slice(on_disk)? {
                 break;
             }
         }
         Ok(())
+    }
+
+    /// Whether the sweep must pause for a flush. Requests for other reasons than the size of the
+    /// generation never wait: a client, a stop or apply itself waits for them.
+    fn must_give_way(&self, on_disk: &OnDisk) -> bool {
+        let may_wait = on_disk.sweep_debt > 0 && self.signal.is_full();
+        self.woken.len() > usize::from(may_wait)
     }
 
     /// Commits the next slice. Returns `false` if there is none.

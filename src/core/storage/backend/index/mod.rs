@@ -45,6 +45,6 @@ pub use all_versions::AllVersions;
 pub(super) use check::check_header;
 pub use check::{check_all, check_from, check_last_record};
 pub use entry::{Entry, IndexTree, Summary, Version};
-pub use read::{Cursor, Item, Subtree, Visit, current_entry, newest_revision};
+pub use read::{Cursor, Item, Subtree, Visit, current_entry, newest_revision, request_leaf};
 pub use rebuild::{VersionList, replace_trees};
 pub use write::{KeyVersion, add_versions, remove_history};

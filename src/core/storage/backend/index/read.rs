@@ -52,6 +52,26 @@ pub fn current_entry(disk: &dyn DurableRead, key: &[u8]) -> Result<Option<Entry>
     }
 }
 
+/// Starts to read the leaf that [`current_entry`] needs for `key`, and does not wait for it.
+///
+/// # Errors
+/// If a branch of the index cannot be read, or is damaged or missing.
+pub fn request_leaf(disk: &dyn DurableRead, key: &[u8]) -> Result<()> {
+    let mut id = IndexTree::Current as u64;
+    let mut level_above = u8::MAX;
+    while let Some(branch @ &[_, level, ..]) = node_to_search(disk, id, key)?
+        && (1..level_above).contains(&level)
+        && let Some(Floor::Exact(mut child) | Floor::Before(mut child)) = find(branch, key)
+    {
+        id = take_varint(&mut child).ok_or_else(|| damaged(id))?;
+        if level == 1 {
+            return disk.request(Table::Node, &id.to_be_bytes());
+        }
+        level_above = level;
+    }
+    Ok(())
+}
+
 /// Returns the part of a cached node that may have `key`, or else the whole stored node.
 fn node_to_search<'a>(disk: &'a dyn DurableRead, id: u64, key: &[u8]) -> Result<Option<&'a [u8]>> {
     let copy = || Ok(required_row(disk, id)?.and_then(SplitNode::new));

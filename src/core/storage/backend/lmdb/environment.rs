@@ -17,7 +17,7 @@ use super::{
     removal::GradualRemoval,
     rows::checked,
 };
-use crate::{disk_space::Disk, writeback::Writeback};
+use crate::{directory_lock::DirectoryLock, disk_space::Disk, writeback::Writeback};
 
 /// With less free space than this, the disk counts as full. A flush needs more.
 const DISK_FULL_BYTES: u64 = 16 * 1024 * 1024;
@@ -91,6 +91,8 @@ pub(super) struct OpenFile {
     pub trees: Vec<LmdbTree>,
     pub second_records: LmdbTree,
     pub etcd_size: LmdbTree,
+    /// LMDB's main tree, which has a record of each other tree under its name.
+    pub tree_records: LmdbTree,
     pub page_bytes: usize,
     pub dictionaries: Dictionaries,
     /// The path of the file, for error messages.
@@ -99,7 +101,7 @@ pub(super) struct OpenFile {
     /// Whether a [`Preload`](super::Preload) of this file exists.
     pub is_preloading: Arc<AtomicBool>,
     /// Keeps the data directory locked while any transaction is open.
-    pub directory_lock: OnceLock<Arc<std::fs::File>>,
+    pub directory_lock: OnceLock<Arc<DirectoryLock>>,
 }
 
 impl OpenFile {

@@ -13,6 +13,7 @@ mod environment;
 mod estimate;
 mod etcd_pages;
 mod etcd_size;
+mod leaf_requests;
 mod lock_file;
 mod packing;
 mod packing_batch;
@@ -51,7 +52,7 @@ use super::{
     pages::page_error,
     table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE, meta},
 };
-use crate::revision::Revision;
+use crate::{directory_lock::DirectoryLock, revision::Revision};
 
 /// Address space to reserve for the file. It uses no memory until the file grows.
 const MAP_BYTES: usize = 1 << 40;
@@ -75,8 +76,8 @@ impl Lmdb {
             .is_ok_and(|path| heed::env_closing_event(path).is_some())
     }
 
-    /// Keeps a lock file open until this file and all its transactions are closed.
-    pub(crate) fn hold(&self, lock: &Arc<File>) {
+    /// Keeps the directory locked until this file and all its transactions are closed.
+    pub(crate) fn hold(&self, lock: &Arc<DirectoryLock>) {
         self.environment
             .file
             .directory_lock
@@ -134,7 +135,7 @@ impl Lmdb {
         extend_file(&env, path)?;
         let mut txn = env.write_txn().map_err(fault(&place, "open"))?;
         let lmdb = Self::new(env.clone(), &place, &mut |name| {
-            env.create_database(&mut txn, Some(name))
+            env.create_database(&mut txn, name)
                 .map_err(fault(&place, "open"))
         })?;
         // This counts the records if their sum is missing or damaged.
@@ -143,22 +144,23 @@ impl Lmdb {
         Ok(lmdb)
     }
 
-    /// Opens all trees of the file with `open_tree`, which gets their names.
+    /// Opens all trees of the file with `open_tree`, which gets their names. The main tree has none.
     fn new(
         env: Env<WithoutTls>,
         place: &str,
-        open_tree: &mut dyn FnMut(&str) -> Result<LmdbTree>,
+        open_tree: &mut dyn FnMut(Option<&str>) -> Result<LmdbTree>,
     ) -> Result<Self> {
         let trees = Table::ALL
             .into_iter()
-            .map(|table| open_tree(table.name()))
+            .map(|table| open_tree(Some(table.name())))
             .collect::<Result<_>>()?;
         let handle = GradualRemoval::new(env.try_clone_inner_file().map_err(fault(place, "open"))?);
         let page_bytes = env.stat().page_size as usize;
         let file = OpenFile {
             trees,
-            second_records: open_tree(SECOND_RECORD_TREE)?,
-            etcd_size: open_tree(ETCD_SIZE_TREE)?,
+            second_records: open_tree(Some(SECOND_RECORD_TREE))?,
+            etcd_size: open_tree(Some(ETCD_SIZE_TREE))?,
+            tree_records: open_tree(None)?,
             page_bytes,
             dictionaries: Dictionaries::default(),
             place: place.to_owned(),
@@ -201,11 +203,11 @@ impl Lmdb {
         let txn = env.read_txn().map_err(fault(&place, "open"))?;
         let lmdb = Self::new(env.clone(), &place, &mut |name| {
             let tree = env
-                .open_database(&txn, Some(name))
+                .open_database(&txn, name)
                 .map_err(fault(&place, "open"))?;
             tree.ok_or_else(|| BackendError::DamagedFile {
                 path: place.clone(),
-                detail: format!("it has no table {name}"),
+                detail: format!("it has no table {}", name.unwrap_or_default()),
             })
         })?;
         // The tables stay open only if the transaction is committed.
@@ -348,6 +350,18 @@ impl Durable for Lmdb {
 
     fn plan_sweep(&self, records: &[(Revision, bool)]) -> Result<()> {
         self.packing.lock().plan_sweep(&self.environment, records)
+    }
+
+    fn expect_deletes(&self, records: &[(Revision, bool)]) -> Result<()> {
+        // A sweep that moves records scans them, and that scan requests the leaves.
+        if !self.packing.lock().follows_sweep {
+            let key_of =
+                |(revision, is_tombstone): &(Revision, bool)| revision.record_key(*is_tombstone);
+            let keys: Vec<_> = records.iter().map(key_of).collect();
+            let disk = LmdbRead::begin(&self.environment)?;
+            self.environment.file.request_records(disk.txn(), &keys);
+        }
+        Ok(())
     }
 
     fn pack(&self, bytes: usize) -> Result<bool> {

@@ -14,6 +14,7 @@
 use super::{
     super::{DurableRead, Result, Table, pages},
     environment::{Environment, fault},
+    packing_batch::MOVED_BYTES_MAX,
     read::LmdbRead,
     rows::CHECKSUM_BYTES,
     write::LmdbBatch,
@@ -36,7 +37,7 @@ const RECORDS_PER_SAMPLE: usize = 8;
 /// Pages are thinned out where one in this many records stays. Otherwise LMDB merges or frees them.
 const KEPT_PART: usize = 4;
 /// With less free disk space, a sweep moves no records.
-const SWEEP_FREE_BYTES_MIN: u64 = 64 << 20;
+const SWEEP_FREE_BYTES_MIN: u64 = 4 * MOVED_BYTES_MAX as u64;
 
 pub(crate) struct Packing {
     /// Records that were deleted since the last measurement began.

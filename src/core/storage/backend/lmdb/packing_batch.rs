@@ -14,7 +14,8 @@ use super::{
 };
 
 /// A commit moves at most this many bytes, and this part of the data. It needs new pages for them.
-const MOVED_BYTES_MAX: usize = 8 << 20;
+/// If the moves fall behind the deletes, each thinned page is written before it is moved.
+pub(super) const MOVED_BYTES_MAX: usize = 48 << 20;
 const MOVED_PART: usize = 32;
 
 /// A batch in which the delete of a record first moves the records before it to the front tree.

@@ -11,6 +11,7 @@ use std::{
 use super::{
     super::{BackendError, Dictionaries, DurableRead, NodeCache, Result, Row, Rows, Table, pages},
     environment::{Commit, Environment, OpenFile, Readers, fault},
+    leaf_requests::LeafRequests,
     raw::{LmdbTree, MappedRow, MappedRows, RawValue, ReadTxn},
     read_ahead::{AROUND_NODE_BYTES, AROUND_RECORD_BYTES, ListReadAhead, ReadAhead, read_around},
     rows::{checked_joined_row, checked_row},
@@ -83,6 +84,7 @@ impl LmdbRead {
             .map_err(fault(&self.file.place, "read"))?;
         let mut scan = TreeScan {
             file: &self.file,
+            txn: self.txn(),
             table,
             rows: Some(rows),
             first: None,
@@ -90,6 +92,7 @@ impl LmdbRead {
             found: 0,
             leaf: &[],
             read_ahead: ReadAhead::default(),
+            leaf_requests: LeafRequests::default(),
         };
         if from.is_empty() {
             scan.counted = Some(
@@ -136,6 +139,17 @@ impl DurableRead for LmdbRead {
             }
         }
         Ok(None)
+    }
+
+    fn request(&self, table: Table, key: &[u8]) -> Result<()> {
+        for tree in self.file.trees_of(table) {
+            let found =
+                RawValue::get(self.txn(), tree, key).map_err(fault(&self.file.place, "read"))?;
+            if let Some(value) = found {
+                read_around(value.bytes(), rustix::param::page_size());
+            }
+        }
+        Ok(())
     }
 
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
@@ -187,6 +201,7 @@ impl DurableRead for LmdbRead {
 /// Checked rows of one tree.
 pub(super) struct TreeScan<'a> {
     file: &'a OpenFile,
+    txn: &'a ReadTxn,
     table: Table,
     /// `None` after the last row.
     rows: Option<MappedRows<'a>>,
@@ -198,6 +213,7 @@ pub(super) struct TreeScan<'a> {
     /// The last checked leaf.
     leaf: &'a [u8],
     read_ahead: ReadAhead,
+    leaf_requests: LeafRequests,
 }
 
 impl<'a> TreeScan<'a> {
@@ -251,6 +267,14 @@ impl<'a> TreeScan<'a> {
         pages::check_leaf(leaf).map_err(|error| pages::page_error(error, &self.file.place))?;
         self.read_ahead.visit(leaf);
         self.leaf = leaf;
+        let wanted = self.leaf_requests.enter();
+        if wanted > 0 && !self.read_ahead.is_dense() {
+            let current = (pages::page_number(leaf), row.key());
+            let requested = self
+                .file
+                .request_leaves_after(self.txn, self.table, current, wanted);
+            self.leaf_requests.requested(requested);
+        }
         Ok(())
     }
 }

@@ -1,14 +1,14 @@
 //! Reads ahead of a scan or a list whose pages follow each other in the file.
 //!
 //! The system's read-ahead is turned off, because it would slow down reads of single keys. Without
-//! any, a scan of data that is not cached waits for the disk at each page.
+//! any, a scan of data that is not cached waits for the disk at each page. Scattered pages are
+//! requested by [`super::leaf_requests`].
 
 use std::{ops::Range, ptr};
 
 use rustix::mm::{Advice, madvise};
 
-/// Bytes that are requested at a time. Linux may ignore the rest of a larger request. Pages within
-/// this distance count as sequential.
+/// Bytes that are requested at a time. Linux may ignore the rest of a larger request.
 pub(super) const STEP_BYTES: usize = 128 << 10;
 const AHEAD_BYTES_MAX: usize = 2 << 20;
 /// The size of the blocks for [`read_around`] a record.
@@ -16,8 +16,8 @@ pub(super) const AROUND_RECORD_BYTES: usize = 1 << 20;
 /// The same for a node of the index. One flush writes its nodes together, and the replay of the log
 /// needs many of them. The blocks are smaller, because the start waits for them.
 pub(super) const AROUND_NODE_BYTES: usize = 128 << 10;
-/// Records within this distance are neighbours. On a disk with 3,000 operations and 125 MB a
-/// second, one operation costs as much as 40 KiB.
+/// Records and pages within this distance are neighbours. On a disk with 3,000 operations and 125 MB
+/// a second, one operation costs as much as 40 KiB.
 const GAP_BYTES_MAX: usize = 16 << 10;
 /// A list reads ahead after this many neighbours in a row. So short lists make no system call.
 const NEIGHBOURS_MIN: usize = 32;
@@ -42,14 +42,19 @@ impl ReadAhead {
         }
     }
 
+    /// Whether the recent pages have followed each other closely, so that the next are requested.
+    pub(super) fn is_dense(&self) -> bool {
+        self.sequential >= STEP_BYTES
+    }
+
     /// Notes a read at address `at`, and returns the addresses to request now, which may be none.
     fn next_request(&mut self, at: usize, bytes: usize) -> Range<usize> {
-        if at.abs_diff(self.end) > STEP_BYTES {
+        if at.abs_diff(self.end) > GAP_BYTES_MAX {
             self.sequential /= 2;
         }
         self.end = at + bytes;
         self.sequential = (self.sequential + bytes).min(AHEAD_BYTES_MAX);
-        if self.sequential < STEP_BYTES {
+        if !self.is_dense() {
             return 0..0;
         }
         let ahead = (4 * self.sequential).min(AHEAD_BYTES_MAX);
@@ -131,7 +136,7 @@ mod tests {
                 .sum()
         };
         assert_eq!(requested(20, 4096), 0);
-        assert_eq!(requested(1024, 1 << 20), 0);
+        assert_eq!(requested(1024, 64 << 10), 0);
         assert_eq!(requested(1024, 4096), 1024 * 4096 + AHEAD_BYTES_MAX);
     }
 

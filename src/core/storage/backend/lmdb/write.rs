@@ -62,13 +62,13 @@ impl<'a, 't> LmdbBatch<'a, 't> {
 
     /// Moves the first record of the back to the front.
     pub(crate) fn move_record(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        self.etcd_bytes -= etcd_record_bytes(key, value).cast_signed();
         self.remove(Table::Record, key)?;
         key.clone_into(&mut self.front_end);
         self.append(Table::Record, key, value)
     }
 
     fn remove(&mut self, table: Table, key: &[u8]) -> Result<()> {
-        self.subtract(table, key)?;
         self.tree(table, key)
             .delete(self.txn, key)
             .map_err(fault(&self.file.place, "write"))?;
@@ -164,6 +164,7 @@ impl Batch for LmdbBatch<'_, '_> {
         if table == Table::Record {
             self.deleted_records += 1;
         }
+        self.subtract(table, key)?;
         self.remove(table, key)
     }
 }

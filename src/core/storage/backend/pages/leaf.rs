@@ -9,7 +9,7 @@ use crate::backend::Row;
 /// Checks that the nodes of a leaf fill it, and that none is listed twice. It takes no copy and
 /// compares no keys, so each search can afford it.
 pub(crate) fn check_leaf(bytes: &[u8]) -> Result<()> {
-    let page = Page::read(bytes, number(&bytes[..8]), LEAF)?;
+    let page = Page::read(bytes, page_number(bytes), LEAF)?;
     // If the nodes fill the page, each one ends where another one starts, or at the end of the
     // page. Then every offset occurs twice, and the exclusive or of all of them is 0.
     let mut borders = short(bytes, NODES_START_AT) ^ bytes.len();
@@ -30,6 +30,11 @@ pub(crate) fn check_leaf(bytes: &[u8]) -> Result<()> {
     }
 }
 
+/// Returns the number that a page has in its header.
+pub(crate) fn page_number(page: &[u8]) -> u64 {
+    number(&page[..8])
+}
+
 /// Checks that `page` is the first of enough overflow pages to hold a value of `length` bytes.
 pub(crate) fn check_large_value(page: &[u8], page_bytes: usize, length: usize) -> Result<()> {
     /// The flag of a page that the open write transaction has changed.
@@ -38,7 +43,7 @@ pub(crate) fn check_large_value(page: &[u8], page_bytes: usize, length: usize) -
     if short(page, PAGE_KIND_AT) as u16 & !DIRTY != OVERFLOW || number(&page[12..16]) < needed {
         return damage(format!(
             "page {} does not begin a value of {length} bytes",
-            number(&page[..8])
+            page_number(page)
         ));
     }
     Ok(())

@@ -32,6 +32,7 @@
 //! All numbers are little-endian. Leaves are read in file order, which is fast on disks with
 //! read-ahead.
 
+mod branch;
 pub(super) mod commits;
 mod file;
 mod layout;
@@ -39,7 +40,8 @@ mod leaf;
 pub(super) mod salvage;
 mod walk;
 
+pub(super) use branch::{PageLink, leaves_from};
 pub use file::is_state_file;
 pub(super) use file::{check, check_all, check_in_use};
 pub(super) use layout::{PAGE_HEAD, page_error};
-pub(super) use leaf::{bytes_in_leaf, check_large_value, check_leaf, row_before};
+pub(super) use leaf::{bytes_in_leaf, check_large_value, check_leaf, page_number, row_before};

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use quorate_runtime::clock::{self, Clock};
 use quorate_state::{
     apply::read_applied,
     mvcc::{Flush, SweepPlan, View},
 };
 use quorate_storage::backend::{BackendError, Durable};
+use quorate_testing::SimulatedClock;
 use quorate_watch::History;
 
 use super::{World, compact, overwritten, put, records};
@@ -107,6 +109,30 @@ fn sweep_continues_without_flushing_once_its_compaction_is_on_disk() {
     drop(view);
     drop(flusher);
     assert_eq!(world.keys_after_restart().len() as u64, KEYS);
+}
+
+/// Regression: the sweep gave way to each full generation. At 8,000 updates a second of a large
+/// store, it deleted one record for seven new ones.
+#[test]
+fn sweep_keeps_up_with_generations_that_are_always_full() {
+    const KEYS: u64 = 9000;
+    const ADDED: u64 = 2000;
+    let world = World::new();
+    let (mut flusher, mut on_disk) = overwritten(&world, KEYS);
+    // This clock stands still, so no turn ends.
+    flusher.clock = Clock::Custom(Arc::new(SimulatedClock::new(clock::now(), 0)));
+    world.apply((0..ADDED).map(|n| put(2 * KEYS + 2 + n, &n.to_string())));
+    flusher.flush(&mut on_disk).unwrap();
+    let after_flush = records(&world);
+
+    flusher.signal.request_if_full(0, usize::MAX);
+    flusher.signal.request_flush();
+    flusher.continue_sweep(&mut on_disk).unwrap();
+    assert_eq!(records(&world), after_flush, "other requests do not wait");
+
+    flusher.woken.try_recv().unwrap();
+    flusher.continue_sweep(&mut on_disk).unwrap();
+    assert_eq!(records(&world), 2 * KEYS - ADDED / 2);
 }
 
 /// Regression: a sweep began with the flushed revisions. The few others then needed a second one,

@@ -1,0 +1,44 @@
+//! Lets the disk read the index for many entries at a time, before they are applied one by one.
+
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::request_op::Request;
+use quorate_raft::{Committed, EntryKind};
+use quorate_storage::backend::{DurableRead, Result, index};
+
+use super::{command::Command, proposal::Proposal};
+
+/// Starts to read the leaves of the index that have the keys which these entries write. It changes
+/// nothing, and leaves out what it cannot decode.
+///
+/// # Errors
+/// If the state file cannot be read, or its index is damaged.
+pub fn request_written_keys(disk: &dyn DurableRead, entries: &[Committed]) -> Result<()> {
+    let proposals = entries
+        .iter()
+        .filter(|entry| entry.kind == EntryKind::Proposal)
+        .filter_map(|entry| Proposal::decode(entry.data.clone()).ok());
+    for proposal in proposals {
+        for key in written_keys(&proposal.command) {
+            index::request_leaf(disk, key)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the keys that a command writes if its comparisons hold. Of a range it returns the start.
+fn written_keys(command: &Command) -> Vec<&Bytes> {
+    match command {
+        Command::Put(put) => vec![&put.key],
+        Command::DeleteRange(delete) => vec![&delete.key],
+        Command::Txn(txn) => {
+            let requests = txn.success.iter().filter_map(|op| op.request.as_ref());
+            let keys = requests.filter_map(|request| match request {
+                Request::RequestPut(put) => Some(&put.key),
+                Request::RequestDeleteRange(delete) => Some(&delete.key),
+                Request::RequestRange(_) | Request::RequestTxn(_) => None,
+            });
+            keys.collect()
+        }
+        _ => Vec::new(),
+    }
+}

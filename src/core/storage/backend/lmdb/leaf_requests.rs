@@ -1,0 +1,182 @@
+//! Asks the system to read leaves that lie all over the file, before they are needed.
+//!
+//! LMDB reuses each freed page, so the neighbours in a tree are seldom neighbours in an old file.
+//! If the file is larger than the cache, a scan or a sweep would wait for the disk at each leaf.
+//! The branches show which leaves come next, and the disk can read many of them at a time.
+//!
+//! All of this is only advice. If a branch is unreadable, the read that needs it reports that.
+
+use std::num::NonZero;
+
+use heed::RoTxn;
+
+use super::{
+    super::{
+        Table,
+        pages::{PageLink, leaves_from},
+        table::SECOND_RECORD_TREE,
+    },
+    environment::OpenFile,
+    read_ahead::STEP_BYTES,
+};
+
+/// A scan requests leaves after it has read this many. So short scans make no system call.
+const LEAVES_MIN: usize = 16;
+
+/// The leaves that one scan has read and requested.
+#[derive(Default)]
+pub(super) struct LeafRequests {
+    read: usize,
+    /// The number of requested leaves after the current one.
+    ahead: usize,
+}
+
+impl LeafRequests {
+    /// Notes that the scan enters a leaf. Returns how many of the following ones may be requested:
+    /// as many as it has read, when all earlier requests are used up.
+    pub(super) fn enter(&mut self) -> usize {
+        self.read += 1;
+        self.ahead = self.ahead.saturating_sub(1);
+        if self.ahead == 0 && self.read >= LEAVES_MIN {
+            self.read
+        } else {
+            0
+        }
+    }
+
+    /// Notes that this many leaves after the current one were requested.
+    pub(super) fn requested(&mut self, leaves: usize) {
+        self.ahead = leaves;
+    }
+}
+
+impl OpenFile {
+    /// Requests up to `leaves_max` leaves after the one at `page`, which has `key`. Returns their
+    /// number.
+    pub(super) fn request_leaves_after(
+        &self,
+        txn: &RoTxn<'_>,
+        table: Table,
+        (page, key): (u64, &[u8]),
+        leaves_max: usize,
+    ) -> usize {
+        for name in tree_names(table) {
+            let leaves = self.leaves_from(txn, name, key);
+            if let Some((current, following)) = leaves.split_first()
+                && current.page == page
+            {
+                let pages = following.iter().take(leaves_max).map(|leaf| leaf.page);
+                return self.request_pages(pages.collect());
+            }
+        }
+        0
+    }
+
+    /// Requests the leaves of the records with these keys, which must be sorted. Returns their
+    /// number.
+    pub(super) fn request_records(&self, txn: &RoTxn<'_>, keys: &[impl AsRef<[u8]>]) -> usize {
+        let mut pages = Vec::new();
+        for name in tree_names(Table::Record) {
+            let mut leaves = Vec::<PageLink>::new();
+            for key in keys.iter().map(AsRef::as_ref) {
+                if leaves.last().is_none_or(|last| last.is_before(key)) {
+                    leaves = self.leaves_from(txn, name, key);
+                }
+                let Some(leaf) = leaves.get(leaves.partition_point(|leaf| leaf.is_before(key)))
+                else {
+                    break;
+                };
+                pages.push(leaf.page);
+            }
+        }
+        self.request_pages(pages)
+    }
+
+    fn leaves_from(&self, txn: &RoTxn<'_>, tree_name: &str, key: &[u8]) -> Vec<PageLink> {
+        let Ok(Some(tree)) = self.tree_records.get(txn, tree_name.as_bytes()) else {
+            return Vec::new();
+        };
+        leaves_from(&self.handle.file, self.page_bytes, tree, key).unwrap_or_default()
+    }
+
+    /// Starts to read pages, with one request for adjacent ones. Returns their number.
+    fn request_pages(&self, mut pages: Vec<u64>) -> usize {
+        pages.sort_unstable();
+        pages.dedup();
+        let runs = pages.chunk_by(|page, next| page + 1 == *next);
+        for run in runs.flat_map(|run| run.chunks(STEP_BYTES / self.page_bytes)) {
+            let bytes = NonZero::new((run.len() * self.page_bytes) as u64);
+            let offset = run[0].saturating_mul(self.page_bytes as u64);
+            let bytes = bytes.expect("a run has a page");
+            // If this fails, reads are only slower.
+            let _ = quorate_platform::start_reading(&self.handle.file, offset, bytes);
+        }
+        pages.len()
+    }
+}
+
+/// Returns the names of the one or two trees of a table.
+fn tree_names(table: Table) -> impl Iterator<Item = &'static str> {
+    let second = (table == Table::Record).then_some(SECOND_RECORD_TREE);
+    std::iter::once(table.name()).chain(second)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        super::{Lmdb, read::LmdbRead},
+        *,
+    };
+    use crate::backend::{Durable, pages::page_number};
+
+    #[test]
+    fn branches_lead_to_the_leaves_that_a_scan_reads() {
+        let directory = tempfile::tempdir().unwrap();
+        let lmdb = Lmdb::open_unsynced(&directory.path().join("db")).unwrap();
+        // Scattered keys split the leaves, so these do not follow each other in the file.
+        let key = |n: u32| crc32c::crc32c(&n.to_le_bytes()).to_be_bytes();
+        lmdb.commit(&mut |batch| {
+            (0..3000).try_for_each(|n| batch.put(Table::Record, &key(n), &[0; 1000]))
+        })
+        .unwrap();
+        let file = &lmdb.environment.file;
+        let disk = LmdbRead::begin(&lmdb.environment).unwrap();
+        let tree = file.trees[Table::Record as usize];
+        assert_eq!(tree.stat(disk.txn()).unwrap().depth, 3);
+
+        let rows = disk.txn().rows_from(tree, &[]).unwrap().map(Result::unwrap);
+        let mut leaves: Vec<_> = rows
+            .map(|row| (page_number(row.leaf().unwrap()), row.key()))
+            .collect();
+        leaves.dedup_by_key(|(page, _)| *page);
+        let keys: Vec<_> = leaves.iter().step_by(3).map(|(_, key)| key).collect();
+        assert_eq!(file.request_records(disk.txn(), &keys), keys.len());
+
+        let mut requests = LeafRequests::default();
+        let mut requested = 0;
+        for (at, &(page, key)) in leaves.iter().enumerate() {
+            let found = file.leaves_from(disk.txn(), Table::Record.name(), key);
+            let expected = leaves[at..][..found.len().max(1)].iter();
+            assert!(
+                found
+                    .iter()
+                    .map(|leaf| leaf.page)
+                    .eq(expected.map(|leaf| leaf.0))
+            );
+
+            let wanted = requests.enter();
+            if wanted > 0 {
+                let count =
+                    file.request_leaves_after(disk.txn(), Table::Record, (page, key), wanted);
+                requests.requested(count);
+                requested += count;
+            }
+        }
+        // Only the first leaves of the scan and of each branch are not requested, and none twice.
+        let unrequested = leaves.len() - requested;
+        assert!(
+            (LEAVES_MIN..2 * LEAVES_MIN).contains(&unrequested),
+            "{unrequested}"
+        );
+    }
+}
