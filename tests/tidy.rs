@@ -48,6 +48,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "revision",
             "disk_space",
+            "directory_lock",
             "writeback",
             "batch_compression",
             "bbolt",
