@@ -7,6 +7,7 @@ It needs root for the limit of the memory, and free space for the state file and
 
 import contextlib
 import json
+import math
 import shlex
 import shutil
 import signal
@@ -112,11 +113,12 @@ class Run:
         if self.args.backup:
             yield "steady: exit code of the backup", backup.returncode
         # The first third fills the history. After it, the peaks of two halves must be equal.
+        # A server that is far too slow may have given no sample.
         for title in ["heap in MB", "files in GB"]:
             figures = [figure for _, figure in self.curves[title]]
             third = len(figures) // 3
-            yield f"steady: peak of {title}, second third", max(figures[third:2 * third])
-            yield f"steady: peak of {title}, last third", max(figures[2 * third:])
+            yield f"steady: peak of {title}, second third", max(figures[third:2 * third], default=math.nan)
+            yield f"steady: peak of {title}, last third", max(figures[2 * third:], default=math.nan)
 
     def snapshot(self):
         state = self.member.data / "member/snap/db"
