@@ -11,13 +11,15 @@
 
 use std::{
     env,
-    net::TcpListener,
+    net::Ipv4Addr,
     process,
     sync::{
         LazyLock,
         atomic::{AtomicU32, Ordering},
     },
 };
+
+use tokio::net::TcpSocket;
 
 /// The range `[low, high)`.
 static RANGE: LazyLock<(u32, u32)> = LazyLock::new(|| match env::var("QUORATE_TEST_PORTS") {
@@ -43,7 +45,7 @@ pub fn free_ports(count: usize) -> Vec<u16> {
     for _ in low..high {
         let port = low + NEXT.fetch_add(1, Ordering::Relaxed) % (high - low);
         let port = u16::try_from(port).expect("the range holds ports");
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
+        if is_free(port) {
             found.push(port);
             if found.len() == count {
                 return found;
@@ -51,4 +53,12 @@ pub fn free_ports(count: usize) -> Vec<u16> {
         }
     }
     panic!("no {count} free ports in {low}-{high}");
+}
+
+/// Probes without listening. A child of another test has a copy of the socket until its `exec`, and
+/// a listening one would block the port.
+fn is_free(port: u16) -> bool {
+    let socket = TcpSocket::new_v4().expect("a socket can be made");
+    socket.set_reuseaddr(true).expect("the option exists");
+    socket.bind((Ipv4Addr::LOCALHOST, port).into()).is_ok()
 }
