@@ -14,10 +14,12 @@
 )]
 
 pub mod json;
+mod member_kind;
 pub mod nested_txn;
 pub mod tree_path;
 pub mod unary;
 
+pub use member_kind::{MemberKind, is_standby, is_witness};
 pub use unary::Encoded;
 
 /// The error in a `Status` response, and in the health checks, of a member whose writes stall.
@@ -83,6 +85,19 @@ pub mod metadata {
     pub const SLOW_DISK: &str = "quorate-slow-disk";
     /// Present in a `Status` response while the member's disk has only its reserve left.
     pub const FULL_DISK: &str = "quorate-full-disk";
+    /// Present in a `Status` response while the member reaches the witness of its cluster.
+    pub const REACHES_WITNESS: &str = "quorate-reaches-witness";
+    /// Present in the `Status` response of a leader with a witness, while only one full voter is
+    /// up to date.
+    pub const SINGLE_COPY: &str = "quorate-single-copy";
+    /// Present in a `Status` response while the witness keeps the member from leading, because it
+    /// lacks entries.
+    pub const STALE: &str = "quorate-stale";
+    /// In the `Status` response of a standby: it has all writes that were acknowledged up to this
+    /// many milliseconds ago.
+    pub const LAG_MILLIS: &str = "quorate-lag-millis";
+    /// Present in the `Status` response of a preferred leader.
+    pub const PREFERRED: &str = "quorate-preferred";
     /// The beginning of the error with which `EndEtcdMode` is refused until all members run
     /// Quorate.
     pub const NOT_ALL_QUORATE: &str = "quorate: etcd mode continues, because ";

@@ -43,6 +43,9 @@ pub(crate) struct Cli {
     /// Use TLS with a new authority, for clients and between the members
     #[arg(long)]
     tls: bool,
+    /// Make the last member a witness, which has no data and serves no clients
+    #[arg(long)]
+    witness: bool,
     /// Listen for clients on these ports, one for each member
     #[arg(
         long,
@@ -70,6 +73,9 @@ impl Cli {
                 "give as many --client-ports as --peer-ports",
             ));
         }
+        if self.witness && self.peer_ports.len() < 3 {
+            return Err(CliError::bad_args("a witness needs two other members"));
+        }
         runtime()?.block_on(async {
             let mut signals = Signals::listen()?;
             let private = fs::Permissions::from_mode(0o700);
@@ -93,7 +99,8 @@ impl Cli {
         let endpoints = self.urls(&self.client_ports);
         let peers = self.urls(&self.peer_ports);
         let mut shared = vec![("join", peers.join(","))];
-        let mut client = vec![("endpoints", endpoints.join(","))];
+        let full_members = endpoints.len() - usize::from(self.witness);
+        let mut client = vec![("endpoints", endpoints[..full_members].join(","))];
         if self.tls {
             let authority = Authority::create(dir)?;
             shared.extend(authority.issue(&Subject::member(HOST, &[])?, CERTIFICATE_DAYS)?);
@@ -114,12 +121,16 @@ impl Cli {
                 ("advertise-client-urls", endpoint.clone()),
                 ("listen-peer-urls", peer.clone()),
                 ("initial-advertise-peer-urls", peer.clone()),
+                ("witness", (members.len() == full_members).to_string()),
             ];
             members.push(Member::start(name, dir, &[&own[..], &shared].concat())?);
         }
         wait_until_ready(&mut members).await?;
 
-        for (member, endpoint) in members.iter().zip(&endpoints) {
+        for (at, member) in members.iter().enumerate() {
+            let endpoint = endpoints[..full_members]
+                .get(at)
+                .map_or("witness", |url| url);
             output::line(&format!(
                 "{}  {endpoint}  pid {}",
                 member.name,
@@ -159,7 +170,7 @@ async fn terminal_closed() -> io::Result<()> {
 async fn wait_until_ready(members: &mut [Member]) -> Result<(), CliError> {
     let deadline = Instant::now() + START_TIMEOUT;
     for at in 0..members.len() {
-        while !fs::read_to_string(&members[at].log)?.contains("ready to serve client requests") {
+        while !members[at].is_ready()? {
             if Instant::now() >= deadline {
                 return Err(members[at].failure("is not ready in time"));
             }
@@ -207,6 +218,15 @@ impl Member {
             command,
             restart_at: None,
         })
+    }
+
+    fn is_ready(&self) -> io::Result<bool> {
+        let log = fs::read_to_string(&self.log)?;
+        let lines = [
+            "ready to serve client requests",
+            "ready to vote as a witness",
+        ];
+        Ok(lines.iter().any(|line| log.contains(line)))
     }
 
     /// Restarts a process that was stopped or killed. Fails if it has exited with an error.

@@ -13,7 +13,7 @@ use super::support::{
     context::Context,
     error::{CliError, Kind, note},
     output,
-    rows::members::{by_name, member_row, problems, revision, verdict},
+    rows::members::{by_name, member_row, problems, revision, site_lines, verdict},
     signals::Signals,
 };
 
@@ -131,6 +131,9 @@ fn print_page(
     let releases = overview::releases(view);
     if !releases.is_empty() {
         output::line(&format!("\nRelease: {releases}"))?;
+    }
+    for line in site_lines(view) {
+        output::line(&line)?;
     }
     if let Some(mode) = overview::etcd_mode(view) {
         output::line(&format!("\nIn {mode}."))?;

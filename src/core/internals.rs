@@ -42,6 +42,7 @@ pub use quorate_server::{
         newcomer::Newcomer,
         rules::{entering::Entry, leaderless::Diagnosis},
     },
+    members::changes::{NewRole, add_member},
     metrics::Metrics,
     peers_of, publish, run_background_jobs,
     watch::{

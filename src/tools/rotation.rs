@@ -11,6 +11,8 @@
 use std::collections::BTreeSet;
 
 use quorate_client::{Client, Error, call, fetch_page};
+use quorate_planner::view::MemberView;
+use quorate_proto::is_witness;
 use quorate_proto::storage::TryHandshakesRequest;
 
 use crate::cluster::{
@@ -51,11 +53,19 @@ pub enum Step {
     Done,
 }
 
+/// The state of a cluster's TLS files.
+pub struct Survey {
+    pub members: Vec<MemberFiles>,
+    /// The name and id of the witness. It cannot be asked, so only rejected connections show its
+    /// files.
+    pub witness: Option<String>,
+}
+
 /// Reads the state of all members. Each is asked with the first of `clients` that it accepts.
 ///
 /// # Errors
 /// A member cannot be asked, or does not report its authorities. No step is safe without it.
-pub async fn survey(clients: &[Client]) -> Result<Vec<MemberFiles>, Error> {
+pub async fn survey(clients: &[Client]) -> Result<Survey, Error> {
     let mut views = Vec::new();
     let mut last_error = Error::Other("there is no certificate to connect with".into());
     for client in clients {
@@ -66,7 +76,7 @@ pub async fn survey(clients: &[Client]) -> Result<Vec<MemberFiles>, Error> {
     }
     let (_, first) = views.first().ok_or(last_error)?;
     let mut all = Vec::new();
-    for member in &first.members {
+    for member in first.members.iter().filter(|it| !is_witness(it.id)) {
         let answered = views
             .iter()
             .find_map(|(client, view)| Some((client, &view.get(member.id)?.status()?.endpoint)));
@@ -97,7 +107,10 @@ pub async fn survey(clients: &[Client]) -> Result<Vec<MemberFiles>, Error> {
         all.push(files);
     }
     all.sort_by(|one, other| one.member.cmp(&other.member));
-    Ok(all)
+    Ok(Survey {
+        members: all,
+        witness: first.witness().map(MemberView::title),
+    })
 }
 
 /// Returns the earliest step towards the authority `new` that a member has not taken.

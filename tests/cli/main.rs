@@ -63,6 +63,7 @@ mod robust;
 mod rolling;
 mod serve_settings;
 mod serving;
+mod sites;
 mod snapshots;
 mod storage;
 mod tls;

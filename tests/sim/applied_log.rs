@@ -84,6 +84,7 @@ impl AppliedLog {
             | Command::Format(_)
             | Command::Nothing
             | Command::EndEtcdMode
+            | Command::PreferLeaders(_)
             | Command::MemberAttributes(_)
             | Command::MemberUpdate(_) => LoggedCommand::Nothing,
         };

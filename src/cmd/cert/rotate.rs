@@ -73,12 +73,17 @@ impl Args {
             options.tls.identity = authority.files_of_client(&self.client)?;
             clients.push(Client::new(options)?);
         }
-        let members = runtime()?.block_on(survey(&clients)).map_err(|error| {
+        let found = runtime()?.block_on(survey(&clients)).map_err(|error| {
             CliError::from(error)
                 .wrapped(|text| format!("no step is safe until all members answer: {text}"))
         })?;
-        let step = next_step(&members, &new.name());
+        let step = next_step(&found.members, &new.name());
         output::line(&self.describe(&step))?;
+        if let Some(witness) = found.witness {
+            output::line(&format!(
+                "The files of the witness {witness} cannot be checked. Take each step there too."
+            ))?;
+        }
         Ok(match step {
             Step::Done => ExitCode::SUCCESS,
             Step::MendFiles(_)

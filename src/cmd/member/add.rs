@@ -2,17 +2,17 @@
 
 use std::{ffi::OsString, time::Duration};
 
-use quorate_client::{call, gotext::parse_duration};
-use quorate_proto::etcdserverpb::MemberAddRequest;
+use quorate_client::gotext::parse_duration;
+use quorate_proto::MemberKind;
 use quorate_tools::{
     cluster::view::View,
     membership::{
-        Goal, NewMember,
+        Goal, NewMember, add_member,
         describe::{self, PlanStep},
     },
 };
 
-use super::{guided, peer_urls::peer_urls};
+use super::{guided, kind::KindFlags, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
     context::Context,
@@ -45,8 +45,10 @@ pub(crate) struct Args {
     peer_urls: String,
 
     /// Add a learner, which does not vote
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["witness", "standby"])]
     learner: bool,
+    #[command(flatten)]
+    kind: KindFlags,
 
     /// Add a learner, wait until it has caught up, and promote it; with --learner do not promote it
     #[arg(long, help_heading = extensions::HEADING)]
@@ -71,25 +73,22 @@ impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let name = name(&self.args)?;
         let urls = peer_urls(&self.peer_urls)?;
-        if self.wait {
+        let kind = self.kind.get();
+        if self.wait || (self.dry_run && kind != MemberKind::Full) {
             let options = guided::Options {
                 dry_run: self.dry_run,
                 timeout: self.timeout,
                 peer_urls: self.peer_urls,
                 possibly_removed: None,
             };
-            let new = NewMember::new(name, urls, !self.learner);
+            let new = NewMember::new(name, urls, !self.learner).of_kind(kind);
             return guided::run(context, options, |_| Ok(Goal::Add(new))).await;
         }
         if self.dry_run {
             return guided::print_step(context, |view| self.describe(view, &name, &urls)).await;
         }
-        let request = MemberAddRequest {
-            peer_ur_ls: urls,
-            is_learner: self.learner,
-        };
         let session = context.session()?;
-        let reply = call!(session.client, AtMostOnce, cluster.member_add(request)).await?;
+        let reply = add_member(&session.client, urls, kind, self.learner).await?;
         session.output.print(Reply::MemberAdd {
             name: &name,
             peer_urls: &self.peer_urls,

@@ -55,6 +55,11 @@ pub(crate) fn explain_obstacle(view: &View, refusal: &Obstacle) -> CliError {
             cli.hint(format!("{reason}Bring members back or add others first"))
         }
         Obstacle::LastVoter { .. } => cli.hint("Add another member first"),
+        Obstacle::TooFewFullVoters => {
+            cli.hint("To replace a member at its own peer URLs, stop it first")
+        }
+        Obstacle::SecondWitness { .. } => cli.hint("Use member replace with --witness"),
+        Obstacle::OtherKind { .. } => cli.hint("Check --witness and --standby, or remove it first"),
         Obstacle::NameTaken { .. } => cli.hint("Choose another name for the new member"),
         Obstacle::OtherName { .. } => cli.hint("Check the peer URLs; each member has its own"),
         Obstacle::UrlTaken { .. } => cli.hint("Check the peer URLs, or remove that member first"),

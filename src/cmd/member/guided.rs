@@ -11,7 +11,10 @@
 use std::{mem::discriminant, time::Duration};
 
 use quorate_client::{Error as RpcError, gotext::format_duration};
-use quorate_proto::etcdserverpb::{Member, MemberAddResponse, MemberListResponse};
+use quorate_proto::{
+    MemberKind,
+    etcdserverpb::{Member, MemberAddResponse, MemberListResponse},
+};
 use quorate_tools::{
     cluster::{
         status::{ClusterStatus, StatusCollector},
@@ -331,6 +334,8 @@ impl GuidedChange {
                 if needs_summary && let Some(member) = member {
                     let text = if new.votes {
                         "is a voting member of"
+                    } else if new.kind == MemberKind::Standby {
+                        "is a standby of"
                     } else {
                         "is a learner of"
                     };

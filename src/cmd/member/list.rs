@@ -1,7 +1,7 @@
 //! `member list`.
 
 use quorate_client::call;
-use quorate_proto::etcdserverpb::MemberListRequest;
+use quorate_proto::{MemberKind, etcdserverpb::MemberListRequest};
 use quorate_tools::cluster::{
     status::StatusCollector,
     view::{MemberView, View},
@@ -95,6 +95,10 @@ async fn detail(context: &Context, linearizable: bool) -> Result<(), CliError> {
 fn status_row(view: &View, member: &MemberView) -> Row<'static> {
     let role = if !member.is_started() {
         "unstarted"
+    } else if member.kind() == MemberKind::Witness {
+        "witness"
+    } else if member.kind() == MemberKind::Standby {
+        "standby"
     } else if member.is_learner {
         "learner"
     } else {

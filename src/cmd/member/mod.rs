@@ -10,8 +10,10 @@ mod dry_run;
 mod failures;
 mod guided;
 mod id;
+mod kind;
 mod list;
 mod peer_urls;
+mod prefer;
 mod promote;
 mod remove;
 mod repair;
@@ -20,6 +22,7 @@ mod update;
 
 pub(crate) use guided::print_step;
 use id::unknown_id;
+use quorate_proto::MemberKind;
 use quorate_tools::{cluster::view::View, membership::describe::PlanStep};
 
 use super::support::{
@@ -37,6 +40,7 @@ pub(crate) enum Verb {
     Update(update::Args),
     List(list::Args),
     Promote(promote::Args),
+    Prefer(prefer::Args),
 }
 
 impl Verb {
@@ -49,6 +53,7 @@ impl Verb {
             Self::Update(args) => args.run(context).await,
             Self::List(args) => args.run(context).await,
             Self::Promote(args) => args.run(context).await,
+            Self::Prefer(args) => args.run(context).await,
         }
     }
 }
@@ -61,10 +66,15 @@ pub(crate) fn move_leader_plan(view: &View, to: u64) -> Result<PlanStep, CliErro
     let Some(member) = view.get(to) else {
         return Err(unknown_id(to));
     };
-    if member.is_learner {
+    if member.is_learner || member.kind() == MemberKind::Witness {
+        let role = if member.is_learner {
+            "learner"
+        } else {
+            "witness"
+        };
         return Err(CliError::new(
             Kind::General,
-            format!("member {} is a learner, and cannot lead", member.title()),
+            format!("member {} is a {role}, and cannot lead", member.title()),
         ));
     }
     let from = match view.leader().and_then(|id| view.get(id)) {

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use quorate_client::call;
-use quorate_proto::etcdserverpb::MemberPromoteRequest;
+use quorate_proto::{etcdserverpb::MemberPromoteRequest, is_standby};
 use quorate_tools::{
     cluster::view::View,
     membership::describe::{self, PlanStep},
@@ -58,6 +58,13 @@ fn describe(view: &View, id: u64) -> Result<PlanStep, CliError> {
             Kind::General,
             format!("member {} votes already", member.title()),
         ));
+    }
+    if is_standby(id) {
+        let text = format!(
+            "member {} is a standby, and is never promoted",
+            member.title()
+        );
+        return Err(CliError::new(Kind::General, text));
     }
     let before = view.tally();
     let after = view.tally_with(member);

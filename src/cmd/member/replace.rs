@@ -3,12 +3,13 @@
 use std::{ffi::OsString, time::Duration};
 
 use quorate_client::gotext::parse_duration;
+use quorate_proto::MemberKind;
 use quorate_tools::{
     cluster::view::{Found, View},
     membership::{Goal, NewMember, resume_replacement},
 };
 
-use super::{failures, guided, peer_urls::peer_urls};
+use super::{failures, guided, kind::KindFlags, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
     context::Context,
@@ -47,6 +48,8 @@ pub(crate) struct Args {
         hide_default_value = true
     )]
     peer_urls: String,
+    #[command(flatten)]
+    kind: KindFlags,
 
     /// Time limit for the whole command
     #[arg(
@@ -69,7 +72,7 @@ impl Args {
             &self.args,
             "replace needs the old member and the name of the new one",
         )?;
-        let new = NewMember::new(name, peer_urls(&self.peer_urls)?, true);
+        let new = NewMember::new(name, peer_urls(&self.peer_urls)?, true).of_kind(self.kind.get());
         let options = guided::Options {
             dry_run: self.dry_run,
             timeout: self.timeout,
@@ -101,6 +104,12 @@ fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goa
             return Ok(goal);
         }
     };
+    let old_kind = MemberKind::of(id);
+    if old_kind != MemberKind::Full && old_kind != new.kind {
+        let text = format!("{old} is a {old_kind}, and can only be replaced by another one");
+        let hint = format!("Add --{old_kind}, or use `member add` and `member remove`.");
+        return Err(CliError::new(Kind::BadArgs, text).hint(hint));
+    }
     // By its name alone, the old member could not be distinguished from the new one after the
     // replacement.
     if old == new.name && u64::from_str_radix(old, 16) != Ok(id) {

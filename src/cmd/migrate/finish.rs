@@ -86,6 +86,7 @@ async fn finish(collector: &StatusCollector, view: &View) -> Result<Attempt, Cli
     // login.
     let describe = |member: &MemberView| match &member.answer {
         Answer::Status(status) if status.is_quorate => None,
+        Answer::Reached => None,
         Answer::Status(_) => Some(format!("{} still runs etcd", member.title())),
         Answer::Unreachable(_) if member.refuses_login_as_learner() => None,
         Answer::Unreachable(_) => Some(format!("{} cannot be reached", member.title())),

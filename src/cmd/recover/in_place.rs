@@ -1,4 +1,4 @@
-//! `recover in-place`: asks a running member with `--join` to continue as a new cluster.
+//! `recover in-place`: asks a running member to continue as a new cluster.
 
 use std::{
     path::PathBuf,
@@ -19,13 +19,22 @@ use crate::cmd::support::{
 const WAIT_MAX: Duration = Duration::from_mins(10);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Make a running member with --join continue as a new cluster, which the others then join
+/// Make a running member continue as a new cluster
 ///
-/// Run it where the member with the newest data runs. The log of each survivor names that member.
-/// All other members refuse, and so does a cluster that has a quorum.
+/// Run it where that member runs. Its log names this command when it is possible:
+///
+/// - on a standby that has lost its cluster;
+///
+/// - on a stale member, which the witness keeps from leading;
+///
+/// - with --join, on the member with the newest data after the loss of the quorum.
+///
+/// All other members refuse. Without --without-silent, the command only reports which members do
+/// not answer, and which writes may be lost.
 ///
 /// The result is that of `recover apply`. The old data stays in the folder set-aside of the data
-/// directory, so the disk needs space for a second copy.
+/// directory, so the disk needs space for a second copy. If the old cluster had a witness or a
+/// standby, its members stop as soon as they reach the new one.
 #[derive(clap::Args, Debug)]
 pub(crate) struct Args {
     /// Data directory of the running member
@@ -41,12 +50,16 @@ impl Args {
         let unmet = |text: &str| CliError::new(Kind::Unmet, text);
         let Some(recovery) = InPlace::offered(&self.data_dir).map_err(failure)? else {
             return Err(unmet("no running member offers a recovery in this directory").hint(
-                "Only the best survivor does, from five election timeouts after the loss of the \
-                 quorum. See the members' logs.",
+                "A standby, a stale member, or with --join the best survivor does, a few election \
+                 timeouts after the loss of the quorum. See the members' logs.",
             ));
         };
-        if !recovery.silent.is_empty() && !self.without_silent {
-            let text = format!("there is no answer from {}", recovery.silent);
+        let offer = &recovery.offer;
+        if !offer.loss.is_empty() {
+            output::line(&offer.loss)?;
+        }
+        if !offer.silent.is_empty() && !self.without_silent {
+            let text = format!("there is no answer from {}", offer.silent);
             return Err(unmet(&text).hint(
                 "They may have newer data, or still serve clients. Start them, or add \
                  --without-silent if they are lost for good.",
@@ -58,7 +71,10 @@ impl Args {
             thread::sleep(CHECK_INTERVAL);
         }
         match recovery.progress() {
-            Progress::Done => output::line("Recovered. The other members join automatically.")?,
+            Progress::Done => output::line(
+                "Recovered. Members with --join join it automatically; add others with `quorate \
+                 member add`.",
+            )?,
             Progress::Running => return Err(unmet("the member has not finished; see its log")),
             Progress::Dropped => {
                 return Err(unmet(

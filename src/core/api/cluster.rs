@@ -9,6 +9,7 @@ use quorate_proto::{
         MemberPromoteRequest, MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse,
         MemberUpdateRequest, MemberUpdateResponse, cluster_server,
     },
+    is_standby,
     metadata::WAS_REMOVED,
     peer::PromoteVerdict,
 };
@@ -16,12 +17,12 @@ use quorate_security::audit::Change;
 use quorate_server::{
     ChangeError, ServerHandle, Unavailable,
     api_error::ApiError,
-    members::changes::{add_member, promote_member_here, remove_member},
+    members::changes::{NewRole, add_member, promote_member_here, remove_member},
 };
 use quorate_state::{
     apply::Command,
     membership::{self, check_peer_urls},
-    refusal::Refusal,
+    refusal::{Refusal, SitesRefusal},
 };
 use tonic::{Request, Response, Status, metadata::MetadataValue};
 
@@ -49,42 +50,21 @@ impl ClusterService {
         self.server.members().into_iter().map(to_wire).collect()
     }
 
-    /// Adds a member.
+    /// Adds a voter or a learner.
     ///
     /// # Errors
-    /// "Permission denied" unless the caller is root, "given member URLs are invalid", "Peer URLs
-    /// already exists", "member ID already exist", "too many learner members", "not enough started
-    /// members", "unhealthy cluster", or a timeout.
+    /// Those of [`add_as`].
     pub async fn add(
         &self,
         credentials: &RequestCredentials,
         request: MemberAddRequest,
     ) -> Result<MemberAddResponse, Status> {
-        let change = || Change::of("member add", request.peer_ur_ls.join(","));
-        let check = async {
-            check_peer_urls(&request.peer_ur_ls).ok_or_else(|| ApiError::InvalidMemberUrls.into())
+        let role = if request.is_learner {
+            NewRole::Learner
+        } else {
+            NewRole::Voter
         };
-        let urls = audited::check(&self.server, credentials, change, check).await?;
-        let server = self.server.clone();
-        let is_learner = request.is_learner;
-        let adding = async move {
-            add_member(&server, urls, is_learner)
-                .await
-                .map_err(Status::from)
-        };
-        let member = audited::run(
-            &self.server,
-            credentials,
-            change,
-            credentials.require_current_root(&self.server),
-            adding,
-        )
-        .await?;
-        Ok(MemberAddResponse {
-            header: Some(self.server.header()),
-            member: Some(to_wire(member)),
-            members: self.members(),
-        })
+        add_as(&self.server, credentials, &request.peer_ur_ls, role).await
     }
 
     /// Removes a member.
@@ -163,6 +143,9 @@ impl ClusterService {
     /// Promotes the learner here if this member leads, or else asks the leader. Repeats that until
     /// a leader has decided.
     async fn promote_at_leader(&self, id: u64, token: Option<String>) -> Result<(), ChangeError> {
+        if is_standby(id) {
+            return Err(Refusal::from(SitesRefusal::StandbyPromoted).into());
+        }
         loop {
             match promote_member_here(&self.server, id).await {
                 Err(ChangeError::NotLeader) => {}
@@ -200,6 +183,32 @@ impl ClusterService {
             self.server.clock.sleep(PROMOTE_PAUSE).await;
         }
     }
+}
+
+/// Adds a member.
+///
+/// # Errors
+/// "Permission denied" unless the caller is root, "given member URLs are invalid", "Peer URLs
+/// already exists", "member ID already exist", "too many learner members", "not enough started
+/// members", "unhealthy cluster", a rule for witnesses and standbys, or a timeout.
+pub async fn add_as(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    peer_urls: &[String],
+    role: NewRole,
+) -> Result<MemberAddResponse, Status> {
+    let change = || Change::of("member add", peer_urls.join(","));
+    let check = async { check_peer_urls(peer_urls).ok_or(ApiError::InvalidMemberUrls.into()) };
+    let urls = audited::check(server, credentials, change, check).await?;
+    let adder = server.clone();
+    let adding = async move { add_member(&adder, urls, role).await.map_err(Status::from) };
+    let is_root = credentials.require_current_root(server);
+    let member = audited::run(server, credentials, change, is_root, adding).await?;
+    Ok(MemberAddResponse {
+        header: Some(server.header()),
+        member: Some(to_wire(member)),
+        members: server.members().into_iter().map(to_wire).collect(),
+    })
 }
 
 fn to_wire(member: membership::Member) -> Member {

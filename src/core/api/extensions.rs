@@ -1,20 +1,22 @@
 //! The gRPC service `Storage`, which etcd lacks: usage and activity by prefix, slow requests,
-//! connections, leases, quotas, the directories and TTLs of the v2 API, the repair of members, and
-//! the end of etcd mode.
+//! connections, leases, quotas, the directories and TTLs of the v2 API, the repair of members,
+//! witnesses, standbys, preferred leaders, and the end of etcd mode.
 
 use std::time::Duration;
 
 use quorate_listener::connection::info::ConnectionInfo;
 use quorate_proto::{
-    etcdserverpb::{TxnResponse, alarm_request::AlarmAction},
+    etcdserverpb::{MemberAddResponse, TxnResponse, alarm_request::AlarmAction},
+    is_witness,
     metadata::NOT_ALL_QUORATE,
     storage::{
         ActivityRequest, ActivityResponse, ClientSelection, CloseClientsResponse,
         EndEtcdModeRequest, EndEtcdModeResponse, ListClientsResponse, ListLeasesRequest,
-        ListLeasesResponse, ListQuotasRequest, Quota, Quotas, ReadTreeRequest, ReadTreeResponse,
-        RepairRequest, RepairResponse, SlowRequestsRequest, SlowRequestsResponse,
-        TreeChangesRequest, TreeChangesResponse, TryHandshakesRequest, TryHandshakesResponse,
-        UsageRequest, UsageResponse, WriteTreeRequest, storage_server,
+        ListLeasesResponse, ListPreferredLeadersRequest, ListQuotasRequest, NewMember,
+        PreferredLeaders, Quota, Quotas, ReadTreeRequest, ReadTreeResponse, RepairRequest,
+        RepairResponse, SlowRequestsRequest, SlowRequestsResponse, TreeChangesRequest,
+        TreeChangesResponse, TryHandshakesRequest, TryHandshakesResponse, UsageRequest,
+        UsageResponse, WriteTreeRequest, storage_server,
     },
 };
 use quorate_security::{audit::Change, users::Caller};
@@ -23,6 +25,7 @@ use quorate_server::{
     api_error::{ApiError, read_result},
     corruption::has_quorum_without,
     list_leases,
+    members::changes::NewRole,
     watch::handle::WatchHandle,
 };
 use quorate_state::{
@@ -38,6 +41,7 @@ use tonic::{Request, Response, Status};
 
 use super::{
     clients,
+    cluster::add_as,
     grpc::{
         audited,
         blocking::run_blocking,
@@ -115,11 +119,51 @@ impl ExtensionsService {
                 damaged.peer_urls.join(",")
             )));
         }
+        if self.server.state.members.read().witness().is_some() {
+            self.check_repair_beside_witness(member).await?;
+        }
         if has_quorum_without(&self.server, member) {
             Ok(caller)
         } else {
             Err(ApiError::TooManyDamaged.into())
         }
+    }
+
+    /// Refuses to repair the witness, or the member that has the only copy of the last writes.
+    async fn check_repair_beside_witness(&self, member: u64) -> Result<(), Status> {
+        if is_witness(member) {
+            return Err(Status::failed_precondition(
+                "quorate: a witness has no data to repair; use `quorate member replace`",
+            ));
+        }
+        // After this, a follower is itself a second copy.
+        self.server.linearizable().await?;
+        let status = self.server.node.status();
+        if status.has_single_copy && status.leader == member {
+            return Err(ApiError::TooManyDamaged.into());
+        }
+        Ok(())
+    }
+
+    async fn add(
+        &self,
+        request: Request<NewMember>,
+        role: NewRole,
+    ) -> Result<Response<MemberAddResponse>, Status> {
+        let (credentials, NewMember { peer_urls }) = accept_request(&self.server, request)?;
+        let added = add_as(&self.server, &credentials, &peer_urls, role).await?;
+        Ok(Response::new(added))
+    }
+
+    fn preferred_leaders(&self) -> Response<PreferredLeaders> {
+        let names = self
+            .server
+            .state
+            .members
+            .read()
+            .preferred_leaders()
+            .to_vec();
+        Response::new(PreferredLeaders { names })
     }
 }
 
@@ -356,6 +400,51 @@ impl storage_server::Storage for ExtensionsService {
         .await?;
         audited::propose(&self.server, &credentials, caller, command).await?;
         Ok(Response::new(RepairResponse {}))
+    }
+
+    async fn add_witness(
+        &self,
+        request: Request<NewMember>,
+    ) -> Result<Response<MemberAddResponse>, Status> {
+        self.add(request, NewRole::Witness).await
+    }
+
+    async fn add_standby(
+        &self,
+        request: Request<NewMember>,
+    ) -> Result<Response<MemberAddResponse>, Status> {
+        self.add(request, NewRole::Standby).await
+    }
+
+    async fn set_preferred_leaders(
+        &self,
+        request: Request<PreferredLeaders>,
+    ) -> Result<Response<PreferredLeaders>, Status> {
+        let (credentials, wanted) = accept_request(&self.server, request)?;
+        let command = Command::PreferLeaders(wanted.clone());
+        let check = async {
+            let caller = credentials.require_root(&self.server).await?;
+            // A member of an older release would stop at the entry.
+            self.server.linearizable().await?;
+            let members = self.server.state.members.read();
+            let checked = members.check_preferred_leaders(&wanted.names);
+            checked.map_err(ApiError::from)?;
+            Ok(caller)
+        };
+        let change = || Change::of_command(&command);
+        let caller = audited::check(&self.server, &credentials, change, check).await?;
+        audited::propose(&self.server, &credentials, caller, command).await?;
+        Ok(self.preferred_leaders())
+    }
+
+    async fn list_preferred_leaders(
+        &self,
+        request: Request<ListPreferredLeadersRequest>,
+    ) -> Result<Response<PreferredLeaders>, Status> {
+        let (credentials, _) = accept_request(&self.server, request)?;
+        credentials.require_root(&self.server).await?;
+        self.server.linearizable().await?;
+        Ok(self.preferred_leaders())
     }
 
     async fn end_etcd_mode(

@@ -18,6 +18,7 @@ use std::{
 pub use join::{InitialUser, JoinConfig, JoinList, Secret};
 pub use memory::{MemoryShares, machine_memory_bytes};
 use quorate_net::tls::{ClientTlsSettings, TlsSettings};
+pub use quorate_proto::MemberKind;
 use quorate_security::users::AuthConfig;
 pub use quorate_state::membership::{ParsedUrl, UrlAddress, UrlError, parse_url};
 use quorate_storage::data_dir;
@@ -131,6 +132,8 @@ impl Default for ServiceDiscovery {
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
     pub name: String,
+    /// `--witness` or `--standby`. A standby needs its flag only to be added by `--join`.
+    pub kind: MemberKind,
     pub data_dir: PathBuf,
     /// Separate directory for the Raft log.
     pub wal_dir: Option<PathBuf>,
@@ -265,6 +268,12 @@ impl ServerConfig {
             .unwrap_or(limits::REQUEST_TIMEOUT_BASE + self.election_timeout * 2)
     }
 
+    /// Returns the election timeout in heartbeat intervals, and at least 2.
+    pub fn election_ticks(&self) -> usize {
+        let ticks = self.election_timeout.as_millis() / self.heartbeat_interval.as_millis().max(1);
+        ticks.max(2) as usize
+    }
+
     /// Returns how much memory each kind of work may use.
     pub fn memory_shares(&self) -> MemoryShares {
         let shares = MemoryShares::of(self.memory_bytes);
@@ -386,6 +395,7 @@ impl Default for ServerConfig {
         };
         Self {
             name: "default".into(),
+            kind: MemberKind::Full,
             data_dir: "default.etcd".into(),
             wal_dir: None,
             listen_client: vec![url(2379)],

@@ -143,6 +143,11 @@ pub enum OfflineError {
          recover from another member"
     )]
     NoMember { member: u64 },
+    #[error(
+        "--force-new-cluster cannot promote a standby, because its old cluster could continue \
+         beside it; start it without that flag, and run `quorate recover in-place`"
+    )]
+    ForcedStandby,
     #[error("revision {revision} cannot be raised by {bump}")]
     Bump { revision: i64, bump: i64 },
     #[error(

@@ -11,7 +11,7 @@ pub(crate) const BEAT: i32 = 1;
 pub const PROPOSE: i32 = 2;
 pub const APPEND: i32 = 3;
 pub const APPEND_RESPONSE: i32 = 4;
-pub(crate) const REQUEST_VOTE: i32 = 5;
+pub const REQUEST_VOTE: i32 = 5;
 pub const REQUEST_VOTE_RESPONSE: i32 = 6;
 pub const SNAPSHOT: i32 = 7;
 pub const HEARTBEAT: i32 = 8;
@@ -26,7 +26,7 @@ pub(crate) const TRANSFER_LEADER: i32 = 13;
 pub(crate) const TIMEOUT_NOW: i32 = 14;
 pub const READ_INDEX: i32 = 15;
 pub(crate) const READ_INDEX_RESP: i32 = 16;
-pub(crate) const REQUEST_PRE_VOTE: i32 = 17;
+pub const REQUEST_PRE_VOTE: i32 = 17;
 pub(crate) const REQUEST_PRE_VOTE_RESPONSE: i32 = 18;
 
 /// The stream on which a message travels to its peer.

@@ -1,14 +1,15 @@
 //! The wanted membership, the steps towards it, and the reasons against it.
 
+use quorate_proto::MemberKind;
+
 use crate::view::VoteCount;
 
 /// Failed checks in a row after which a member counts as down. One lost response must not decide
 /// the order of the steps.
 pub(super) const DOWN_AFTER_CHECKS: u32 = 3;
 
-/// The id in a plan for a member that has not been added yet. Ids are hashes, so no member will
-/// have it.
-pub const UNASSIGNED_ID: u64 = u64::MAX;
+/// See [`NewMember::unassigned_id`]. Ids are hashes, so no member will have it.
+const UNASSIGNED_ID: u64 = u64::MAX;
 
 /// A member that is to be added.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +19,7 @@ pub struct NewMember {
     pub peer_urls: Vec<String>,
     /// Whether it is to become a voter, or to stay a learner.
     pub votes: bool,
+    pub kind: MemberKind,
 }
 
 impl NewMember {
@@ -29,7 +31,28 @@ impl NewMember {
             name,
             peer_urls,
             votes,
+            kind: MemberKind::Full,
         }
+    }
+
+    /// Sets the kind. A witness always votes, and a standby never does.
+    #[must_use]
+    pub fn of_kind(self, kind: MemberKind) -> Self {
+        let votes = match kind {
+            MemberKind::Full => self.votes,
+            MemberKind::Witness => true,
+            MemberKind::Standby => false,
+        };
+        Self {
+            votes,
+            kind,
+            ..self
+        }
+    }
+
+    /// The id that stands for this member in a plan until it is added.
+    pub fn unassigned_id(&self) -> u64 {
+        self.kind.id_from(UNASSIGNED_ID)
     }
 }
 
@@ -62,7 +85,10 @@ impl Goal {
 /// The next action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
+    /// Add a learner or a standby.
     AddLearner,
+    /// Add a witness. It votes at once, because it has nothing to catch up with.
+    AddWitness,
     /// Wait for the first start of a member that was added.
     AwaitStart(u64),
     /// Wait until a started member is reachable.
@@ -100,6 +126,18 @@ pub enum Obstacle {
     /// A cluster needs at least one voter.
     #[error("{who} is the only voting member: a cluster needs at least one")]
     LastVoter { who: String },
+    /// A witness with one full voter survives no loss.
+    #[error("a witness needs two full voters; add one first, or remove the witness")]
+    TooFewFullVoters,
+    #[error("{who} is the witness of this cluster, and there can be only one")]
+    SecondWitness { who: String },
+    /// The member with these peer URLs exists, and its kind can never change.
+    #[error("{who} is a {found}, not a {wanted}")]
+    OtherKind {
+        who: String,
+        found: MemberKind,
+        wanted: MemberKind,
+    },
     /// Two members with the same name could not be distinguished in `--initial-cluster`.
     #[error("the name {name} belongs to member {id:x} at {peer_urls}")]
     NameTaken {

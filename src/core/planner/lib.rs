@@ -14,6 +14,6 @@ mod plan;
 mod predict;
 pub mod view;
 
-pub use goal::{Goal, NewMember, Obstacle, Step, UNASSIGNED_ID};
+pub use goal::{Goal, NewMember, Obstacle, Step};
 pub use plan::{plan, resume_replacement};
 pub use predict::view_after;

@@ -1,6 +1,6 @@
 //! Predicts the cluster after a step.
 
-use super::goal::{DOWN_AFTER_CHECKS, Goal, Step, UNASSIGNED_ID};
+use super::goal::{DOWN_AFTER_CHECKS, Goal, Step};
 use crate::view::{Answer, MemberStatus, MemberView, View};
 
 /// Returns the cluster after a successful step. Dry runs continue from it, and a run uses it to
@@ -11,13 +11,13 @@ pub fn view_after(view: &View, goal: &Goal, step: Step) -> View {
     let new = goal.new_member();
     let mut view = view.clone();
     match step {
-        Step::AddLearner => {
+        Step::AddLearner | Step::AddWitness => {
             if let Some(new) = new {
                 view.members.push(MemberView {
-                    id: UNASSIGNED_ID,
+                    id: new.unassigned_id(),
                     name: String::new(),
                     peer_urls: new.peer_urls.clone(),
-                    is_learner: true,
+                    is_learner: step == Step::AddLearner,
                     answer: Answer::Unreachable("not started".to_owned()),
                     failed_checks: 0,
                 });
@@ -53,7 +53,7 @@ pub fn view_after(view: &View, goal: &Goal, step: Step) -> View {
             view.members.retain(|member| member.id != id);
             // Without the leader the others elect a new one; the plan assumes that this succeeds.
             if leader == id {
-                let running = view.voters().find(|voter| voter.status().is_some());
+                let running = view.full_voters().find(|voter| voter.status().is_some());
                 let elected = running.map_or(0, |voter| voter.id);
                 for status in statuses_mut(&mut view) {
                     status.leader = elected;
@@ -74,6 +74,6 @@ fn statuses_mut(view: &mut View) -> impl Iterator<Item = &mut MemberStatus> {
         .iter_mut()
         .filter_map(|member| match &mut member.answer {
             Answer::Status(status) => Some(status),
-            Answer::Unreachable(_) => None,
+            Answer::Unreachable(_) | Answer::Reached => None,
         })
 }

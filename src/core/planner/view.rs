@@ -6,7 +6,12 @@
 //! here may be healthy all the same. Then a safe change is refused, but an unsafe one is never
 //! allowed.
 
-use std::{collections::BTreeMap, fmt};
+use std::{collections::BTreeMap, fmt, time::Duration};
+
+use quorate_proto::MemberKind;
+
+/// A standby that is this far behind makes the cluster degraded.
+pub const STANDBY_LAG_WARNING: Duration = Duration::from_secs(5);
 
 /// The members and their status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,6 +43,8 @@ pub enum Answer {
     /// There is no status, for this reason.
     Unreachable(String),
     Status(MemberStatus),
+    /// A witness is not asked, but another member reports that it reaches it.
+    Reached,
 }
 
 /// The status that a member reports.
@@ -77,6 +84,16 @@ pub struct MemberStatus {
     pub has_slow_disk: bool,
     /// Whether its disk has only the reserve left.
     pub has_full_disk: bool,
+    /// Whether it reaches the witness of its cluster.
+    pub reaches_witness: bool,
+    /// Whether it leads with a witness, and only one full voter is up to date.
+    pub has_single_copy: bool,
+    /// Whether the witness keeps it from leading, because it lacks entries.
+    pub is_stale: bool,
+    /// Whether it is a preferred leader.
+    pub is_preferred: bool,
+    /// For a standby, the time for which it may lack writes.
+    pub lag: Option<Duration>,
 }
 
 impl MemberStatus {
@@ -131,6 +148,11 @@ pub enum Found {
 }
 
 impl MemberView {
+    /// Whether it is a full member, a witness or a standby.
+    pub fn kind(&self) -> MemberKind {
+        MemberKind::of(self.id)
+    }
+
     /// Whether the member has been started at least once.
     pub fn is_started(&self) -> bool {
         !self.name.is_empty()
@@ -141,7 +163,7 @@ impl MemberView {
     pub fn refuses_login_as_learner(&self) -> bool {
         match &self.answer {
             Answer::Unreachable(reason) => reason.ends_with("rpc not supported for learner"),
-            Answer::Status(_) => false,
+            Answer::Status(_) | Answer::Reached => false,
         }
     }
 
@@ -149,7 +171,7 @@ impl MemberView {
     pub fn status(&self) -> Option<&MemberStatus> {
         match &self.answer {
             Answer::Status(status) => Some(status),
-            Answer::Unreachable(_) => None,
+            Answer::Unreachable(_) | Answer::Reached => None,
         }
     }
 
@@ -164,6 +186,23 @@ impl MemberView {
 }
 
 impl View {
+    /// Sets the answer of a started witness from the reports of the others. If the leader has
+    /// answered, only its report counts.
+    pub fn assess_witness(&mut self) {
+        let leader = self.leader().and_then(|id| self.get(id)?.status());
+        let mut others = self.members.iter().filter_map(MemberView::status);
+        let answer = match leader {
+            Some(leader) if leader.reaches_witness => Answer::Reached,
+            Some(_) => Answer::Unreachable("the leader does not reach it".to_owned()),
+            None if others.any(|it| it.reaches_witness) => Answer::Reached,
+            None => Answer::Unreachable("no member that answers reaches it".to_owned()),
+        };
+        let is_witness = |it: &&mut MemberView| it.kind() == MemberKind::Witness && it.is_started();
+        if let Some(witness) = self.members.iter_mut().find(is_witness) {
+            witness.answer = answer;
+        }
+    }
+
     /// Finds a member by its id.
     pub fn get(&self, id: u64) -> Option<&MemberView> {
         self.members.iter().find(|member| member.id == id)
@@ -174,10 +213,22 @@ impl View {
         self.members.iter().filter(|member| !member.is_learner)
     }
 
-    /// `leader`, `follower`, `learner` or `down`.
+    /// The voters that have data.
+    pub fn full_voters(&self) -> impl Iterator<Item = &MemberView> {
+        self.voters().filter(|it| it.kind() == MemberKind::Full)
+    }
+
+    /// The witness, if there is one.
+    pub fn witness(&self) -> Option<&MemberView> {
+        self.voters().find(|it| it.kind() == MemberKind::Witness)
+    }
+
+    /// `leader`, `follower`, `learner`, `witness`, `standby` or `down`.
     pub fn role(&self, member: &MemberView) -> &'static str {
         match member.status() {
+            None if member.answer == Answer::Reached => "witness",
             None => "down",
+            Some(_) if member.kind() == MemberKind::Standby => "standby",
             Some(_) if member.is_learner => "learner",
             Some(_) if self.leader() == Some(member.id) => "leader",
             Some(_) => "follower",
@@ -214,6 +265,12 @@ impl View {
     pub fn problem(&self, member: &MemberView) -> Option<String> {
         match &member.answer {
             Answer::Unreachable(reason) => Some(reason.clone()),
+            Answer::Reached if self.leader().is_none() => Some("sees no leader".to_owned()),
+            Answer::Reached => None,
+            Answer::Status(status) if status.is_stale => Some(
+                "is stale: it lacks writes, and waits for the member that has them; see its log"
+                    .to_owned(),
+            ),
             Answer::Status(MemberStatus {
                 read_error: Some(read_error),
                 ..
@@ -258,6 +315,14 @@ impl View {
         }
         if member.status().is_some_and(|status| status.has_full_disk) {
             faults.push("its disk is full".to_owned());
+        }
+        if member.status().is_some_and(|status| status.has_single_copy) {
+            faults.push("new writes have a single copy".to_owned());
+        }
+        if let Some(lag) = member.status().and_then(|status| status.lag)
+            && lag >= STANDBY_LAG_WARNING
+        {
+            faults.push(format!("this standby is {} s behind", lag.as_secs()));
         }
         faults
     }

@@ -1,7 +1,7 @@
 //! The effects that [`super::Node::poll`] returns: plain data, which the server or a simulator
 //! carries out.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use quorate_proto::peer as wire;
@@ -108,6 +108,20 @@ pub struct Status {
     pub is_cut_off: bool,
     /// The disk of the log has been behind those of a quorum for two election timeouts.
     pub slow_disk: bool,
+    /// `None` unless this member leads a cluster with a witness.
+    pub witness: Option<WitnessStatus>,
+    /// There is no leader, and the witness refuses its vote: this member lacks entries that may be
+    /// committed.
+    pub is_stale: bool,
+}
+
+/// What a leader knows about its witness.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WitnessStatus {
+    /// The witness has responded within an election timeout.
+    pub is_connected: bool,
+    /// Only one full voter is up to date, so the cluster cannot survive the loss of that one.
+    pub has_single_copy: bool,
 }
 
 /// The replication progress of all members, as their leader knows it.
@@ -115,6 +129,8 @@ pub struct Status {
 pub struct Followers {
     /// The index up to which each member is known to have the leader's log, the leader included.
     pub matched: BTreeMap<u64, u64>,
+    /// The other members that have responded within two ticks.
+    pub responsive: BTreeSet<u64>,
 }
 
 /// Why a proposal was not accepted. It may be proposed again later.

@@ -19,6 +19,7 @@
 //! | its output | [`Effects`], [`Committed`], [`ReadReady`], [`Leadership`] |
 //! | the log | [`LogStore`], [`LogWrite`], [`LogEntry`], [`HardState`], [`LogFault`] |
 //! | membership | [`MembershipChange`], [`Configuration`], [`AppliedState`] |
+//! | a voter without entries | [`Witness`], [`WitnessState`], [`WitnessStatus`] |
 //! | preparing a log for a node | [`bootstrap`], [`recover()`], [`start_after_repair`] |
 //!
 //! **Membership changes.** A new configuration takes effect when its entry is *applied*, not when
@@ -49,11 +50,13 @@ mod request_numbers;
 mod terms;
 #[cfg(test)]
 mod tests;
+mod witness;
 
 pub use conf_change::MembershipChange;
 pub use configuration::{AppliedState, Configuration};
 pub use effects::{
     Committed, Effects, EntryKind, Followers, Leadership, ProposeError, ReadReady, Role, Status,
+    WitnessStatus,
 };
 pub use log_store::{
     HardState, LogEntry, LogFault, LogKind, LogPoint, LogState, LogStore, LogWrite,
@@ -65,3 +68,4 @@ pub use recover::{
     announce_snapshot, bootstrap, change_entry, is_logged, recover, recovered_state,
     start_after_repair,
 };
+pub use witness::{OutdatedWitness, Witness, WitnessState};

@@ -10,7 +10,7 @@
 use bytes::Bytes;
 
 /// A position in the log. `{0, 0}` is before the first entry.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct LogPoint {
     pub index: u64,
     pub term: u64,

@@ -7,9 +7,10 @@ use std::collections::{BTreeMap, VecDeque};
 const STARTS_MAX: usize = 256;
 
 /// The highest number that was accepted from each start of each member.
-#[derive(Default)]
+#[derive(Default, Hash)]
 pub(super) struct RequestNumbers(BTreeMap<u64, VecDeque<Start>>);
 
+#[derive(Hash)]
 struct Start {
     nonce: u64,
     highest: u64,

@@ -4,7 +4,7 @@
 use quorate_state::{
     apply::Reply,
     mvcc::RevisionRefusal,
-    refusal::{AuthRefusal, QuotaRefusal, Refusal},
+    refusal::{AuthRefusal, QuotaRefusal, Refusal, SitesRefusal},
 };
 use quorate_storage::backend::BackendError;
 use tonic::{Code, Status};
@@ -88,6 +88,7 @@ pub enum ApiError {
     Withdrawn,
     ClientGone,
     Quota(QuotaRefusal),
+    Sites(SitesRefusal),
 }
 
 impl ApiError {
@@ -337,6 +338,7 @@ impl ApiError {
                  `quorate migrate finish` ends that",
             ),
             Self::Quota(refusal) => quota_code_and_text(refusal),
+            Self::Sites(refusal) => (FailedPrecondition, sites_text(refusal)),
         }
     }
 }
@@ -366,6 +368,7 @@ impl From<Refusal> for ApiError {
             Refusal::TooManyLearners => Self::TooManyLearners,
             Refusal::NotEnoughStarted => Self::NotEnoughStarted,
             Refusal::Quota(refusal) => Self::Quota(refusal),
+            Refusal::Sites(refusal) => Self::Sites(refusal),
             Refusal::TooManyDamaged => Self::TooManyDamaged,
             Refusal::SharedTtl => Self::SharedTtl,
             Refusal::EtcdMode => Self::EtcdMode,
@@ -378,6 +381,29 @@ impl From<Refusal> for ApiError {
 impl From<RevisionRefusal> for ApiError {
     fn from(refusal: RevisionRefusal) -> Self {
         Refusal::from(refusal).into()
+    }
+}
+
+const fn sites_text(refusal: SitesRefusal) -> &'static str {
+    match refusal {
+        SitesRefusal::OldFormat => {
+            "quorate: this needs format 7 of the cluster, which the leader sets when all members \
+             run this release and are connected"
+        }
+        SitesRefusal::TooFewFullVoters => {
+            "quorate: a witness needs two full voters; add one first, or remove the witness"
+        }
+        SitesRefusal::SecondWitness => {
+            "quorate: the cluster already has a witness; use `quorate member replace`"
+        }
+        SitesRefusal::StandbyPromoted => {
+            "quorate: a standby is never promoted; if its cluster is lost, use `quorate recover \
+             in-place`"
+        }
+        SitesRefusal::CannotLead => {
+            "quorate: a preferred leader must be the name of a full member; see `quorate member \
+             list`"
+        }
     }
 }
 

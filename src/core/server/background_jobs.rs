@@ -13,7 +13,11 @@
 //! On the leader:
 //! - expire leases ([`leases::expiry`](super::leases::expiry));
 //! - replicate the remaining time of long leases, every 5 minutes if that is turned on;
-//! - decide the cluster version, and raise the format.
+//! - decide the cluster version, and raise the format;
+//! - return leadership to a preferred member.
+//!
+//! On a standby:
+//! - measure its lag.
 
 use bytes::Bytes;
 use quorate_state::{
@@ -29,7 +33,10 @@ use super::{
         checkpoints::{clear_outdated_checkpoints, run_lease_checkpoints},
         expiry::run_lease_expiry,
     },
-    members::{cluster_version::decide_cluster_version, format::raise_format},
+    members::{
+        cluster_version::decide_cluster_version, format::raise_format,
+        preference::run_leader_preference, standby::run_lag_measurement,
+    },
     unavailable::Unavailable,
 };
 
@@ -43,7 +50,9 @@ pub async fn run_background_jobs(server: ServerHandle) {
         run_lease_expiry(&server),
         run_lease_checkpoints(&server),
         run_renewals(&server),
-        run_token_expiry(&server)
+        run_token_expiry(&server),
+        run_leader_preference(&server),
+        run_lag_measurement(&server)
     );
 }
 

@@ -13,6 +13,7 @@ use std::{
 use bytes::Bytes;
 use crossbeam_utils::atomic::AtomicCell;
 use futures_util::FutureExt;
+use parking_lot::Mutex;
 use prost::Message;
 use quorate_config::{ServerConfig, limits};
 use quorate_peer::SharedTransport;
@@ -124,6 +125,14 @@ impl DiskParts {
     }
 }
 
+/// The beginning of a standby's last successful linearizable read.
+#[derive(Clone, Copy, Debug)]
+pub struct UpToDate {
+    pub at: Instant,
+    /// The same moment in milliseconds since 1970.
+    pub unix_millis: u64,
+}
+
 /// What this member asks the others, and what they have answered.
 #[derive(Default)]
 pub(crate) struct QuorumParts {
@@ -134,6 +143,8 @@ pub(crate) struct QuorumParts {
     pub overdue_index: Arc<AtomicU64>,
     /// Set when the other members have removed this one. It stops then.
     pub removed: Arc<AtomicBool>,
+    /// See [`ServerHandle::up_to_date`].
+    pub up_to_date: Mutex<Option<UpToDate>>,
 }
 
 /// The entry point for requests. It is cheap to clone, and dereferences to its [`ServerParts`].

@@ -87,7 +87,11 @@ pub use self::{
         space::{run_nospace_recovery, run_space_warnings, space_of_quorum},
     },
     leases::{known::LastUse, listing::list_leases},
-    members::{changes::ChangeError, publishing::agree_on_origin, removal::OnRemoved},
+    members::{
+        changes::ChangeError,
+        publishing::{agree_on_origin, attributes_command},
+        removal::OnRemoved,
+    },
     metrics::stages::{Stage, Stages, Subject},
     peer_handler::PeerHandler,
     unavailable::Unavailable,

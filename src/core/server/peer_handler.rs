@@ -11,7 +11,7 @@ use quorate_peer::{
     DirectoryMismatch, EtcdCluster, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows,
     RepairStep, SnapshotSink, SnapshotTransferEvent, join::JoinPage,
 };
-use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer as wire};
+use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, is_witness, peer as wire};
 use quorate_raft::AppliedState;
 use quorate_security::audit::Change;
 use quorate_state::{alarm::AlarmKind, apply::Command, auth::Author, refusal::Refusal};
@@ -218,6 +218,9 @@ async fn help_with_repair(
     member: u64,
     step: RepairStep,
 ) -> Result<bool, tonic::Status> {
+    if is_witness(member) {
+        return Err(tonic::Status::failed_precondition("a witness gets no data"));
+    }
     let has_alarm = |kind| server.state.alarms.read().has(kind, member);
     server.linearizable().await.map_err(status)?;
 

@@ -1,6 +1,6 @@
 //! The reasons why a member does not start, or stops without being told to.
 
-use quorate_config::{BootstrapError, etcd_releases::UnsupportedEtcd};
+use quorate_config::{BootstrapError, MemberKind, etcd_releases::UnsupportedEtcd};
 use quorate_listener::traces::TracesError;
 use quorate_net::tls::TlsError;
 use quorate_offline::OfflineError;
@@ -69,6 +69,16 @@ pub enum ServeError {
          'quorate member add'"
     )]
     Removed { member: u64, path: String },
+    /// The directory is marked as part of a cluster that a recovery has replaced.
+    #[error("{0}")]
+    Replaced(String),
+    #[error(
+        "{path} belongs to a witness, which cannot get data; start it with --witness. To run a \
+         full member here, remove the witness, move its directory away, and use `quorate member add`"
+    )]
+    WitnessDirectory { path: String },
+    #[error("--witness: {path} has the data of a member; give the witness an empty directory")]
+    NoWitnessDirectory { path: String },
     /// The directory is now marked as damaged. Another start waits for the repair.
     #[error("{0}")]
     Damaged(String),
@@ -194,6 +204,18 @@ pub enum JoinError {
          (`quorate member replace`). To begin an empty cluster, stop the other members first"
     )]
     StillCalled { id: u64, data_dir: String },
+    #[error("the cluster has added this member as a witness; start it with --witness")]
+    AddedAsWitness,
+    #[error(
+        "the cluster has not added this member as a {kind}; run `quorate member add {name} \
+         --{kind} --peer-urls={}` and start with the settings that it prints, or use --join",
+        .peer_urls.join(",")
+    )]
+    NotAddedAs {
+        kind: MemberKind,
+        name: String,
+        peer_urls: Vec<String>,
+    },
 }
 
 impl JoinError {

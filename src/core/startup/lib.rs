@@ -11,6 +11,9 @@
 //! 5. The member publishes its name and URLs through Raft, and then serves clients. `upkeep`
 //!    checks its data.
 //!
+//! A `witness` takes only the first three steps. While a member runs, `offers` and `recovery` let an
+//! operator replace a lost cluster, and `fence` stops the members of the cluster that was replaced.
+//!
 //! To stop, it ends watches and hands leadership over, completes requests, closes the connections
 //! of the other members, and flushes the state. [`run()`] does all of this.
 
@@ -19,21 +22,26 @@ pub mod discovery;
 mod conversion;
 mod directories;
 mod error;
+mod fence;
 mod initial_users;
 mod joining;
 mod managed;
 mod new_member;
+mod offers;
 mod opening;
 mod ports;
 mod preload;
 mod preparation;
+mod recovery;
 mod repair;
+mod restart;
 mod run;
 mod running_member;
 mod services;
 mod threads;
 mod tls_files;
 mod upkeep;
+mod witness;
 
 pub use error::{JoinError, ServeError};
 pub use managed::entering::FetchSnapshot;

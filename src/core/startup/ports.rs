@@ -5,7 +5,7 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use futures_util::FutureExt;
 use http::{Request, StatusCode};
 use quorate_config::{ListenUrl, ServerConfig};
-use quorate_http::health::server_facts::ServerHealth;
+use quorate_http::health::{facts::HealthFacts, server_facts::ServerHealth};
 use quorate_http::{
     json_gateway::JsonGateway,
     log_level::{LogLevelService, SetLogLevel},
@@ -17,17 +17,18 @@ use quorate_listener::{
     accept,
     bind::Listener,
     early::{self, Versions},
+    grpc::handler::NoServices,
     http::origins::AllowedOrigins,
     limits::connection_limits::ConnectionLimits,
     requests::Serves,
     traces::Traces,
 };
 use quorate_peer::{
-    self as peer,
+    self as peer, Outbox,
     join::{JoinPage, serve_newcomer},
 };
 use quorate_runtime::background::all_ended;
-use quorate_server::metrics::Metrics;
+use quorate_server::{MemoryBudget, metrics::Metrics};
 use tokio::{sync::watch, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -56,6 +57,7 @@ pub(crate) struct Monitoring {
 }
 
 /// The running listeners.
+#[derive(Default)]
 pub(crate) struct ServingPorts {
     clients: JoinSet<()>,
     peers: JoinSet<()>,
@@ -67,6 +69,32 @@ pub(crate) struct ServingPorts {
 }
 
 impl ServingPorts {
+    /// Serves the other members until [`Self::close_peers`].
+    fn serve_peers(
+        &mut self,
+        listeners: Vec<Listener>,
+        inbound: Arc<dyn peer::Inbound>,
+        ids: peer::Ids,
+        outbox: &Arc<Outbox>,
+        runtimes: &Runtimes,
+    ) {
+        let serving = peer::serve(
+            listeners.into_iter().map(|it| it.socket).collect(),
+            runtimes.jobs.clone(),
+            inbound,
+            ids,
+            Some(Arc::clone(outbox)),
+            peer::AcceptLimits::DEFAULT,
+            self.close_peers.clone().cancelled_owned().boxed(),
+        );
+        let task = async move {
+            if let Err(error) = serving.await {
+                tracing::error!(%error, "peer listener failed");
+            }
+        };
+        self.peers.spawn_on(task, &runtimes.peers);
+    }
+
     /// Waits until all client connections are closed. May be cancelled.
     pub(crate) async fn clients_ended(&mut self) {
         all_ended(&mut self.clients).await;
@@ -205,12 +233,7 @@ impl BoundPorts {
     ) -> ServingPorts {
         let metrics = &monitoring.metrics;
         let jobs = &runtimes.jobs;
-        let mut serving = ServingPorts {
-            clients: JoinSet::new(),
-            peers: JoinSet::new(),
-            close_peers: CancellationToken::new(),
-            requests_ended: CancellationToken::new(),
-        };
+        let mut serving = ServingPorts::default();
         let grpc = grpc_router(config, member, jobs);
         let facts = Arc::new(ServerHealth::new(
             member.server().clone(),
@@ -223,15 +246,7 @@ impl BoundPorts {
                 .with_threads(&runtimes.clients);
         connections.requests_ended = Some(serving.requests_ended.clone());
         jobs.spawn(connections.enforce_limits().boxed());
-        let mut http = HttpRouter {
-            endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line)
-                .with_listen_urls(config),
-            gateway: None,
-            keys: None,
-            log_level: None,
-            origins: Arc::new(AllowedOrigins::new(&config.cors)),
-        };
-
+        let mut http = pages(config, facts, metrics);
         let serve = |listener, serves, http: &HttpRouter| {
             let grpc = Box::new(grpc.clone());
             let http = Arc::new(http.clone());
@@ -286,35 +301,50 @@ impl BoundPorts {
         }
 
         let (inbound, ids) = member.inbound();
-        let inbound = Arc::clone(inbound);
-        let outbox = Arc::clone(member.outbox());
-        let close = serving.close_peers.clone();
-        let listeners = self
-            .peers
-            .into_iter()
-            .map(|listener| listener.socket)
-            .collect();
-        let handshake_runtime = jobs.clone();
-        let until = close.cancelled_owned().boxed();
-        serving.peers.spawn_on(
-            async move {
-                if let Err(error) = peer::serve(
-                    listeners,
-                    handshake_runtime,
-                    inbound,
-                    ids,
-                    Some(outbox),
-                    peer::AcceptLimits::DEFAULT,
-                    until,
-                )
-                .await
-                {
-                    tracing::error!(%error, "peer listener failed");
-                }
-            },
-            &runtimes.peers,
-        );
+        serving.serve_peers(self.peers, inbound.clone(), ids, member.outbox(), runtimes);
         serving
+    }
+
+    /// Starts the listeners of a witness, for metrics and for other members.
+    pub(crate) fn serve_witness(
+        self,
+        config: &ServerConfig,
+        (handler, ids): (Arc<impl peer::Inbound + HealthFacts + 'static>, peer::Ids),
+        metrics: Arc<Metrics>,
+        outbox: &Arc<Outbox>,
+        stop: &CancellationToken,
+        runtimes: &Runtimes,
+    ) -> ServingPorts {
+        let mut serving = ServingPorts::default();
+        let connections = ConnectionLimits::new(config, MemoryBudget::new(config.memory_shares()));
+        runtimes.jobs.spawn(connections.enforce_limits().boxed());
+        let http = Arc::new(pages(config, handler.clone(), &metrics));
+        for listener in self.metrics {
+            let service = accept::serve(
+                listener,
+                Serves::Http,
+                Box::new(NoServices),
+                http.clone(),
+                Arc::clone(&metrics),
+                connections.clone(),
+                stop.clone(),
+            );
+            serving.clients.spawn_on(service, &runtimes.jobs);
+        }
+        serving.serve_peers(self.peers, handler, ids, outbox, runtimes);
+        serving
+    }
+}
+
+/// Returns the pages for health and metrics, without any API.
+fn pages(config: &ServerConfig, facts: Arc<dyn HealthFacts>, metrics: &Arc<Metrics>) -> HttpRouter {
+    HttpRouter {
+        endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line)
+            .with_listen_urls(config),
+        gateway: None,
+        keys: None,
+        log_level: None,
+        origins: Arc::new(AllowedOrigins::new(&config.cors)),
     }
 }
 

@@ -1,22 +1,19 @@
 //! The steps before the data directory is opened: conversion, repair or joining, and binding.
 
-use quorate_config::ServerConfig;
+use quorate_config::{MemberKind, ServerConfig};
 use quorate_offline::DataPaths;
 use quorate_offline::convert::needs_conversion;
-use quorate_storage::data_dir::notes;
+use quorate_storage::data_dir::{is_of_witness, notes, paths::state_file};
 
 use super::{
     conversion,
     error::ServeError,
     joining,
-    managed::{
-        entering::{FetchSnapshot, enter},
-        recovery,
-    },
+    managed::entering::{FetchSnapshot, enter},
     new_member::NewMember,
     opening::{blame_directory, check_unused},
     ports::BoundPorts,
-    repair,
+    recovery, repair,
     threads::run_blocking,
     tls_files::MemberTls,
 };
@@ -40,6 +37,9 @@ pub(super) async fn prepare(
     unusable: Option<String>,
     snapshot: Option<FetchSnapshot>,
 ) -> Result<Prepared, ServeError> {
+    if unusable.is_none() {
+        check_directory(config)?;
+    }
     if needs_conversion(&DataPaths::of_member(config))? {
         // The ports answer probes during the conversion.
         let ports = bind(config, tls)?;
@@ -82,6 +82,23 @@ pub(super) async fn prepare(
         });
     }
     prepare_new_member(config, tls).await
+}
+
+/// Refuses a directory of another kind of member, or of a cluster that was replaced.
+fn check_directory(config: &ServerConfig) -> Result<(), ServeError> {
+    let root = &config.data_dir;
+    let path = root.display().to_string();
+    let is_witness = config.kind == MemberKind::Witness;
+    if !is_witness && is_of_witness(root) {
+        return Err(ServeError::WitnessDirectory { path });
+    }
+    if is_witness && state_file(root).exists() {
+        return Err(ServeError::NoWitnessDirectory { path });
+    }
+    match notes::replacement(root)? {
+        Some(reason) => Err(ServeError::Replaced(reason)),
+        None => Ok(()),
+    }
 }
 
 async fn prepare_new_member(

@@ -19,6 +19,7 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_config::ServerConfig;
 use quorate_peer::{Ids, PackedRows, RepairClient, SnapshotSink};
+use quorate_proto::is_witness;
 use quorate_raft::{LogFault, OLDER_COPY, start_after_repair};
 use quorate_runtime::clock::now;
 use quorate_server::NewStateFile;
@@ -105,9 +106,10 @@ pub(crate) async fn repair_if_damaged(
     let identity = dir.identity()?.ok_or_else(|| dir.identity_lost())?;
     let LastRun {
         own_peer_urls,
-        peers,
+        mut peers,
         is_etcd_mode,
     } = LastRun::read(&config.data_dir);
+    peers.retain(|(id, _)| !is_witness(*id));
     if is_etcd_mode {
         return Err(ServeError::DamagedInEtcdMode {
             id: identity.member_id,

@@ -4,7 +4,7 @@ use std::{path::Path, sync::Arc, thread, time::Duration};
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use quorate_config::{ListenUrl, ServerConfig};
+use quorate_config::{ListenUrl, MemberKind, ServerConfig};
 use quorate_http::log_level::SetLogLevel;
 use quorate_listener::{grpc::call_metrics, traces::Traces};
 use quorate_peer::{Outbox, Transport};
@@ -19,21 +19,19 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     error::ServeError,
+    fence::Fence,
     initial_users, joining,
-    managed::{
-        entering::FetchSnapshot,
-        network::participant,
-        recovery,
-        running::{Managed, Restart},
-    },
+    managed::{entering::FetchSnapshot, network::participant, running::Managed},
+    offers::Offers,
     ports::{Monitoring, ServingPorts},
     preload::preload_state,
     preparation::{Prepared, prepare},
-    repair,
+    recovery, repair,
+    restart::Restart,
     running_member::RunningMember,
     threads::{RuntimeThreads, Runtimes},
     tls_files::MemberTls,
-    upkeep,
+    upkeep, witness,
 };
 
 /// Callbacks into the program that runs the member.
@@ -98,11 +96,17 @@ pub fn run(
     // members then, because it needs them for the repair.
     config.force_new_cluster =
         config.force_new_cluster && notes::damage(&config.data_dir)?.is_none();
+    if config.kind == MemberKind::Witness {
+        // All members may share one configuration, so the client settings are no error.
+        config.listen_client.clear();
+        config.listen_client_http.clear();
+        config.advertise_client_urls.clear();
+    }
     let hooks = SharedHooks::from(hooks);
     let mut unusable = None;
     let mut rivals = Vec::new();
-    // Only a member with `--join` starts again. It sets data aside, which has a limit, or it has
-    // served clients since its last start.
+    // Each further start sets data aside, which has a limit, or follows a time in which the member
+    // has served clients.
     loop {
         let mut threads = RuntimeThreads::default();
         let runtimes = threads.start_all().map_err(ServeError::Runtime)?;
@@ -169,8 +173,7 @@ fn serve(
     let Some(prepared) = jobs.block_on(told_to_stop.run_until_cancelled(preparing)) else {
         return Ok(None);
     };
-    let Prepared { ports, new_member } = prepared?;
-    let is_restart = new_member.is_none();
+    let prepared = prepared?;
 
     let metrics = Arc::new(Metrics::new(
         &call_metrics::methods(),
@@ -179,6 +182,21 @@ fn serve(
     metrics.set_features(config);
     metrics.set_settings(config);
     member_tls.report_to(&metrics);
+    if config.kind == MemberKind::Witness {
+        let ready = || (hooks.ready)(Vec::new());
+        let tls = &member_tls;
+        return witness::serve(
+            config,
+            prepared,
+            tls,
+            metrics,
+            runtimes,
+            told_to_stop,
+            ready,
+        );
+    }
+    let Prepared { ports, new_member } = prepared;
+    let is_restart = new_member.is_none();
     let join = match &config.join {
         Some(join) => Some((join, participant(config, join, &member_tls)?)),
         None => None,
@@ -219,13 +237,25 @@ fn serve(
     .concat();
     let open = move || announce_ready(&stopping, &opened, &listening, || on_ready(grpc_urls));
     let manager = managed.as_ref().map(|it| Arc::clone(&it.manager));
-    jobs.spawn(open_for_clients(config.clone(), server, outbox, manager, is_restart, open).boxed());
+    let offers = Offers::new(&config.data_dir, server.clone());
+    let mut fence = start_fence(config, &member, &member_tls, jobs);
+    let opening = open_for_clients(config.clone(), server, outbox, manager, is_restart, open);
+    let opening = async move {
+        // The sender is dropped if the cluster was replaced.
+        if fence.wait_for(|is_checked| *is_checked).await.is_ok() {
+            opening.await;
+        }
+    };
+    jobs.spawn(opening.boxed());
 
     return_free_memory();
     let running = async {
         match &managed {
-            Some(managed) => managed.run(config, told_to_stop).await,
-            None => told_to_stop.cancelled().map(|()| None).await,
+            Some(managed) => managed.run(config, offers, told_to_stop).await,
+            None => {
+                let requested = told_to_stop.run_until_cancelled(offers.wait_for_request());
+                requested.await.map(|()| Restart::Recovered)
+            }
         }
     };
     let restart = jobs.block_on(stop.run_until_cancelled(running)).flatten();
@@ -243,6 +273,32 @@ fn serve(
         }
         ended => ended.map(|()| restart),
     }
+}
+
+/// Starts the task that stops the member if its cluster was replaced. The result becomes true after
+/// the first check.
+fn start_fence(
+    config: &ServerConfig,
+    member: &RunningMember,
+    tls: &MemberTls,
+    jobs: &Handle,
+) -> watch::Receiver<bool> {
+    let (_, ids) = member.inbound();
+    let fence = Fence {
+        config: config.clone(),
+        ids,
+        outbox: Arc::clone(member.outbox()),
+        tls: tls.peer_calls.clone(),
+    };
+    let server = member.server().clone();
+    let (checked, is_checked) = watch::channel(false);
+    let task = async move {
+        let peers = || upkeep::last_run(&server).peers;
+        let fault = fence.wait_until_replaced(peers, checked).await;
+        (server.on_fault)(fault);
+    };
+    jobs.spawn(task.boxed());
+    is_checked
 }
 
 /// Stops serving, and then the member. Returns the fault that stopped it, if there was one.

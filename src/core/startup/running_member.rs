@@ -13,7 +13,7 @@ use std::{
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_config::ServerConfig;
-use quorate_peer::{Detour, Ids, Outbox, Transport};
+use quorate_peer::{Detour, Ids, Inbound, Outbox, SnapshotSource, Transport};
 use quorate_proto::{peer as wire, storage::Handshake};
 use quorate_raft::{APPEND_BYTES_MAX, LogStore, NodeOptions};
 use quorate_runtime::clock::{Clock, unix_millis};
@@ -249,18 +249,7 @@ impl RunningMember {
             backend,
             quota_bytes: server.config.quota_bytes(),
         });
-        let own_urls = config.initial_advertise_peer_urls.clone();
-        let outbox = Outbox::new(
-            ids,
-            Arc::clone(&inbound) as _,
-            source,
-            peers.clone(),
-            own_urls,
-        )
-        .with_source_address(config.peer_source_address)
-        .with_compression(config.peer_compression)
-        .with_heartbeat_interval(config.heartbeat_interval)
-        .with_election_timeout(config.election_timeout);
+        let outbox = new_outbox(config, ids, Arc::clone(&inbound) as _, source, peers);
         let origin = if state.etcd_mode().may_have_etcd_members {
             state.members.read().origin()
         } else {
@@ -392,6 +381,22 @@ impl RunningMember {
     }
 }
 
+/// Returns the links of a member, without TLS and without the ids of data directories.
+pub(crate) fn new_outbox(
+    config: &ServerConfig,
+    ids: Ids,
+    inbound: Arc<dyn Inbound>,
+    source: Arc<dyn SnapshotSource>,
+    runtime: &Handle,
+) -> Outbox {
+    let own_urls = config.initial_advertise_peer_urls.clone();
+    Outbox::new(ids, inbound, source, runtime.clone(), own_urls)
+        .with_source_address(config.peer_source_address)
+        .with_compression(config.peer_compression)
+        .with_heartbeat_interval(config.heartbeat_interval)
+        .with_election_timeout(config.election_timeout)
+}
+
 /// Returns the function that stops this member when the others have confirmed its removal. The
 /// function also sets `has_left`.
 fn stop_when_removed(
@@ -451,13 +456,10 @@ impl From<AssemblyError> for ServeError {
 }
 
 fn loop_options(config: &ServerConfig, identity: Identity) -> LoopOptions {
-    let election_ticks = (config.election_timeout.as_millis()
-        / config.heartbeat_interval.as_millis().max(1))
-    .max(2) as usize;
     LoopOptions {
         node: NodeOptions {
             id: identity.member_id,
-            election_ticks,
+            election_ticks: config.election_ticks(),
             #[expect(
                 clippy::disallowed_methods,
                 reason = "each member needs other election timeouts"

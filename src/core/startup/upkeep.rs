@@ -154,7 +154,7 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: Last
 }
 
 /// Returns what the next start must know even if the state is damaged by then.
-fn last_run(server: &ServerHandle) -> LastRun {
+pub(crate) fn last_run(server: &ServerHandle) -> LastRun {
     let (own, others): (Vec<_>, Vec<_>) = server
         .members()
         .into_iter()

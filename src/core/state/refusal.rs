@@ -58,9 +58,26 @@ pub enum Refusal {
     /// A peer URL is already used by another member.
     #[error("peer URLs already exist")]
     PeerUrlExists,
+    #[error(transparent)]
+    Sites(#[from] SitesRefusal),
     /// Refused because of users, roles or permissions.
     #[error(transparent)]
     Auth(#[from] AuthRefusal),
+}
+
+/// Why a change that concerns a witness, a standby or the preferred leaders was refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SitesRefusal {
+    #[error("the format of the cluster is too old")]
+    OldFormat,
+    #[error("a witness needs two full voters")]
+    TooFewFullVoters,
+    #[error("the cluster has a witness")]
+    SecondWitness,
+    #[error("a standby is never promoted")]
+    StandbyPromoted,
+    #[error("a preferred leader is no full member")]
+    CannotLead,
 }
 
 /// Why a write, or a change of a quota, was refused.

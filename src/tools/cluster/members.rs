@@ -4,6 +4,7 @@
 use futures_util::future::{BoxFuture, join_all};
 use quorate_client::{Client, Error};
 use quorate_planner::view::View;
+use quorate_proto::MemberKind;
 
 use super::{overview, status::StatusCollector};
 
@@ -38,7 +39,7 @@ impl Members {
         for member in &view.members {
             if let Some(status) = member.status() {
                 each.push((member.name.clone(), collector.client_of(&status.endpoint)?));
-            } else if member.is_started() {
+            } else if member.is_started() && member.kind() != MemberKind::Witness {
                 let problem = view.problem(member).unwrap_or_default();
                 problems.push(format!("{} is left out: {problem}", member.title()));
             }

@@ -1,12 +1,17 @@
 //! Asks one member for its status, and tests whether it serves reads.
 
+use std::time::Duration;
+
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_client::{Client, Connection, Error, Retry, call};
 use quorate_planner::view::{Answer, MemberStatus};
 use quorate_proto::{
     CANNOT_COMMIT,
     etcdserverpb::{Member, RangeRequest, StatusRequest},
-    metadata::{DETOUR, ETCD_MODE, FULL_DISK, QUORATE, SLOW_DISK},
+    metadata::{
+        DETOUR, ETCD_MODE, FULL_DISK, LAG_MILLIS, PREFERRED, QUORATE, REACHES_WITNESS, SINGLE_COPY,
+        SLOW_DISK, STALE,
+    },
 };
 use tokio::time::Instant;
 use tonic::{Code, Response};
@@ -92,16 +97,14 @@ pub(super) async fn probe_endpoint(
         .await
         .inspect_err(|_| connections.forget(url))
         .map_err(|error| format!("{url}: {}", reason(&error)))?;
-    let own_release = response.metadata().get(QUORATE);
-    let own_release = own_release.map(|text| String::from_utf8_lossy(text.as_bytes()).into_owned());
-    let is_etcd_mode = response.metadata().contains_key(ETCD_MODE);
-    let has_slow_disk = response.metadata().contains_key(SLOW_DISK);
-    let has_full_disk = response.metadata().contains_key(FULL_DISK);
-    let detours = response.metadata().get_all(DETOUR).into_iter();
+    let (metadata, status, _) = response.into_parts();
+    let text_of = |key| metadata.get(key)?.to_str().ok();
+    let own_release = text_of(QUORATE).map(str::to_owned);
+    let lag_millis = text_of(LAG_MILLIS).and_then(|text| text.parse().ok());
+    let detours = metadata.get_all(DETOUR).into_iter();
     let detours = detours
         .filter_map(|text| parse_detour(text.to_str().ok()?))
         .collect();
-    let status = response.into_inner();
     let header = status.header.unwrap_or_default();
 
     let read_error = match role {
@@ -129,11 +132,18 @@ pub(super) async fn probe_endpoint(
             quota: status.db_size_quota,
             revision: header.revision,
             errors: status.errors,
-            etcd_mode: is_etcd_mode.then_some(status.storage_version),
+            etcd_mode: metadata
+                .contains_key(ETCD_MODE)
+                .then_some(status.storage_version),
             read_error,
             detours,
-            has_slow_disk,
-            has_full_disk,
+            has_slow_disk: metadata.contains_key(SLOW_DISK),
+            has_full_disk: metadata.contains_key(FULL_DISK),
+            reaches_witness: metadata.contains_key(REACHES_WITNESS),
+            has_single_copy: metadata.contains_key(SINGLE_COPY),
+            is_stale: metadata.contains_key(STALE),
+            is_preferred: metadata.contains_key(PREFERRED),
+            lag: lag_millis.map(Duration::from_millis),
         },
     })
 }

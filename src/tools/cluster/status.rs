@@ -106,6 +106,7 @@ impl StatusCollector {
         for (member, answer) in reply.members.iter().zip(answers) {
             view.members.push(member_view(member, answer));
         }
+        view.assess_witness();
         self.count_failed_checks(&mut view);
         Ok(ClusterStatus {
             reply,
@@ -181,6 +182,7 @@ impl StatusCollector {
                 member.answer = Answer::Status(probed.status);
             }
         }
+        view.assess_witness();
         Ok(view)
     }
 

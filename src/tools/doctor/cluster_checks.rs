@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use quorate_planner::view::{MemberView, View};
+use quorate_proto::MemberKind;
 
 use super::{
     facts::{ClockOffset, Facts},
     finding::{Finding, Severity, Verdict},
-    hashes, links,
+    hashes, links, sites,
 };
 use crate::cluster::overview;
 
@@ -31,6 +32,7 @@ pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
     findings.extend(
         overview::etcd_mode(view).map(|mode| Verdict::ok(mode).note(remedy).of("mode", None)),
     );
+    findings.extend(sites::run(view));
     findings.extend(different_timeouts(members));
     findings.extend(
         view.members
@@ -83,7 +85,7 @@ fn quorum(view: &View, cuts: &[[u64; 2]]) -> Verdict {
         )
         .warning_if(
             tally.voters == 2,
-            "Add a third member: with two, the failure of either stops the cluster.",
+            "Add a third member or a witness: with two, the failure of either stops the cluster.",
         )
         .warning_if(
             !needed.is_empty() && tally.voters > 1,
@@ -158,6 +160,11 @@ fn unhealthy_member(view: &View, member: &MemberView) -> Option<Finding> {
         Verdict::unknown(
             "a learner accepts no login",
             "Run again after its promotion.",
+        )
+    } else if member.kind() == MemberKind::Witness {
+        Verdict::ok(problem).warning(
+            "Start the witness or read its log, and check its peer URL. If its directory is lost, \
+             run `quorate member replace` with --witness.",
         )
     } else if member.status().is_some() {
         Verdict::ok(problem).warning(

@@ -5,7 +5,7 @@
 
 use futures_util::future::join_all;
 use quorate_client::{Client, Error, call};
-use quorate_planner::view::{MemberView, View};
+use quorate_planner::view::{Answer, MemberView, View};
 use quorate_proto::storage::{Handshake, TryHandshakesRequest};
 
 use super::finding::{Finding, Verdict};
@@ -75,7 +75,7 @@ fn rate(
     for handshake in handshakes {
         let Some(peer) = view
             .get(handshake.member)
-            .filter(|peer| peer.status().is_some())
+            .filter(|peer| !matches!(peer.answer, Answer::Unreachable(_)))
         else {
             continue;
         };

@@ -2,10 +2,11 @@
 //! runs.
 
 use quorate_planner::{
-    Goal, Obstacle, Step, UNASSIGNED_ID, plan,
+    Goal, Obstacle, Step, plan,
     view::{View, VoteCount},
     view_after,
 };
+use quorate_proto::MemberKind;
 
 /// Limit of the steps in a printed plan. Only a plan that never ends, which is a bug, could exceed
 /// it.
@@ -30,7 +31,7 @@ fn title(view: &View, goal: &Goal, id: u64) -> String {
         .new_member()
         .filter(|new| new.peer_urls == member.peer_urls)
     {
-        Some(new) if id == UNASSIGNED_ID => new.name.clone(),
+        Some(new) if id == new.unassigned_id() => new.name.clone(),
         Some(new) if !member.is_started() => format!("{} ({id:x})", new.name),
         _ => member.title(),
     }
@@ -59,15 +60,20 @@ pub fn step(view: &View, goal: &Goal, step: Step) -> String {
             .unwrap_or_default()
     };
     match step {
-        Step::AddLearner => {
-            let new = goal
-                .new_member()
-                .map(|new| format!("{} at {} ", new.name, new.peer_urls.join(",")));
-            format!(
-                "add {}as a learner, which does not vote: {}",
-                new.unwrap_or_default(),
-                view.tally()
-            )
+        Step::AddLearner | Step::AddWitness => {
+            let new = goal.new_member();
+            let who = new.map(|new| format!("{} at {} ", new.name, new.peer_urls.join(",")));
+            let role = match new.map(|new| new.kind) {
+                Some(MemberKind::Witness) => {
+                    let votes = change(view.tally(), view.tally_with_unstarted());
+                    format!("a witness: {votes}")
+                }
+                Some(MemberKind::Standby) => {
+                    format!("a standby, which does not vote: {}", view.tally())
+                }
+                _ => format!("a learner, which does not vote: {}", view.tally()),
+            };
+            format!("add {}as {role}", who.unwrap_or_default())
         }
         Step::AwaitStart(id) => format!("wait until {} has been started", title(id)),
         Step::AwaitAnswer(id) => format!("wait until {} serves{}", title(id), because(id)),
@@ -124,7 +130,10 @@ pub fn all_steps(view: &View, goal: &Goal) -> (Vec<PlanStep>, Option<Obstacle>) 
             next => step(&view, goal, next),
         };
         let then = view_after(&view, goal, next);
-        let changed = matches!(next, Step::Promote(_) | Step::Remove(_) | Step::AddLearner);
+        let changed = matches!(
+            next,
+            Step::Promote(_) | Step::Remove(_) | Step::AddLearner | Step::AddWitness
+        );
         steps.push(PlanStep {
             step: name(next),
             text,
@@ -143,6 +152,7 @@ pub fn all_steps(view: &View, goal: &Goal) -> (Vec<PlanStep>, Option<Obstacle>) 
 fn name(step: Step) -> &'static str {
     match step {
         Step::AddLearner => "add-learner",
+        Step::AddWitness => "add-witness",
         Step::AwaitStart(_) => "wait-for-start",
         Step::AwaitAnswer(_) => "wait-for-answer",
         Step::AwaitCatchUp { .. } => "wait-for-level",

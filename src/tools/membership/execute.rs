@@ -6,6 +6,7 @@ use quorate_proto::etcdserverpb::{
     MemberAddRequest, MemberAddResponse, MemberPromoteRequest, MemberPromoteResponse,
     MemberRemoveRequest, MemberRemoveResponse, MoveLeaderRequest,
 };
+use quorate_proto::{MemberKind, storage::NewMember};
 
 use super::failure::{FailureKind, classify};
 
@@ -38,16 +39,12 @@ pub async fn execute(
     step: Step,
 ) -> Result<Option<Changed>, Error> {
     let changed = match step {
-        Step::AddLearner => {
+        Step::AddLearner | Step::AddWitness => {
             let new = goal
                 .new_member()
                 .expect("only a goal with a new member has this step");
             let name = new.name.clone();
-            let request = MemberAddRequest {
-                peer_ur_ls: new.peer_urls.clone(),
-                is_learner: true,
-            };
-            let reply = call!(client, AtMostOnce, cluster.member_add(request)).await;
+            let reply = add_member(client, new.peer_urls.clone(), new.kind, true).await;
             reply.map(|reply| Changed::Added { name, reply })
         }
         Step::Promote(id) => {
@@ -85,4 +82,41 @@ pub async fn execute(
         client.fail_over(&error.to_string());
     }
     changed.map(Some)
+}
+
+/// Sends the request that adds a member. `is_learner` matters only for a full member.
+///
+/// # Errors
+/// Those of the server. The request is sent at most once.
+pub async fn add_member(
+    client: &Client,
+    peer_urls: Vec<String>,
+    kind: MemberKind,
+    is_learner: bool,
+) -> Result<MemberAddResponse, Error> {
+    match kind {
+        MemberKind::Full => {
+            let request = MemberAddRequest {
+                peer_ur_ls: peer_urls,
+                is_learner,
+            };
+            call!(client, AtMostOnce, cluster.member_add(request)).await
+        }
+        MemberKind::Witness => {
+            call!(
+                client,
+                AtMostOnce,
+                storage.add_witness(NewMember { peer_urls })
+            )
+            .await
+        }
+        MemberKind::Standby => {
+            call!(
+                client,
+                AtMostOnce,
+                storage.add_standby(NewMember { peer_urls })
+            )
+            .await
+        }
+    }
 }

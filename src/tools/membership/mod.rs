@@ -18,5 +18,5 @@ pub mod describe;
 mod execute;
 pub mod failure;
 
-pub use execute::{Changed, execute};
+pub use execute::{Changed, add_member, execute};
 pub use quorate_planner::{Goal, NewMember, Obstacle, Step, plan, resume_replacement, view_after};

@@ -13,8 +13,11 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use super::{blocking, wait::wait_for};
 
-/// The log line of a member that has published itself and serves requests.
-const READY: &str = "ready to serve client requests";
+/// The log lines of a member and of a witness that have published themselves.
+const READY: [&str; 2] = [
+    "ready to serve client requests",
+    "ready to vote as a witness",
+];
 /// Number of log lines that a failing test prints.
 const LOG_LINES_SHOWN: usize = 60;
 
@@ -260,7 +263,8 @@ impl Member {
 
     /// Whether the current process has logged that it is ready.
     pub fn is_ready(&self) -> bool {
-        self.log_of_this_run().contains(READY)
+        let log = self.log_of_this_run();
+        READY.iter().any(|line| log.contains(line))
     }
 
     /// Starts the process and waits until it is ready.

@@ -47,6 +47,7 @@ mod ports;
 pub mod proxy;
 pub mod remedies;
 pub mod shell;
+pub mod sites;
 pub mod storage;
 mod store_watch;
 pub mod tls;

@@ -1,13 +1,16 @@
 //! In etcd mode, the space quota counts the file that etcd gets back.
 //! `tests/external/etcd/way_back.rs` starts etcd on it.
 
-use quorate_proto::etcdserverpb::DeleteRangeRequest;
+use quorate_proto::{
+    etcdserverpb::DeleteRangeRequest,
+    storage::{NewMember, storage_client::StorageClient},
+};
 
 use super::data_dir::on_etcds_files;
 use crate::common::{
-    Clients, Cluster, LONG_ELECTION_TIMEOUT,
+    Clients, Cluster, LONG_ELECTION_TIMEOUT, connect,
     migration::{text, value_sizes_around_pages},
-    remedies::step,
+    remedies::{refused_step, step},
     storage::{NO_SPACE, alarms, compact_all, put_op, txn},
     wait_until,
 };
@@ -86,4 +89,17 @@ async fn deletes_and_a_compaction_free_what_they_free_in_etcd() {
     fill(&mut clients, &[2100]).await;
     let percent = exported_percent(cluster).await;
     assert!((94..=100).contains(&percent), "{percent} %");
+}
+
+#[tokio::test]
+async fn members_that_etcd_does_not_know_are_refused() {
+    let cluster = start().await;
+    let add = ["member", "add", "s", "--standby", "--peer-urls=http://s:1"];
+    refused_step(&cluster, &add, "migrate finish").await;
+    let request = NewMember {
+        peer_urls: vec!["http://w:1".into()],
+    };
+    let mut storage = StorageClient::new(connect(&cluster.members[0].endpoint()).await);
+    let refusal = storage.add_witness(request).await.unwrap_err();
+    assert!(refusal.message().contains("migrate finish"), "{refusal}");
 }

@@ -3,5 +3,6 @@
 mod bad_input;
 mod events;
 mod group;
+mod sites;
 mod two_clusters;
 mod waiting;

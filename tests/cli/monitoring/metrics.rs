@@ -24,6 +24,11 @@ const MAY_BE_ZERO: &[&str] = &[
     "open_read",
     "learner",
     "etcd_snap_",
+    // `sites/` has the tests of these.
+    "single_copy",
+    "witness_down",
+    "stale",
+    "standby",
 ];
 
 fn run(member: &Member, line: &str) {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, fs, path::Path};
 
-use quorate_core::config::{InitialUser, JoinConfig, JoinList, Secret, ServerConfig};
+use quorate_core::config::{InitialUser, JoinConfig, JoinList, MemberKind, Secret, ServerConfig};
 use serde::Deserialize;
 
 use crate::cmd::serve::{
@@ -65,6 +65,19 @@ pub(super) fn add_join(settings: &Settings, server: &mut ServerConfig) -> Result
         stop_wait: settings.get(flags::STOP_WAIT),
     });
     Ok(())
+}
+
+/// Reads `--witness` and `--standby`.
+pub(super) fn kind(settings: &Settings) -> Result<MemberKind, ConfigError> {
+    if settings.get(flags::WITNESS) {
+        let for_data: [&Flag; 2] = [flags::STANDBY, flags::FORCE_NEW_CLUSTER];
+        refuse_any(settings, &for_data, "a witness has no data")?;
+        return Ok(MemberKind::Witness);
+    }
+    if settings.get(flags::STANDBY) {
+        return Ok(MemberKind::Standby);
+    }
+    Ok(MemberKind::Full)
 }
 
 /// Reads `--initial-users-file`.

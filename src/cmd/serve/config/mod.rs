@@ -145,6 +145,7 @@ fn config_without_tls(
     let cluster_source = discovery::cluster_source(settings)?;
     let defaults = ServerConfig::default();
     Ok(ServerConfig {
+        kind: join::kind(settings)?,
         client_tls: TlsSettings::default(),
         peer_tls: TlsSettings::default(),
         host_whitelist: names_or_all(settings, flags::HOST_WHITELIST),

@@ -206,6 +206,10 @@ flags! {
             "Admit only members with the secret in this file; needed without peer certificates";
         NO_FOUNDING_FILE: OptionalPath = "",
             "Found no cluster while this file exists, and log its text as the reason";
+        WITNESS: bool = "false",
+            "Run a witness: a voter that stores no data, serves no clients and never leads";
+        STANDBY: bool = "false",
+            "Join as a standby: a learner for another region, which is never promoted";
         STOP_WAIT: Duration = "0s",
             "Delay a stop for at most this time while it would cost the quorum";
         INITIAL_RESTORE: String = "",

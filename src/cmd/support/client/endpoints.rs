@@ -1,7 +1,7 @@
 //! The endpoints for commands that ask each member separately.
 
 use quorate_client::call;
-use quorate_proto::etcdserverpb::MemberListRequest;
+use quorate_proto::{etcdserverpb::MemberListRequest, is_witness};
 
 use crate::cmd::support::{
     context::Context,
@@ -49,7 +49,8 @@ pub(crate) async fn find_endpoints(
         urls: Vec::new(),
         is_complete: true,
     };
-    for member in list.members {
+    // A witness serves no clients, and has no data to maintain.
+    for member in list.members.into_iter().filter(|it| !is_witness(it.id)) {
         if member.client_ur_ls.is_empty() {
             note(format_args!(
                 "Warning: member {:x} is left out, because it has not published a client URL",

@@ -30,6 +30,34 @@ pub(crate) fn problems(view: &View) -> Vec<String> {
     of_members.chain(alarms).collect()
 }
 
+/// Returns a line for the preferred leaders, and one for the lag of each standby.
+pub(crate) fn site_lines(view: &View) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut preferred = Vec::new();
+    for member in by_name(view) {
+        let Some(status) = member.status() else {
+            continue;
+        };
+        if status.is_preferred {
+            preferred.push(member.name.as_str());
+        }
+        if let Some(lag) = status.lag {
+            let seconds = lag.as_secs_f64();
+            lines.push(format!(
+                "Standby {}: at most {seconds:.1} s behind",
+                member.name
+            ));
+        }
+    }
+    if !preferred.is_empty() {
+        lines.insert(
+            0,
+            format!("Preferred as the leader: {}", preferred.join(", ")),
+        );
+    }
+    lines
+}
+
 /// Rates the cluster in one or two words.
 pub(crate) fn verdict(view: &View) -> (&'static str, Color) {
     if !overview::has_quorum(view) {
@@ -79,6 +107,8 @@ pub(crate) fn member_row(view: &View, member: &MemberView, with_details: bool) -
             "etcd_mode" => status.map(|status| status.etcd_mode.is_some()),
             "hidden_faults" => view.hidden_faults(member),
             "problem" => view.problem(member),
+            "preferred" => status.map(|status| status.is_preferred),
+            "lag_seconds" => status.and_then(|status| status.lag).map(|lag| lag.as_secs_f64()),
         ]);
     }
     row

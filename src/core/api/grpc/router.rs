@@ -97,10 +97,16 @@ impl GrpcHandler for GrpcRouter {
 }
 
 impl GrpcRouter {
+    /// Whether a call logs in at a standby. Operators need that to ask it for its lag.
+    fn is_standby_login(&self, path: &str) -> bool {
+        let is_standby = quorate_proto::is_standby(self.server.identity.member_id);
+        is_standby && path == "/etcdserverpb.Auth/Authenticate"
+    }
+
     /// Passes a call to its service.
     fn route(&mut self, mut request: Request<RequestBody>) -> GrpcFuture {
         let path = request.uri().path();
-        if self.server.is_learner() && !may_serve_as_learner(path) {
+        if self.server.is_learner() && !may_serve_as_learner(path) && !self.is_standby_login(path) {
             let status = older_versions::not_for_learner(&self.server);
             return refuse(status);
         }

@@ -6,5 +6,6 @@
 pub(crate) mod downgrade;
 mod service;
 pub(crate) mod snapshot;
+mod status_metadata;
 
 pub use service::MaintenanceService;

@@ -19,12 +19,12 @@ use quorate_server::{
 use quorate_state::{
     apply::{Command, Reply},
     auth::AuthStore,
-    membership::ORIGIN_IN_ETCD,
+    membership::Member,
     mvcc::{hash_kv, hash_state},
 };
-use tonic::{Request, Response, Status, metadata::MetadataValue};
+use tonic::{Request, Response, Status};
 
-use super::{downgrade::downgrade, snapshot};
+use super::{downgrade::downgrade, snapshot, status_metadata::status_metadata};
 use crate::grpc::{
     audited,
     blocking::run_blocking,
@@ -64,13 +64,8 @@ async fn transfer_leadership(server: ServerHandle, target: u64) -> Result<(), St
     if server.node.status().leader != server.identity.member_id {
         return Err(ApiError::NotLeader.into());
     }
-    let is_voter = server
-        .state
-        .members
-        .read()
-        .get(target)
-        .is_some_and(|member| !member.is_learner);
-    if !is_voter {
+    let is_target = |voter: &Member| voter.id == target;
+    if !server.state.members.read().full_voters().any(is_target) {
         return Err(ApiError::BadLeaderTransferee.into());
     }
     let deadline = now() + server.config.request_timeout();
@@ -169,43 +164,11 @@ impl maintenance_server::Maintenance for MaintenanceService {
                 target_version: target.unwrap_or_default(),
             }),
         });
-        response.metadata_mut().insert(
-            quorate_proto::metadata::QUORATE,
-            MetadataValue::from_static(env!("CARGO_PKG_VERSION")),
-        );
-        if node.slow_disk {
-            response.metadata_mut().insert(
-                quorate_proto::metadata::SLOW_DISK,
-                MetadataValue::from_static("1"),
-            );
-        }
-        if self.server.disk.flush.usable_bytes() == 0 {
-            response.metadata_mut().insert(
-                quorate_proto::metadata::FULL_DISK,
-                MetadataValue::from_static("1"),
-            );
-        }
-        for detour in self.server.transport.detours() {
-            let text = format!("{:x} via {:x}", detour.to, detour.via);
-            response.metadata_mut().append(
-                quorate_proto::metadata::DETOUR,
-                text.parse().expect("the text is ASCII"),
-            );
-        }
+        *response.metadata_mut() = status_metadata(&self.server);
         let members = self.server.state.members.read();
-        if let Some(origin) = members.origin().filter(|it| *it != ORIGIN_IN_ETCD) {
-            response.metadata_mut().insert(
-                quorate_proto::metadata::ORIGIN,
-                format!("{origin:x}").parse().expect("the text is ASCII"),
-            );
-        }
         if members.etcd_mode().is_on {
             let version = members.cluster_version().unwrap_or_default();
             response.get_mut().storage_version = version.into();
-            response.metadata_mut().insert(
-                quorate_proto::metadata::ETCD_MODE,
-                MetadataValue::from_static("1"),
-            );
         }
         Ok(response)
     }

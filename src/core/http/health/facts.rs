@@ -29,7 +29,7 @@ pub trait HealthFacts: Send + Sync + 'static {
 }
 
 /// Result of a read for a health check.
-pub(crate) type FactFuture<'a> = BoxFuture<'a, Result<(), String>>;
+pub type FactFuture<'a> = BoxFuture<'a, Result<(), String>>;
 
 /// Kind of an alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

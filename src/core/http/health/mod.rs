@@ -10,6 +10,6 @@
 //! The probes ask through the trait in [`facts`]. [`server_facts`] answers for a running member.
 //! While a member converts its directory at a start, [`early`](quorate_listener::early) answers.
 
-pub(crate) mod facts;
+pub mod facts;
 pub(crate) mod probes;
 pub mod server_facts;

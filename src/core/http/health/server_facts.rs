@@ -176,6 +176,16 @@ impl ServerHealth {
         metrics.set_detours(&server.transport.detours());
         let status = server.node.status();
         metrics.disk_lagging.set(i64::from(status.slow_disk));
+        metrics.single_copy.set(i64::from(status.has_single_copy));
+        metrics.stale.set(i64::from(status.is_stale));
+        let needs_witness = server.is_leader() && server.state.members.read().witness().is_some();
+        metrics
+            .witness_down
+            .set(i64::from(needs_witness && !status.hears_witness));
+        if quorate_proto::is_standby(server.identity.member_id) {
+            let lag = server.lag().map_or(f64::INFINITY, |lag| lag.as_secs_f64());
+            metrics.standby_lag.set(lag);
+        }
         metrics.has_leader.set(i64::from(status.leader != 0));
         metrics.is_leader.set(i64::from(server.is_leader()));
         metrics.is_learner.set(i64::from(self.is_learner()));

@@ -22,6 +22,20 @@ pub trait GrpcHandler: Send + Sync {
     fn for_connection(&self) -> Box<dyn GrpcHandler>;
 }
 
+/// Refuses all calls, for a member without gRPC services.
+pub struct NoServices;
+
+impl GrpcHandler for NoServices {
+    fn handle(&mut self, _request: Request<RequestBody>) -> GrpcFuture {
+        let refusal = tonic::Status::unimplemented("quorate: this member serves no clients");
+        Box::pin(async { Ok(refusal.into_http().map(GrpcBody::Tonic)) })
+    }
+
+    fn for_connection(&self) -> Box<dyn GrpcHandler> {
+        Box::new(Self)
+    }
+}
+
 /// Lets one of tonic's services answer all calls, for tests.
 #[cfg(any(test, feature = "testing"))]
 pub struct TonicHandler<S>(pub S);

@@ -14,6 +14,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
 use prost::Message as _;
+use quorate_proto::is_standby;
 use quorate_raft::{
     Configuration, HardState, LogStore, LogWrite, MembershipChange, change_entry, recover,
 };
@@ -52,6 +53,9 @@ pub fn force_new_cluster(
         .collect();
     if !members.contains(&own) {
         return Err(OfflineError::NoMember { member: own });
+    }
+    if is_standby(own) {
+        return Err(OfflineError::ForcedStandby);
     }
     let alone = Configuration {
         voters: vec![own],

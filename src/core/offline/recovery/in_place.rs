@@ -1,4 +1,4 @@
-//! Requests a recovery from a running member with `--join`. `startup/managed` carries it out.
+//! Requests a recovery from a running member. `startup/recovery.rs` carries it out.
 
 use std::path::{Path, PathBuf};
 
@@ -8,8 +8,7 @@ use crate::error::OfflineError;
 
 /// A recovery that a member offers.
 pub struct InPlace {
-    /// The names of the members that do not answer; may be empty.
-    pub silent: String,
+    pub offer: recovery_offer::Offer,
     root: PathBuf,
     /// Where the old data will be.
     set_aside: PathBuf,
@@ -30,11 +29,11 @@ impl InPlace {
     /// # Errors
     /// If the offer cannot be read, or no further data can be set aside.
     pub fn offered(root: &Path) -> Result<Option<Self>, OfflineError> {
-        let Some(silent) = recovery_offer::offered(root)?.filter(|_| DataDir::is_open(root)) else {
+        let Some(offer) = recovery_offer::offered(root)?.filter(|_| DataDir::is_open(root)) else {
             return Ok(None);
         };
         Ok(Some(Self {
-            silent,
+            offer,
             root: root.to_owned(),
             set_aside: set_aside::next_place(root)?,
         }))

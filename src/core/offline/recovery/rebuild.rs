@@ -9,6 +9,7 @@
 use std::path::Path;
 
 use quorate_config::InitialMember;
+use quorate_state::membership::{has_several_sites, successor_id};
 use quorate_storage::data_dir::{
     DataDir, DataDirError, is_unfinished,
     unchanged::{ReadOnlyDir, is_vacant},
@@ -109,13 +110,17 @@ pub(super) fn rebuild_in_steps(
     // Applies the log in memory first, so that errors appear before anything is written.
     let facts = Facts::of(&survivor)?;
     let token = wanted.token.clone().unwrap_or_else(|| token(&facts));
-    let cluster = NewCluster::of(
+    let mut cluster = NewCluster::of(
         &wanted.name,
         &wanted.advertise_peer_urls,
         &wanted.initial_cluster,
         &token,
     )?;
     refuse_old_ids(&cluster, &facts)?;
+    if has_several_sites(facts.members.iter().map(|member| member.id)) {
+        // The old members stop when they meet this id; see `startup/fence.rs`.
+        cluster.cluster_id = successor_id(facts.identity.cluster_id, facts.identity.member_id);
+    }
     let state_bytes = new_state_bytes(&facts);
     let mut rebuilt = Rebuilt {
         cluster_id: cluster.cluster_id,

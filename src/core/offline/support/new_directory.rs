@@ -125,6 +125,7 @@ impl NewDirectory<'_> {
             for member in &self.cluster.members {
                 batch.put(Table::Member, &member.id.to_be_bytes(), &member.encode())?;
             }
+            batch.delete(Table::Meta, meta::PREFERRED_LEADERS)?;
             batch.put(Table::Meta, meta::APPLIED, &encode_applied(&applied))?;
             batch.put(Table::Meta, meta::CURRENT_REVISION, &revision)?;
             if first.is_compacted {

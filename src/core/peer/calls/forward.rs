@@ -130,6 +130,17 @@ impl HashLink for Outbox {
 }
 
 impl Outbox {
+    /// Asks a connected member what it knows about the cluster.
+    ///
+    /// # Errors
+    /// `Unavailable` if it is not connected, or the link changes. The caller limits the time.
+    pub fn ask_cluster(&self, member: u64) -> LeaderFuture<wire::ClusterAnswer> {
+        self.call_until_route_changes(member, |client| async move {
+            let query = wire::ClusterQuery::default();
+            Ok(client?.cluster_information(query).await?.into_inner())
+        })
+    }
+
     /// Returns the client of a member that runs etcd and is connected.
     fn etcd(&self, member: u64) -> Option<Arc<HttpPeer>> {
         self.peer(member)

@@ -58,13 +58,17 @@ pub struct MemberReport {
     pub term: u64,
     pub committed: u64,
     pub applied: u64,
-    /// The term and the index of its last log entry. An election prefers the highest pair.
+    /// The term and the index of its last log entry. An election prefers the highest pair. A
+    /// witness reports zeros.
     pub log_end: (u64, u64),
     pub members: Vec<KnownMember>,
     /// The ids of the members that it reaches only through a relay.
     pub relayed: Vec<u64>,
     /// Whether it has applied all that was committed before its start.
     pub has_caught_up: bool,
+    /// Whether it leads with a witness, and no other member is up to date.
+    #[serde(default)]
+    pub has_single_copy: bool,
     pub stopping: Stopping,
     /// Whether the caller's id was removed from the cluster.
     pub is_caller_removed: bool,

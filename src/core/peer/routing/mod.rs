@@ -18,6 +18,7 @@
 //! 5. Without a relay, a link may still work in one direction. The links then give up their own
 //!    connections, and use those of the peer.
 //!
+//! A witness is never a relay, because it must not see data.
 //! Members of etcd are not pinged. So they are neither relays nor reached through one.
 
 pub(super) mod probes;

@@ -6,6 +6,7 @@
 use std::future::poll_fn;
 
 use http::{Request, Response};
+use quorate_proto::is_witness;
 use tonic::{Status, body::Body, transport::Channel};
 use tower_service::Service;
 
@@ -39,6 +40,9 @@ async fn pass_on(
     RelayedCall { from, to }: RelayedCall,
     request: Request<Body>,
 ) -> Result<Response<Body>, String> {
+    if is_witness(outbox.dialer.ids.member_id) {
+        return Err("this member is a witness".into());
+    }
     if !outbox.is_member(from) {
         return Err(format!("{from:x} is not a member"));
     }

@@ -14,13 +14,15 @@
 //! - An old member that is down is removed first. It takes part in no decision, its removal makes
 //!   no quorum larger, and servers refuse to add members while too many are down.
 //! - An old member whose peer URLs the new one takes over is also removed first, because two
-//!   members cannot have the same URLs.
+//!   members cannot have the same URLs. So is an old witness, because there can be only one.
 //!
 //! An interrupted replacement is recognized by the new member, which usually exists before the old
 //! one is removed: see [`resume_replacement`]. If the old member was removed first, an interruption
 //! can leave neither of them. Our servers then report that the old member was removed. etcd answers
 //! alike for removed ids and for ids that never existed. Adding a member by mistake is worse than
 //! asking, so there the operator is asked, with the command that continues.
+
+use quorate_proto::MemberKind;
 
 use super::goal::{DOWN_AFTER_CHECKS, Goal, NewMember, Obstacle, Step};
 use crate::view::{MemberView, View};
@@ -60,7 +62,7 @@ pub fn resume_replacement(
 pub fn plan(view: &View, goal: &Goal, may_move_leader: bool) -> Result<Step, Obstacle> {
     match goal {
         Goal::Add(new) => match find_new_member(view, new, None)? {
-            None => Ok(Step::AddLearner),
+            None => addition(view, new),
             Some(member) => Ok(next_step_to_vote(view, member, new.votes)),
         },
         Goal::Remove {
@@ -74,11 +76,31 @@ pub fn plan(view: &View, goal: &Goal, may_move_leader: bool) -> Result<Step, Obs
             let old = view.get(*old);
             let present = find_new_member(view, new, old)?;
             match (old, present) {
-                (None, None) => Ok(Step::AddLearner),
+                (None, None) => addition(view, new),
                 (None, Some(member)) => Ok(next_step_to_vote(view, member, new.votes)),
                 (Some(old), present) => replacement(view, old, new, present, may_move_leader),
             }
         }
+    }
+}
+
+/// The step that adds a member.
+fn addition(view: &View, new: &NewMember) -> Result<Step, Obstacle> {
+    if new.kind != MemberKind::Witness {
+        return Ok(Step::AddLearner);
+    }
+    if let Some(witness) = view.witness() {
+        return Err(Obstacle::SecondWitness {
+            who: witness.title(),
+        });
+    }
+    if view.full_voters().count() < 2 {
+        return Err(Obstacle::TooFewFullVoters);
+    }
+    if view.tally_with_unstarted().has_quorum() {
+        Ok(Step::AddWitness)
+    } else {
+        Ok(Step::AwaitQuorum)
     }
 }
 
@@ -92,14 +114,16 @@ fn replacement(
 ) -> Result<Step, Obstacle> {
     let takes_over = old.peer_urls.iter().any(|url| new.peer_urls.contains(url));
 
-    let remove_first = || match view.members.iter().find(|member| member.is_learner) {
-        Some(learner) if present.is_none() && !old.is_learner => Err(Obstacle::OtherLearner {
+    let catches_up = |member: &&MemberView| member.is_learner && member.kind() == MemberKind::Full;
+    let needs_learner = present.is_none() && !old.is_learner && new.kind == MemberKind::Full;
+    let remove_first = || match view.members.iter().find(catches_up) {
+        Some(learner) if needs_learner => Err(Obstacle::OtherLearner {
             learner: learner.title(),
             old: old.title(),
         }),
         _ => removal(view, old, false, may_move_leader),
     };
-    if takes_over || old.is_learner {
+    if takes_over || old.is_learner || old.kind() == MemberKind::Witness {
         return remove_first();
     }
     let new_one_votes = present.is_some_and(|member| !member.is_learner);
@@ -112,7 +136,7 @@ fn replacement(
 
     match present {
         None if old.name == new.name => Err(name_taken(old)),
-        None => Ok(Step::AddLearner),
+        None => addition(view, new),
         Some(member) => match next_step_to_vote(view, member, new.votes) {
             Step::Done => removal(view, old, false, may_move_leader),
             step => Ok(step),
@@ -140,6 +164,13 @@ fn find_new_member<'v>(
                 who: member.title(),
                 wanted: new.name.clone(),
                 peer_urls,
+            });
+        }
+        if member.kind() != new.kind {
+            return Err(Obstacle::OtherKind {
+                who: member.title(),
+                found: member.kind(),
+                wanted: new.kind,
             });
         }
         return Ok(Some(member));
@@ -222,6 +253,12 @@ fn removal(
                 who: member.title(),
             });
         }
+        let is_full = member.kind() == MemberKind::Full;
+        // A member that is down must make way for its replacement.
+        let full_voters_min = if member.status().is_some() { 2 } else { 1 };
+        if is_full && view.witness().is_some() && view.full_voters().count() <= full_voters_min {
+            return Err(Obstacle::TooFewFullVoters);
+        }
         // During an election, voters answer but none counts as healthy.
         let is_leaderless = view.leader().is_none() && before.healthy == 0;
         if is_leaderless && view.voters().any(|voter| voter.status().is_some()) {
@@ -238,7 +275,7 @@ fn removal(
     let is_reachable_leader = view.leader() == Some(member.id) && member.status().is_some();
     if may_move_leader && is_reachable_leader {
         let rest = view
-            .voters()
+            .full_voters()
             .filter(|voter| voter.id != member.id && view.is_healthy(voter));
         if let Some(next) = rest.min_by_key(|voter| (view.lag(voter), voter.id)) {
             return Ok(Step::MoveLeader {

@@ -332,6 +332,7 @@ fn new_member(url: &str) -> NewMember {
         name: "new".to_owned(),
         peer_urls: vec![url.to_owned()],
         votes: true,
+        kind: MemberKind::Full,
     }
 }
 
@@ -600,6 +601,7 @@ fn names_and_peer_urls_in_use_are_refused() {
                 name: name.to_owned(),
                 peer_urls,
                 votes: true,
+                kind: MemberKind::Full,
             }),
             true,
         )
@@ -707,10 +709,27 @@ fn old_member_stays_if_another_learner_may_block_the_new_one() {
             name: "new".into(),
             peer_urls: vec![NEW_URL.into()],
             votes: true,
+            kind: MemberKind::Full,
         },
     };
     assert!(matches!(
         plan(&model.view(), &goal, true),
         Err(Obstacle::OtherLearner { .. })
     ));
+}
+
+#[test]
+fn witness_needs_two_full_voters_and_no_other_witness() {
+    let goal = Goal::Add(NewMember {
+        name: "new".into(),
+        peer_urls: vec![NEW_URL.into()],
+        votes: true,
+        kind: MemberKind::Witness,
+    });
+    let step = |mut model: Model| plan(&model.view(), &goal, true);
+    assert_eq!(step(Model::new(1, &[])), Err(Obstacle::TooFewFullVoters));
+    assert_eq!(step(Model::new(2, &[])), Ok(Step::AddWitness));
+    let mut model = Model::new(3, &[]);
+    model.members[0].id = MemberKind::Witness.id_from(1);
+    assert!(matches!(step(model), Err(Obstacle::SecondWitness { .. })));
 }

@@ -139,7 +139,7 @@ pub(super) fn from_wire(message: wire::Message, me: u64) -> Result<Message, Inva
 }
 
 /// Checks the recipient, the sender, the size of the context and the number of entries.
-fn check_envelope(
+pub(super) fn check_envelope(
     message: &wire::Message,
     kind: MessageType,
     me: u64,
@@ -202,7 +202,7 @@ fn from_wire_entries(
 }
 
 /// Accepts message kinds that are sent between members. The other kinds are internal to a member.
-fn kind(number: i32) -> Result<MessageType, InvalidMessage> {
+pub(super) fn kind(number: i32) -> Result<MessageType, InvalidMessage> {
     [
         MessageType::MsgPropose,
         MessageType::MsgAppend,

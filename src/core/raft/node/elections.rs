@@ -1,5 +1,6 @@
 //! Elections: when a member may campaign, its timeouts, and transfers of leadership.
 
+use quorate_proto::is_witness;
 use raft::eraftpb::{Message, MessageType};
 
 use super::Node;
@@ -30,9 +31,11 @@ impl Node {
     }
 
     /// Transfers leadership to `member`. A follower forwards the request to its leader. The attempt
-    /// is abandoned after one election timeout.
+    /// is abandoned after one election timeout. A witness gets no leadership.
     pub fn transfer_leader(&mut self, member: u64) {
-        self.raw.transfer_leader(member);
+        if !is_witness(member) {
+            self.raw.transfer_leader(member);
+        }
     }
 
     /// Replaces the election timeout of the `raft` crate by one from the seed, when a wait begins.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_proto::is_witness;
 use raft::{
     Progress, ProgressState, StateRole,
     eraftpb::{Message, MessageType},
@@ -18,6 +19,8 @@ const PROBE_BYTES_MAX: usize = 64 * 1024;
 /// [`Node::send_more`] sends a follower at most this many appends. They are enough to use up the
 /// bytes that one turn may read from the log store (see `raft_storage.rs`).
 const APPENDS_PER_TURN: usize = 3;
+/// See [`Followers::responsive`].
+const RESPONSIVE_TICKS: usize = 2;
 
 impl Node {
     /// Removes probes that were sent recently, and shortens the others.
@@ -99,7 +102,8 @@ impl Node {
         raft.prs()
             .iter()
             .filter(|(id, progress)| {
-                **id != self.options.id && progress.recent_active && voters.contains(**id)
+                let may_lead = voters.contains(**id) && !is_witness(**id);
+                **id != self.options.id && progress.recent_active && may_lead
             })
             .max_by_key(|(id, progress)| (progress.matched, **id))
             .map(|(id, _)| *id)
@@ -118,7 +122,12 @@ impl Node {
             .collect();
         // The leader's own entries count when they are durable, like those of any member.
         matched.insert(self.options.id, raft.raft_log.persisted);
-        Some(Followers { matched })
+        let is_responsive = |id: &u64| self.last_contact.is_running(*id, RESPONSIVE_TICKS);
+        let responsive = matched.keys().copied().filter(is_responsive).collect();
+        Some(Followers {
+            matched,
+            responsive,
+        })
     }
 }
 

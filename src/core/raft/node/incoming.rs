@@ -1,7 +1,7 @@
 //! Messages from other members: each is validated, and then processed, deferred or ignored.
 
 use bytes::Bytes;
-use quorate_proto::peer as wire;
+use quorate_proto::{is_witness, peer as wire};
 use raft::eraftpb::{Message, MessageType};
 
 use super::{Node, shortcuts::is_commit_notice};
@@ -54,7 +54,7 @@ impl Node {
         let Some(message) = self.deferred.defer(message, self.deferral()) else {
             return;
         };
-        if self.must_ignore(message.get_msg_type()) || self.is_outdated_rejection(&message) {
+        if self.must_ignore(&message) || self.is_outdated_rejection(&message) {
             return;
         }
         let must_yield = self.order_candidates(&message);
@@ -65,6 +65,7 @@ impl Node {
             return self.answer_read(message);
         }
         self.take_receipt(&message);
+        self.note_staleness(&message);
         self.drop_obsolete_probes(&message);
         let timer = self.timer_before_vote(&message);
         let is_notice = is_commit_notice(&message) && message.term == self.raw.raft.term;
@@ -81,13 +82,13 @@ impl Node {
     }
 
     /// Whether this member cannot act on such a message in its present state.
-    fn must_ignore(&self, kind: MessageType) -> bool {
-        match kind {
+    fn must_ignore(&self, message: &Message) -> bool {
+        match message.get_msg_type() {
             _ if self.is_out_of_backlog() => true,
             // These would make a removed leader commit entries or serve reads.
             MessageType::MsgAppendResponse | MessageType::MsgReadIndex => self.is_removed_leader(),
-            // Only a leader has a leadership to transfer.
-            MessageType::MsgTransferLeader => !self.is_leader(),
+            // Only a leader has a leadership to transfer, and a witness cannot take it.
+            MessageType::MsgTransferLeader => !self.is_leader() || is_witness(message.from),
             // These start or advance a campaign. An ignored transfer of leadership times out. A
             // late vote would make this member the leader if it has become the only voter.
             MessageType::MsgTimeoutNow

@@ -25,13 +25,17 @@
 //! | [`snapshots`] | reports about received and sent snapshots |
 //! | [`output`] | the effects, and what must wait for a write |
 //! | [`followers`], [`probes`] | what a leader sends to each follower |
+//! | [`marks`] | what it sends to a witness |
 //! | [`shortcuts`] | messages that are left out |
 //! | [`retention`] | how much of the log is kept |
 
 mod availability;
 mod elections;
+#[cfg(feature = "testing")]
+mod fingerprint;
 mod followers;
 mod incoming;
+mod marks;
 mod membership;
 mod output;
 mod probes;
@@ -49,7 +53,7 @@ use std::{
 
 use raft::{Config, ProgressState, RawNode, ReadOnlyOption, StateRole, eraftpb::Message};
 
-use self::{probes::Probes, slow_disk::DiskLag, succession::Succession};
+use self::{marks::Marks, probes::Probes, slow_disk::DiskLag, succession::Succession};
 use crate::{
     AppliedState, Committed, HardState, Leadership, LogPoint, LogState, LogStore, LogWrite,
     MembershipChange, Status, convert, deferred_messages::DeferredMessages, effects::Effects,
@@ -115,6 +119,9 @@ pub struct Node {
     log_growth: LogGrowth,
     last_contact: LastContact,
     probes: Probes,
+    marks: Marks,
+    /// See [`Status::is_stale`].
+    is_stale: bool,
     removal_notice: RemovalNotice,
     succession: Succession,
     disk: DiskLag,
@@ -194,6 +201,8 @@ impl Node {
             log_growth: LogGrowth::default(),
             last_contact: LastContact::default(),
             probes: Probes::default(),
+            marks: Marks::default(),
+            is_stale: false,
             removal_notice: RemovalNotice::default(),
             succession: Succession::default(),
             disk: DiskLag::default(),
@@ -222,6 +231,7 @@ impl Node {
         self.tick_availability();
         self.tick_disk();
         self.tick_succession();
+        self.tick_marks();
         if self.may_campaign() {
             self.set_election_timeout();
             self.raw.tick();
@@ -287,6 +297,8 @@ impl Node {
             decides_alone: alone && raft.commit_to_current_term(),
             is_cut_off: self.is_cut_off(),
             slow_disk: self.disk.is_slow,
+            witness: self.witness_status(),
+            is_stale: self.is_stale,
         }
     }
 

@@ -1,5 +1,6 @@
 //! Collects the effects of a node, and holds back those that must wait until a write is durable.
 
+use quorate_proto::is_witness;
 use raft::eraftpb::{Entry, Message};
 
 use super::Node;
@@ -15,6 +16,7 @@ impl Node {
         if self.raw.store().take_postponed_sending() {
             self.send_more();
         }
+        self.send_mark();
         let is_held = self.hold_committed && self.only_committed();
         if self.raw.has_ready() && !is_held {
             self.take_ready();
@@ -161,6 +163,9 @@ impl Node {
     }
 
     fn send(&mut self, message: Message) {
+        if is_witness(message.to) && !self.is_for_witness(&message) {
+            return;
+        }
         messages::to_wire(message, self.options.append_bytes_max, &mut self.out.send);
     }
 
@@ -255,6 +260,9 @@ impl Node {
             leader: raft.leader_id,
             is_self: self.is_leader(),
         };
+        if leadership.leader != 0 {
+            self.is_stale = false;
+        }
         if leadership != self.leadership {
             self.leadership = leadership;
             self.out.leadership = Some(leadership);

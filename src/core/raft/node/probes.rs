@@ -10,13 +10,14 @@ use std::collections::BTreeMap;
 /// So a probe is repeated after an election timeout, and then after twice as long each time. A
 /// lost connection ends the wait. A response does not, because it may be for an earlier append.
 /// The response to the probe itself changes the position, and a new position never waits.
-#[derive(Default)]
+#[derive(Default, Hash)]
 pub(super) struct Probes {
     /// The current time in ticks.
     now: u64,
     sent: BTreeMap<u64, Probe>,
 }
 
+#[derive(Hash)]
 struct Probe {
     /// The term of the probe, and the index before its first entry.
     position: (u64, u64),

@@ -29,7 +29,7 @@ const STOPPED_TICKS: usize = 5;
 const SILENT_TICKS_AFTER_STOP: usize = 2;
 
 /// The search for the successor of a leader. All counters are ticks that remain.
-#[derive(Default)]
+#[derive(Default, Hash)]
 pub(super) struct Succession {
     /// The term whose leader is missing.
     term: u64,
@@ -45,6 +45,7 @@ pub(super) struct Succession {
 impl Node {
     /// Reports that the process of `member` has probably ended. A wrong report is harmless.
     pub fn report_stopped(&mut self, member: u64) {
+        self.last_contact.record_stop(member);
         if self.follows_leader() && self.raw.raft.leader_id == member {
             self.succession.stopped_term = self.raw.raft.term;
             self.succession.stopped = STOPPED_TICKS;

@@ -6,6 +6,7 @@
 //!
 //! ```text
 //! cluster 3              starts members 1 to 3, which have no leader yet
+//! cluster 2 witness      starts members 1 and 2, and the witness W
 //! elect 1                member 1 becomes the leader; how is not shown
 //! campaign 1             member 1 stands for election
 //! tick 2 10              10 heartbeat intervals pass at member 2
@@ -40,7 +41,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use quorate_proto::peer as wire;
+use quorate_proto::{MemberKind, peer as wire};
 use raft::eraftpb::MessageType;
 
 use crate::{memory_log::MemoryLog, *};
@@ -61,6 +62,9 @@ const KINDS: [MessageType; 13] = [
     MessageType::MsgTimeoutNow,
 ];
 
+/// The id that scripts call `W`.
+const WITNESS: u64 = MemberKind::Witness.id_from(1);
+
 /// Rounds of messages in which a cluster of this size comes to rest.
 const ROUNDS_MAX: usize = 100;
 
@@ -78,6 +82,7 @@ struct Member {
 #[derive(Default)]
 struct Cluster {
     members: BTreeMap<u64, Member>,
+    witness: Option<Witness>,
     messages: Vec<(wire::Message, AppliedState)>,
     cut: BTreeSet<(u64, u64)>,
     /// The paused members, with the messages that are queued for them.
@@ -113,9 +118,12 @@ impl Member {
 impl Cluster {
     fn run(&mut self, line: &str) {
         let words: Vec<&str> = line.split_whitespace().collect();
-        let number = |at: usize| words[at].parse::<u64>().expect("a number");
+        let number = |at: usize| match words[at] {
+            "W" => WITNESS,
+            word => word.parse::<u64>().expect("a number"),
+        };
         match words[0] {
-            "cluster" => self.create(number(1)),
+            "cluster" => self.create(number(1), words.len() > 2),
             "join" => {
                 let member = Member::start(number(1), Arc::default(), AppliedState::default());
                 self.members.insert(number(1), member);
@@ -174,7 +182,7 @@ impl Cluster {
             }
             "stopped" => {
                 for at in 2..words.len() {
-                    self.node(number(at)).report_stopped(number(1));
+                    self.report_stopped(number(1), number(at));
                 }
             }
             "forward" => {
@@ -194,10 +202,20 @@ impl Cluster {
         self.settle();
     }
 
-    fn create(&mut self, size: u64) {
+    fn report_stopped(&mut self, stopped: u64, to: u64) {
+        match &mut self.witness {
+            Some(witness) if to == WITNESS => witness.report_stopped(stopped),
+            _ => self.node(to).report_stopped(stopped),
+        }
+    }
+
+    fn create(&mut self, size: u64, has_witness: bool) {
+        let ticks = NodeOptions::for_tests(1).election_ticks;
+        self.witness = has_witness.then(|| Witness::new(WITNESS, ticks, WitnessState::default()));
+        let voters = (1..=size).chain(has_witness.then_some(WITNESS));
         for id in 1..=size {
             let log = Arc::new(MemoryLog::default());
-            bootstrap(&*log, (1..=size).map(|id| (id, Bytes::new())).collect()).unwrap();
+            bootstrap(&*log, voters.clone().map(|id| (id, Bytes::new())).collect()).unwrap();
             self.members
                 .insert(id, Member::start(id, log, AppliedState::default()));
         }
@@ -238,6 +256,7 @@ impl Cluster {
 
     fn note(&mut self, text: &str) {
         if !self.is_quiet {
+            let text = text.replace(&WITNESS.to_string(), "W");
             writeln!(self.out, "  {text}").expect("a string takes text");
         }
     }
@@ -263,19 +282,30 @@ impl Cluster {
                 committed,
                 last_index,
                 is_cut_off,
+                is_stale,
+                witness,
                 ..
             } = member.node.status();
+            let remarks = [
+                (is_cut_off, " cut off"),
+                (is_stale, " stale"),
+                (witness.is_some_and(|it| it.has_single_copy), " single copy"),
+            ];
+            let remarks = remarks.iter().filter(|it| it.0).map(|it| it.1);
             let Configuration {
                 voters, learners, ..
             } = member.node.configuration();
             format!(
                 "{id}: {role:?} term {term} leader {leader} commit {committed} last {last_index} \
                  voters {voters:?} learners {learners:?}{}",
-                if is_cut_off { " cut off" } else { "" }
+                remarks.collect::<String>()
             )
         };
         let lines: Vec<String> = self.members.iter().map(describe).collect();
         lines.iter().for_each(|line| self.note(line));
+        if let Some(WitnessState { term, mark, .. }) = self.witness.as_ref().map(Witness::state) {
+            self.note(&format!("W: term {term} mark {}", mark.index));
+        }
     }
 
     /// Carries out what the nodes ask for, until none asks for more.
@@ -381,7 +411,8 @@ impl Cluster {
                 .into_iter()
                 .find(|kind| *kind as i32 == message.r#type)
                 .expect("a kind that members send");
-            let is_lost = self.cut.contains(&(from, to)) || !self.members.contains_key(&to);
+            let exists = self.members.contains_key(&to) || to == WITNESS;
+            let is_lost = self.cut.contains(&(from, to)) || !exists;
             let about = describe(&message, kind);
             if !is_lost && let Some(queued) = self.paused.get_mut(&to) {
                 queued.push((message, state));
@@ -394,9 +425,15 @@ impl Cluster {
             ));
             if is_lost {
                 match kind {
+                    _ if from == WITNESS => {}
                     MessageType::MsgSnapshot => self.node(from).report_snapshot(to, false),
                     _ => self.node(from).report_unreachable(to),
                 }
+                continue;
+            }
+            if let Some(witness) = self.witness.as_mut().filter(|_| to == WITNESS) {
+                let response = witness.step(&message).unwrap();
+                self.messages.extend(response.map(|it| (it, state)));
                 continue;
             }
             if kind == MessageType::MsgSnapshot {

@@ -7,7 +7,7 @@ use std::sync::{
 
 use bytes::Bytes;
 use quorate_proto::peer as wire;
-use quorate_raft::{Followers, Leadership, MembershipChange, Role, Status};
+use quorate_raft::{Followers, Leadership, MembershipChange, Role, Status, WitnessStatus};
 use tokio::sync::{oneshot, watch};
 
 use super::{
@@ -43,6 +43,12 @@ pub struct NodeStatus {
     pub slow_disk: bool,
     /// See [`Status::is_cut_off`].
     pub is_cut_off: bool,
+    /// See [`WitnessStatus::is_connected`]. It is false unless this member leads.
+    pub hears_witness: bool,
+    /// See [`WitnessStatus::has_single_copy`]. It is false unless this member leads.
+    pub has_single_copy: bool,
+    /// See [`Status::is_stale`].
+    pub is_stale: bool,
 }
 
 /// The node's status, which other threads read without asking the loop.
@@ -56,6 +62,9 @@ pub struct PublishedStatus {
     last_index: AtomicU64,
     is_alone: AtomicBool,
     slow_disk: AtomicBool,
+    hears_witness: AtomicBool,
+    has_single_copy: AtomicBool,
+    is_stale: AtomicBool,
     /// See [`NodeHandle::has_ended`].
     pub(super) has_ended: AtomicBool,
     is_cut_off: AtomicBool,
@@ -83,6 +92,8 @@ impl PublishedStatus {
         self.last_index.store(status.last_index, Ordering::Release);
         self.is_alone.store(is_alone, Ordering::Release);
         self.slow_disk.store(status.slow_disk, Ordering::Release);
+        self.is_stale.store(status.is_stale, Ordering::Release);
+        self.update_witness(status.witness);
         if self.is_cut_off.swap(status.is_cut_off, Ordering::AcqRel) != status.is_cut_off {
             self.cut_off_changes.send_replace(status.is_cut_off);
             if status.is_cut_off {
@@ -94,6 +105,24 @@ impl PublishedStatus {
             } else {
                 tracing::info!("this member is no longer cut off");
             }
+        }
+    }
+
+    fn update_witness(&self, status: Option<WitnessStatus>) {
+        let WitnessStatus {
+            is_connected,
+            has_single_copy,
+        } = status.unwrap_or_default();
+        self.hears_witness.store(is_connected, Ordering::Release);
+        if self.has_single_copy.load(Ordering::Acquire) == has_single_copy {
+            return;
+        }
+        self.has_single_copy
+            .store(has_single_copy, Ordering::Release);
+        if has_single_copy {
+            tracing::warn!("only one member is up to date, so new writes have a single copy");
+        } else if status.is_some() {
+            tracing::info!("the data has at least two copies again");
         }
     }
 }
@@ -274,6 +303,9 @@ impl NodeHandle {
             is_alone: published.is_alone.load(Ordering::Acquire),
             slow_disk: published.slow_disk.load(Ordering::Acquire),
             is_cut_off: published.is_cut_off.load(Ordering::Acquire),
+            hears_witness: published.hears_witness.load(Ordering::Acquire),
+            has_single_copy: published.has_single_copy.load(Ordering::Acquire),
+            is_stale: published.is_stale.load(Ordering::Acquire),
         }
     }
 

@@ -9,8 +9,12 @@ use std::{sync::Arc, time::Duration};
 use futures_util::future::join_all;
 use quorate_config::limits::ETCD_HASH_BYTES_MAX;
 use quorate_peer::{HashLink, HashScope};
-use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
-use quorate_state::{alarm::AlarmKind, membership::quorum, mvcc::KvHash};
+use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, is_witness};
+use quorate_state::{
+    alarm::AlarmKind,
+    membership::{Member, quorum},
+    mvcc::KvHash,
+};
 use quorate_storage::backend::DAMAGE_REMEDY;
 use tonic::Code;
 
@@ -105,7 +109,7 @@ impl Comparison {
         let mut own = self.hash_own_data().await?;
         let deadline = clock.now() + CONNECT_WITHIN;
         for member in self.server.members() {
-            if member.id == self.own_id() {
+            if member.id == self.own_id() || is_witness(member.id) {
                 continue;
             }
             while self.server.transport.active_since(member.id).is_none() && clock.now() < deadline
@@ -345,18 +349,20 @@ impl Comparison {
             return Verdict::Unknown;
         }
         let mut members = self.server.members();
-        let voters = members.iter().filter(|member| !member.is_learner).count();
+        let count_voters = |members: &[Member]| members.iter().filter(|it| !it.is_learner).count();
+        let mut voters = count_voters(&members);
+        let has_witness = members.iter().any(|member| is_witness(member.id));
         members.retain(|member| {
-            !self
-                .server
-                .state
-                .alarms
-                .read()
-                .has(AlarmKind::Damaged, member.id)
+            let alarms = self.server.state.alarms.read();
+            !alarms.has(AlarmKind::Damaged, member.id) && !is_witness(member.id)
         });
+        if has_witness {
+            // A witness has no hash. Of two full members, one must be enough to repair the other.
+            voters = count_voters(&members);
+        }
         if matches!(scope, HashScope::Changes { .. }) && self.has_etcd() {
             members.retain(|member| !self.server.transport.runs_etcd(member.id));
-            if members.iter().filter(|member| !member.is_learner).count() < quorum(voters) {
+            if count_voters(&members) < quorum(voters) {
                 return Verdict::Unknown;
             }
         }

@@ -18,6 +18,9 @@ use super::rules::survey::{Survey, TIMED_OUT, UNRESOLVED};
 
 /// Pause between two surveys.
 pub(super) const SURVEY_PAUSE: Duration = Duration::from_millis(250);
+/// After this many election timeouts, a silent member counts as down, and a missing leader as a
+/// problem.
+pub(super) const PATIENCE_ELECTIONS: u32 = 5;
 /// A process that has not answered after this time counts as silent.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// An unchanged reason to wait is logged again after this time.

@@ -13,31 +13,26 @@ use quorate_peer::{
     Detour,
     join::{KnownMember, MemberReport, Query, Report, Standing, Stopping},
 };
+use quorate_proto::is_standby;
 use quorate_raft::LogStore;
 use quorate_security::audit;
 use quorate_state::membership::{Member, MemberChange, Operation};
 
 use super::{
-    link::{Participant, Repetition, SURVEY_PAUSE},
+    link::{PATIENCE_ELECTIONS, Participant, Repetition, SURVEY_PAUSE},
     rules::{
         leaderless::{Diagnosis, diagnose},
         leading::{Change, Leader},
         rivals::{Rival, find_rival, followed_leaders},
-        stopping::{StopEffect, effect_of_stop},
         survey::{Survey, overlap},
     },
+    stop_delay,
 };
 use crate::{
     handle::ServerHandle,
     members::changes::{ChangeError, change_members, promote_member_here},
 };
 
-/// After this many election timeouts, a silent member counts as down, and a missing leader as a
-/// problem.
-const PATIENCE_ELECTIONS: u32 = 5;
-/// For this many election timeouts, a stop waits for a needed voter that may only be slow. Then the
-/// quorum counts as lost.
-const SLOW_VOTER_ELECTIONS: u32 = 30;
 /// Newcomers that the leader considers in one round. Further ones are ignored, and ask again.
 const APPLICANTS_MAX: usize = 16;
 /// Callers from other clusters that are called back in one round. Further ones call again.
@@ -112,7 +107,7 @@ impl Manager {
 
     /// Waits until this member, which has caught up, may serve clients.
     ///
-    /// It must vote. A cluster that has never served must also have a voter for each listed URL.
+    /// It must vote or be a standby. A cluster that has never served must have all listed members.
     /// Otherwise its first writes would be on the founder's disk alone. And no other cluster behind
     /// its list may have precedence.
     pub async fn wait_until_established(&self) {
@@ -199,43 +194,17 @@ impl Manager {
     /// Waits until the other members keep their quorum without this one. The caller limits the
     /// time.
     pub async fn wait_until_dispensable(&self) {
-        let mut repetition = Repetition::default();
-        let mut unknown_since: Option<Instant> = None;
-        loop {
-            // This is announced before the survey. Of two members that stop together, at least one
-            // therefore sees that the other is leaving.
-            self.state.lock().stopping = Stopping::Leaving;
-            let survey = self.survey(Vec::new()).await;
-            match effect_of_stop(&survey) {
-                StopEffect::Harmless => return,
-                // A stalled voter must not end the wait. But when a whole cluster is uninstalled,
-                // the addresses of its members may vanish, which looks the same.
-                StopEffect::Unknown => {
-                    let now = self.server.clock.now();
-                    let since = *unknown_since.get_or_insert(now);
-                    if now >= since + self.participant.election_timeout * SLOW_VOTER_ELECTIONS {
-                        return;
-                    }
-                }
-                StopEffect::CostsQuorum { staying } => {
-                    unknown_since = None;
-                    // The leader needs the newest list, which a stopping pod no longer gets.
-                    if self.server.is_leader() {
-                        self.server.node.transfer_leader(staying);
-                    }
-                }
+        let announce = |stopping| {
+            self.state.lock().stopping = stopping;
+            self.report_for(self.server.identity.member_id)
+        };
+        // The leader needs the newest list, which a stopping pod no longer gets.
+        let hand_over = |staying| {
+            if self.server.is_leader() {
+                self.server.node.transfer_leader(staying);
             }
-            self.state.lock().stopping = Stopping::Waiting;
-            let text = "this member delays its stop, because the others would have no quorum";
-            if repetition.is_due(text, self.server.clock.now()) {
-                tracing::warn!("{text}");
-            }
-            // Different pauses keep two members from blocking each other again.
-            let is_before = |member: &&Member| member.id <= survey.own.id;
-            let rank = self.server.members().iter().filter(is_before).count();
-            let pause = SURVEY_PAUSE * (1 + rank as u32);
-            self.server.clock.sleep(pause).await;
-        }
+        };
+        stop_delay::wait_until_dispensable(&self.participant, announce, hand_over).await;
     }
 
     /// Asks only the URLs at which another cluster can be: those without a link, and callers.
@@ -292,11 +261,13 @@ impl Manager {
                 return Some("it checks that no other cluster serves behind its list".into());
             }
         }
-        if self.server.is_learner() {
+        if self.server.is_learner() && !is_standby(self.server.identity.member_id) {
             return Some("it waits for its promotion".into());
         }
         let listed = self.participant.link.listed().len();
         let members = self.server.state.members.read();
+        let standbys = members.iter().filter(|it| is_standby(it.id)).count();
+        let listed = listed.saturating_sub(standbys);
         let voters = members.voters().count();
         let is_incomplete = members.origin().is_none() && voters < listed;
         is_incomplete.then(|| format!("the new cluster has {voters} of {listed} voters"))
@@ -306,7 +277,8 @@ impl Manager {
         let listed = self.participant.link.listed();
         let needs_step = |member: &Member| {
             let is_listed = overlap(&member.peer_urls, &listed);
-            member.is_learner || (self.participant.is_list_complete && !is_listed)
+            let awaits_promotion = member.is_learner && !is_standby(member.id);
+            awaits_promotion || (self.participant.is_list_complete && !is_listed)
         };
         self.server.members().iter().any(needs_step) || !self.state.lock().applicants.is_empty()
     }
@@ -423,6 +395,7 @@ impl Manager {
             members: membership.iter().map(known).collect(),
             relayed: detours.iter().map(|detour| detour.to).collect(),
             has_caught_up: state.has_caught_up,
+            has_single_copy: status.has_single_copy,
             stopping: state.stopping,
             is_caller_removed: membership.is_removed(caller),
             obstacle: state.obstacles.get(&caller).cloned(),

@@ -13,6 +13,8 @@
 //! | [`link`] | how reports are collected; the simulator replaces the network there |
 //! | [`newcomer`] | the loop of a process without usable data |
 //! | [`manager`] | the loops of a member: as the leader, without a leader, beside another cluster, and before a stop |
+//! | [`witness`] | the same for a witness |
+//! | `stop_delay` | the wait before a stop, for both |
 //!
 //! `startup/managed` connects them to ports and files. `docs/internals/membership.md` explains why
 //! the rules are safe.
@@ -21,3 +23,5 @@ pub mod link;
 pub mod manager;
 pub mod newcomer;
 pub mod rules;
+mod stop_delay;
+pub mod witness;

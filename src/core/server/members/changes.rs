@@ -6,9 +6,10 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
+use quorate_proto::{MemberKind, is_witness};
 use quorate_state::{
     membership::{Member, MemberChange, Operation, added_member_id, quorum},
-    refusal::Refusal,
+    refusal::{Refusal, SitesRefusal},
 };
 
 use crate::{handle::ServerHandle, unavailable::Unavailable};
@@ -37,6 +38,15 @@ pub enum ChangeError {
     NotLeader,
 }
 
+/// What a new member is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NewRole {
+    Voter,
+    Learner,
+    Witness,
+    Standby,
+}
+
 /// Adds a member with these peer URLs, which were checked before, and returns it.
 ///
 /// # Errors
@@ -44,8 +54,19 @@ pub enum ChangeError {
 pub async fn add_member(
     server: &ServerHandle,
     peer_urls: Vec<String>,
-    is_learner: bool,
+    role: NewRole,
 ) -> Result<Member, ChangeError> {
+    let (kind, is_learner) = match role {
+        NewRole::Voter => (MemberKind::Full, false),
+        NewRole::Learner => (MemberKind::Full, true),
+        NewRole::Witness => (MemberKind::Witness, false),
+        NewRole::Standby => (MemberKind::Standby, true),
+    };
+    if kind != MemberKind::Full {
+        // A member of an older release or of etcd would apply the entry differently.
+        server.linearizable().await?;
+        server.state.members.read().check_new_kind(kind)?;
+    }
     let voters: Vec<u64> = server
         .state
         .members
@@ -61,7 +82,10 @@ pub async fn add_member(
             return Err(ChangeError::Unhealthy);
         }
     }
-    let id = added_member_id(&peer_urls, server.clock.unix_millis() / 1000);
+    let id = kind.id_from(added_member_id(
+        &peer_urls,
+        server.clock.unix_millis() / 1000,
+    ));
     let member = Member {
         id,
         peer_urls,
@@ -77,6 +101,7 @@ pub async fn add_member(
 /// # Errors
 /// See [`ChangeError`].
 pub async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
+    check_witness_keeps_voters(server, id)?;
     if server.config.strict_reconfig_check {
         check_removal(server, id)?;
     }
@@ -105,6 +130,15 @@ pub async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), ChangeE
     } else {
         outcome
     }
+}
+
+/// Refuses to leave a witness with a single full voter, unless the removed one is down anyway.
+fn check_witness_keeps_voters(server: &ServerHandle, id: u64) -> Result<(), Refusal> {
+    let is_running = id == server.identity.member_id || server.transport.active_since(id).is_some();
+    if is_running && server.state.members.read().is_needed_beside_witness(id) {
+        return Err(SitesRefusal::TooFewFullVoters.into());
+    }
+    Ok(())
 }
 
 /// Refuses the removal of a voter if the remaining ones might have no quorum.
@@ -145,7 +179,7 @@ fn others_have_direct_quorum(server: &ServerHandle, voters: &[u64]) -> bool {
         let mut reached = others.clone();
         reached.retain(|id| !server.transport.is_link_cut(candidate, *id));
         let is_running = server.transport.active_since(candidate).is_some();
-        is_running && connected(server, &reached) >= quorum(others.len())
+        is_running && !is_witness(candidate) && connected(server, &reached) >= quorum(others.len())
     })
 }
 
@@ -177,7 +211,7 @@ async fn move_leadership_from(server: &ServerHandle, id: u64) -> bool {
         .state
         .members
         .read()
-        .voters()
+        .full_voters()
         .any(|member| member.id != id);
     if server.node.status().leader != id || !has_other_voters {
         return true;

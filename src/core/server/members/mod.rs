@@ -4,6 +4,8 @@
 //! - [`changes`] checks and proposes changes of the membership.
 //! - [`cluster_version`] decides which version of etcd the cluster reports.
 //! - [`mod@format`] raises the format of the cluster when all members are upgraded.
+//! - [`preference`] returns leadership to a preferred member.
+//! - [`standby`] measures the lag of a standby.
 //! - [`removal`] decides when a removed member may stop.
 //! - [`directory_conflicts`] stops a member whose data directory was lost or replaced.
 
@@ -11,5 +13,7 @@ pub mod changes;
 pub(crate) mod cluster_version;
 pub(crate) mod directory_conflicts;
 pub(crate) mod format;
+pub(crate) mod preference;
 pub(crate) mod publishing;
 pub(crate) mod removal;
+pub(crate) mod standby;

@@ -18,12 +18,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 ///
 /// On return, everything acknowledged before this call is applied here.
 pub async fn publish(server: &ServerHandle, name: String, client_urls: Vec<String>) {
-    let member_id = server.identity.member_id;
-    let attributes = Attributes { name, client_urls };
-    let command = Command::MemberAttributes(ClusterMemberAttrSetRequest {
-        member_id,
-        member_attributes: Some(attributes),
-    });
+    let command = attributes_command(server.identity.member_id, name, client_urls);
     while let Err(error) = try_to_publish(server, &command).await {
         tracing::warn!(%error, "failed to publish this member; trying again");
         server.clock.sleep(RETRY_PAUSE).await;
@@ -39,6 +34,14 @@ pub async fn publish(server: &ServerHandle, name: String, client_urls: Vec<Strin
         .auth
         .token_expiry
         .mark_applied(server.progress.index(), server.clock.now());
+}
+
+/// Returns the command that sets the name and the client URLs of a member.
+pub fn attributes_command(member_id: u64, name: String, client_urls: Vec<String>) -> Command {
+    Command::MemberAttributes(ClusterMemberAttrSetRequest {
+        member_id,
+        member_attributes: Some(Attributes { name, client_urls }),
+    })
 }
 
 async fn try_to_publish(server: &ServerHandle, command: &Command) -> Result<(), Unavailable> {

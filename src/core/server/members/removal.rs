@@ -82,8 +82,9 @@ impl Confirmations {
         let votes_by_now = |by: &u64| members.get(*by).is_some_and(|member| member.is_learner);
         let by_a_later_decision =
             self.by.iter().any(came_later) || self.voting.iter().any(votes_by_now);
+        // A witness refuses no member, because it applies no change.
         let voters = members
-            .voters()
+            .full_voters()
             .filter(|voter| self.by.contains(&voter.id))
             .count();
         if voters > 0 {
@@ -92,7 +93,10 @@ impl Confirmations {
         let waited = self
             .since
             .is_some_and(|since| now.saturating_duration_since(since) >= CONFIRMATION_TIMEOUT);
-        is_behind || by_a_later_decision || waited || voters >= quorum(members.voters().count())
+        is_behind
+            || by_a_later_decision
+            || waited
+            || voters >= quorum(members.full_voters().count())
     }
 }
 

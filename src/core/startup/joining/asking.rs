@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_config::ServerConfig;
 use quorate_peer::{self as peer, AskError};
-use quorate_proto::peer as wire;
+use quorate_proto::{is_witness, peer as wire};
 use quorate_raft::term_max;
 use quorate_runtime::clock;
 
@@ -29,7 +29,7 @@ pub(crate) struct KnownMember {
 impl KnownMember {
     /// Returns whether the member has ever started. etcd gives a founder its name before that.
     pub(crate) fn has_started(&self) -> bool {
-        !self.client_urls.is_empty()
+        !self.client_urls.is_empty() || (is_witness(self.id) && !self.name.is_empty())
     }
 }
 

@@ -22,7 +22,9 @@ mod matching;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_config::{ClusterSource, ListenAddress, ListenUrl, ServerConfig, SrvDiscovery};
+use quorate_config::{
+    ClusterSource, ListenAddress, ListenUrl, MemberKind, ServerConfig, SrvDiscovery,
+};
 use quorate_peer as peer;
 use quorate_server::Identity;
 use quorate_state::membership::member_id;
@@ -55,7 +57,22 @@ pub(crate) async fn find(config: &ServerConfig) -> Result<NewMember, ServeError>
         Ok(found_or_join(&listed, NewMember::from_flags(&listed)?).await?)
     };
     let ((), member) = tokio::try_join!(refuse_etcd_peers(config, &urls), found)?;
+    check_kind(config, member.identity.member_id)?;
     Ok(member)
+}
+
+/// Checks that the flags name the kind of the id. A standby needs no flag.
+fn check_kind(config: &ServerConfig, id: u64) -> Result<(), JoinError> {
+    match (config.kind, MemberKind::of(id)) {
+        (wanted, found) if wanted == found => Ok(()),
+        (MemberKind::Full, MemberKind::Standby) => Ok(()),
+        (_, MemberKind::Witness) => Err(JoinError::AddedAsWitness),
+        (kind, _) => Err(JoinError::NotAddedAs {
+            kind,
+            name: config.name.clone(),
+            peer_urls: config.initial_advertise_peer_urls.clone(),
+        }),
+    }
 }
 
 /// Refuses to start while an etcd of an unsupported version runs at one of these peer URLs.

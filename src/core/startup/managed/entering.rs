@@ -2,7 +2,7 @@
 
 use std::{fs::File, num::NonZero, sync::Arc};
 
-use quorate_config::{JoinConfig, ServerConfig};
+use quorate_config::{JoinConfig, MemberKind, ServerConfig};
 use quorate_offline::{
     DataPaths,
     etcd_files::Source,
@@ -55,7 +55,7 @@ pub(crate) async fn enter(
     }
     let has_old_data = unusable.is_some() || !set_aside::directories(root).is_empty();
     #[expect(clippy::disallowed_methods, reason = "no id may be used twice")]
-    let id = rand::random::<NonZero<u64>>().get();
+    let id = config.kind.id_from(rand::random::<NonZero<u64>>().get());
     let newcomer = Arc::new(Newcomer::new(
         participant(config, join, tls)?,
         id,
@@ -133,7 +133,10 @@ fn new_member(
         peers,
     } = entry
     {
-        tracing::info!("the cluster has added this member as a learner");
+        match config.kind {
+            MemberKind::Full => tracing::info!("the cluster has added this member as a learner"),
+            kind => tracing::info!("the cluster has added this member as a {kind}"),
+        }
         let identity = Identity {
             cluster_id,
             member_id: id,

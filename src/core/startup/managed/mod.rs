@@ -14,9 +14,7 @@
 //! - `network` asks other processes, and follows `--join-file`.
 //! - `entering` runs the newcomer, and prepares its directory.
 //! - `running` runs beside a member, and decides when it must begin again.
-//! - `recovery` makes a new cluster from the best survivor.
 
 pub(super) mod entering;
 pub(super) mod network;
-pub(super) mod recovery;
 pub(super) mod running;

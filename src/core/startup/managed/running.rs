@@ -4,46 +4,16 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use quorate_config::{JoinConfig, ServerConfig};
 use quorate_peer::join::JoinPage;
-use quorate_raft::DIVERGED;
 use quorate_runtime::clock::now;
 use quorate_server::join::{
     link::{Participant, Repetition},
     manager::{Displacement, Manager},
     rules::leaderless::Diagnosis,
 };
-use quorate_storage::data_dir::{DataDirError, recovery_offer};
+use quorate_storage::data_dir::recovery_offer::Offer;
 use tokio_util::sync::CancellationToken;
 
-use crate::{error::ServeError, running_member::RunningMember};
-
-/// Why a process starts another member after the last one has stopped.
-pub(crate) enum Restart {
-    /// The data cannot be used, for this reason.
-    AsNewcomer(String),
-    /// An operator has requested a recovery.
-    Recovered,
-    /// The cluster at these URLs has precedence. The restart ends the connections of all clients,
-    /// and the next member waits before it accepts new ones.
-    Displaced(Vec<String>),
-}
-
-impl Restart {
-    /// Returns the restart that overcomes an error, if there is one.
-    pub(crate) fn after(error: &ServeError) -> Option<Self> {
-        if matches!(error, ServeError::Fault(fault) if fault.contains(DIVERGED)) {
-            return Some(Self::AsNewcomer(DIVERGED.into()));
-        }
-        let is_unusable = matches!(
-            error,
-            ServeError::DataDir(
-                DataDirError::Identity { .. }
-                    | DataDirError::StateLost { .. }
-                    | DataDirError::LogLost { .. }
-            ) | ServeError::NotRepaired { .. }
-        );
-        is_unusable.then(|| Self::AsNewcomer(error.to_string()))
-    }
-}
+use crate::{offers::Offers, restart::Restart, running_member::RunningMember};
 
 /// The part of a running member that `--join` adds.
 pub(crate) struct Managed {
@@ -75,10 +45,11 @@ impl Managed {
     pub(crate) async fn run(
         &self,
         config: &ServerConfig,
+        offers: Offers,
         stop: &CancellationToken,
     ) -> Option<Restart> {
         tokio::select! {
-            restart = self.manage(&config.data_dir) => Some(restart),
+            restart = self.manage(&config.data_dir, offers) => Some(restart),
             displacement = self.manager.wait_until_displaced() => Some(match displacement {
                 Displacement::ByRival(urls) => Restart::Displaced(urls),
                 Displacement::OldCopy => Restart::AsNewcomer(
@@ -91,32 +62,27 @@ impl Managed {
 
     async fn stopped(&self, stop: &CancellationToken) {
         stop.cancelled().await;
-        let waiting = tokio::time::timeout(self.stop_wait, self.manager.wait_until_dispensable());
-        if !self.stop_wait.is_zero() && waiting.await.is_err() {
-            tracing::warn!("--stop-wait has passed; stopping although the quorum may be lost");
-        }
+        delay_stop(self.stop_wait, self.manager.wait_until_dispensable()).await;
     }
 
     /// It writes small files, so it runs on the thread that started the member.
-    async fn manage(&self, root: &Path) -> Restart {
+    async fn manage(&self, root: &Path, mut offers: Offers) -> Restart {
         let mut repetition = Repetition::default();
-        let mut offered = None;
-        set_offer(root, None);
         loop {
             let diagnosis = self.manager.next_round().await;
             let offer = match &diagnosis {
                 Some(Diagnosis::NoQuorum { best, silent, .. }) if best.0 == self.id => {
-                    Some(silent.join(", "))
+                    Some(Offer {
+                        silent: silent.join(", "),
+                        ..Offer::default()
+                    })
                 }
                 _ => None,
             };
-            if offer != offered {
-                set_offer(root, offer.as_deref());
-                offered = offer;
-            } else if offered.is_some() && recovery_offer::is_requested(root) {
+            let is_best = offer.is_some();
+            if offers.update(offer) {
                 return Restart::Recovered;
             }
-
             let text = match diagnosis {
                 None => continue,
                 Some(Diagnosis::Outdated(reason)) => return Restart::AsNewcomer(reason),
@@ -138,7 +104,7 @@ impl Managed {
                     unresolved.join("; ")
                 ),
                 Some(Diagnosis::NoQuorum { best, silent, .. }) => {
-                    no_quorum(&best.1, offered.is_some().then_some(root), &silent)
+                    no_quorum(&best.1, is_best.then_some(root), &silent)
                 }
             };
             if repetition.is_due(&text, now()) {
@@ -148,11 +114,10 @@ impl Managed {
     }
 }
 
-/// Replaces the offer. A request for the earlier one is dropped, because the facts have changed.
-fn set_offer(root: &Path, silent: Option<&str>) {
-    let offer = |()| silent.map_or(Ok(()), |silent| recovery_offer::offer(root, silent));
-    if let Err(error) = recovery_offer::withdraw(root).and_then(offer) {
-        tracing::error!(%error, "the file for `quorate recover in-place` is not up to date");
+/// Waits for `dispensable`, but at most for `--stop-wait`.
+pub(crate) async fn delay_stop(stop_wait: Duration, dispensable: impl Future<Output = ()>) {
+    if !stop_wait.is_zero() && tokio::time::timeout(stop_wait, dispensable).await.is_err() {
+        tracing::warn!("--stop-wait has passed; stopping although the quorum may be lost");
     }
 }
 

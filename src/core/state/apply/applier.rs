@@ -329,6 +329,7 @@ impl Applier {
                 }
             }
             Command::Format(change) => self.raise_format(change),
+            Command::PreferLeaders(wanted) => Ok(members::prefer_leaders(&self.state, wanted)),
             Command::Nothing => Ok(Applied::nothing()),
             Command::EndEtcdMode => {
                 self.state

@@ -17,7 +17,7 @@ use quorate_proto::{
         ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest,
     },
     nested_txn::decode_txn,
-    storage::WriteTreeRequest,
+    storage::{PreferredLeaders, WriteTreeRequest},
 };
 
 use super::super::{auth::AuthCommand, membership::FormatChange, tree::TreeWrite};
@@ -48,6 +48,7 @@ pub enum Command {
     Quota(PrefixQuotaChange),
     Downgrade(DowngradeInfoSetRequest),
     Format(FormatChange),
+    PreferLeaders(PreferredLeaders),
     /// An entry of etcd that changes nothing, such as a read of users.
     Nothing,
     /// Ends etcd mode.
@@ -93,6 +94,7 @@ impl Command {
             Self::Quota(_) => "QuotaSet",
             Self::Downgrade(_) => "DowngradeInfoSet",
             Self::Format(_) => "FormatSet",
+            Self::PreferLeaders(_) => "PreferredLeadersSet",
             Self::Nothing => "Nothing",
             Self::EndEtcdMode => "EtcdModeEnd",
         }
@@ -139,6 +141,7 @@ impl Command {
             Self::Format(_) => 20_009,
             Self::EndEtcdMode => 20_010,
             Self::TreeTxn(_) => 20_011,
+            Self::PreferLeaders(_) => 20_012,
             Self::Nothing => 1013,
             Self::Downgrade(_) => 1302,
             Self::Auth(command) => auth_tag(command),
@@ -168,6 +171,7 @@ impl Command {
             Self::Tree(m) => m,
             Self::TreeTxn(m) => m,
             Self::Format(m) => m,
+            Self::PreferLeaders(m) => m,
             Self::Nothing | Self::EndEtcdMode => &(),
             Self::Quota(m) => m,
             Self::Downgrade(m) => m,
@@ -197,6 +201,7 @@ impl Command {
             20_009 => Self::Format(Message::decode(body)?),
             20_010 => Self::EndEtcdMode,
             20_011 => Self::TreeTxn(Message::decode(body)?),
+            20_012 => Self::PreferLeaders(Message::decode(body)?),
             // A range, reads of users and roles, and an entry for etcd's tests.
             3 | 1013 | 1102 | 1106 | 1107 | 1202 | 9900 => Self::Nothing,
             1302 => Self::Downgrade(Message::decode(body)?),

@@ -1,6 +1,9 @@
 //! Applies the commands for members and for the version of the cluster.
 
-use quorate_proto::{etcdserverpb::MemberUpdateRequest, membershippb::ClusterMemberAttrSetRequest};
+use quorate_proto::{
+    etcdserverpb::MemberUpdateRequest, membershippb::ClusterMemberAttrSetRequest,
+    storage::PreferredLeaders,
+};
 
 use super::{
     outcome::{Applied, Effect, Reply},
@@ -50,6 +53,16 @@ pub(super) fn set_attributes(
         .write()
         .set_attributes(request.member_id, own.name, own.client_urls, &generation);
     Applied::done(Reply::Done, vec![Effect::MembersChanged])
+}
+
+/// Replaces the preferred leaders.
+pub(super) fn prefer_leaders(state: &SharedState, wanted: &PreferredLeaders) -> Applied {
+    let mut members = state.members.write();
+    if let Err(refusal) = members.check_preferred_leaders(&wanted.names) {
+        return Applied::refused(refusal);
+    }
+    members.set_preferred_leaders(wanted.clone(), &state.generation());
+    Applied::done(Reply::Done, Vec::new())
 }
 
 /// Sets the version of the cluster.

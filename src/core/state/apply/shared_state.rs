@@ -81,7 +81,9 @@ impl SharedState {
             Command::LeaseRevoke(revoke) => {
                 auth.check_lease_write(author, revoke.id, &lessor.read())?;
             }
-            Command::Quota(_) | Command::EndEtcdMode => auth.check_root(author)?,
+            Command::Quota(_) | Command::PreferLeaders(_) | Command::EndEtcdMode => {
+                auth.check_root(author)?;
+            }
             // The user may have lost its role since the member checked it. Members propose these
             // commands too, without a user.
             command if is_for_root(command) && !author.is_anonymous() && checks_root => {

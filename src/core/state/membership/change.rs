@@ -5,11 +5,15 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use prost::Message;
-use quorate_proto::membershippb::{Attributes, RaftAttributes};
+use quorate_proto::{
+    MemberKind, is_standby, is_witness,
+    membershippb::{Attributes, RaftAttributes},
+};
 use quorate_raft::MembershipChange;
 use quorate_storage::backend::Generation;
 
-use super::{super::refusal::Refusal, Member, Membership};
+use super::{Member, Membership};
+use crate::refusal::{Refusal, SitesRefusal};
 
 /// The kind of a membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
@@ -144,7 +148,8 @@ impl Membership {
     /// - [`Refusal::MemberExists`], [`Refusal::PeerUrlExists`] or [`Refusal::TooManyLearners`]: the
     ///   member cannot be added.
     /// - [`Refusal::MemberNotLearner`]: a voter is promoted.
-    /// - [`Refusal::NotEnoughStarted`]: no voter would be left, or a `strict` change is unsafe.
+    /// - Those of [`Self::check_new_kind`], and [`SitesRefusal::StandbyPromoted`].
+    /// - [`Refusal::NotEnoughStarted`]: no full voter would be left, or a `strict` change is unsafe.
     ///
     /// Source: etcd 3.7, `server/etcdserver/api/membership/cluster.go`. etcd checks the quorum only
     /// before it proposes a change. Here it is checked again, since two changes may be safe
@@ -168,8 +173,11 @@ impl Membership {
                 if self.uses_any(&new.peer_urls, 0) {
                     return Err(Refusal::PeerUrlExists);
                 }
-                let learners = self.iter().filter(|member| member.is_learner).count() as u64;
-                if new.is_learner && learners >= change.learners_max {
+                self.check_new_kind(MemberKind::of(id))?;
+                // The limit is for members that catch up. A standby stays a learner.
+                let counts = |member: &Member| member.is_learner && !is_standby(member.id);
+                let learners = self.iter().filter(|member| counts(member)).count() as u64;
+                if counts(&new) && learners >= change.learners_max {
                     return Err(Refusal::TooManyLearners);
                 }
                 new.is_learner || self.may_add_voter()
@@ -177,6 +185,7 @@ impl Membership {
             Operation::Promote => match known {
                 None => return Err(Refusal::MemberNotFound),
                 Some(member) if !member.is_learner => return Err(Refusal::MemberNotLearner),
+                Some(_) if is_standby(id) => return Err(SitesRefusal::StandbyPromoted.into()),
                 Some(_) => self.may_promote(),
             },
             Operation::Update if known.is_none() => return Err(Refusal::MemberNotFound),
@@ -186,8 +195,10 @@ impl Membership {
             Operation::Update => true,
             Operation::Remove => match known {
                 None => return Err(Refusal::MemberNotFound),
-                // Without a voter nothing could be committed any more, not even a new voter.
-                Some(member) if !member.is_learner && self.voters().count() == 1 => {
+                // Without a full voter nothing could be committed any more, not even a new voter.
+                Some(member)
+                    if !member.is_learner && !is_witness(id) && self.full_voters().count() == 1 =>
+                {
                     return Err(Refusal::NotEnoughStarted);
                 }
                 Some(member) => member.is_learner || self.may_remove_voter(id),

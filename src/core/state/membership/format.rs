@@ -13,7 +13,9 @@ use quorate_storage::backend::{BackendError, Result};
 /// format. Members and states with a lower one are refused.
 pub const OLDEST_FORMAT: u32 = 6;
 /// The newest format that this build knows.
-pub const FORMAT: u32 = 6;
+pub const FORMAT: u32 = 7;
+/// The first format with witnesses, standbys and preferred leaders.
+pub(super) const FORMAT_OF_SITES: u32 = 7;
 
 /// The command that raises the format of the cluster.
 #[derive(Clone, PartialEq, prost::Message)]

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use prost::Message;
-use quorate_proto::membershippb::{self, Attributes, RaftAttributes};
+use quorate_proto::{
+    membershippb::{self, Attributes, RaftAttributes},
+    storage::PreferredLeaders,
+};
 use quorate_raft::Configuration;
 use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 
@@ -71,6 +74,7 @@ pub struct Membership {
     downgrade: Option<String>,
     origin: Option<u64>,
     format: u32,
+    preferred_leaders: Vec<String>,
     etcd_mode: EtcdMode,
 }
 
@@ -109,6 +113,10 @@ impl Membership {
             let damaged = |_| BackendError::damaged(Table::Meta, meta::FORMAT);
             membership.format =
                 check_format(u32::from_le_bytes(format.try_into().map_err(damaged)?))?;
+        }
+        if let Some(row) = disk.get(Table::Meta, meta::PREFERRED_LEADERS)? {
+            let damaged = |_| BackendError::damaged(Table::Meta, meta::PREFERRED_LEADERS);
+            membership.preferred_leaders = PreferredLeaders::decode(row).map_err(damaged)?.names;
         }
         membership.update_etcd_mode(disk.get(Table::Meta, meta::ETCD_MODE)?.is_some());
         Ok(membership)
@@ -293,6 +301,27 @@ impl Membership {
             out.put_small(Table::Meta, meta::FORMAT, &change.format.to_le_bytes());
         }
         Ok(is_raised)
+    }
+
+    /// The names of the members that should lead, in ascending order.
+    pub fn preferred_leaders(&self) -> &[String] {
+        &self.preferred_leaders
+    }
+
+    /// Replaces the preferred leaders.
+    pub(crate) fn set_preferred_leaders(&mut self, mut wanted: PreferredLeaders, out: &Generation) {
+        wanted.names.sort();
+        wanted.names.dedup();
+        if wanted.names.is_empty() {
+            out.delete_small(Table::Meta, meta::PREFERRED_LEADERS);
+        } else {
+            out.put_small(
+                Table::Meta,
+                meta::PREFERRED_LEADERS,
+                &wanted.encode_to_vec(),
+            );
+        }
+        self.preferred_leaders = wanted.names;
     }
 
     /// The target version of an enabled downgrade.

@@ -153,6 +153,8 @@ pub mod meta {
     pub const CLUSTER_VERSION: &[u8] = b"cluster_version";
     /// Target version of an enabled downgrade, as text.
     pub const DOWNGRADE: &[u8] = b"downgrade";
+    /// The names of the preferred leaders, as protobuf; absent if there are none.
+    pub const PREFERRED_LEADERS: &[u8] = b"preferred_leaders";
     /// Random id that the cluster got when it began, little-endian u64.
     pub const CLUSTER_ORIGIN: &[u8] = b"cluster_origin";
     /// Format of the cluster, little-endian u32; absent until an entry raises it.

@@ -89,6 +89,13 @@ pub enum DataDirError {
     NoMemberFolder { path: String },
     #[error("{path} is missing or empty, though this directory was used; {FILE_REMEDY}")]
     StateLost { path: String },
+    #[error("{path} is the directory of a witness, which has no data; use that of another member")]
+    Witness { path: String },
+    #[error(
+        "{path} is missing or damaged, so this witness has forgotten its vote; move its data \
+         directory away, and replace it (`quorate member replace`)"
+    )]
+    WitnessLost { path: String },
     /// The log is empty although the state has applied entries, so the log was moved or lost.
     #[error(
         "the raft log in {log} is empty, but the state in {data_dir} is not; it was moved or \

@@ -12,12 +12,15 @@
 //! synced        how far that log was synced
 //! last-run      peers and etcd mode of the last run, as JSON
 //! damaged       exists from the detection of damage until the repair; contains the reason
+//! replaced      exists once a recovered cluster has replaced this one; contains the reason
+//! witness       term, vote and mark of a witness, which has no state and no log
 //! unfinished    exists while a recovery or restore fills the directory;
 //!               a server refuses it until there is an identity
 //! etcd-backup/  the files of etcd that were converted, until `quorate migrate finish`
 //! ```
 //!
-//! A member with `--join` may also have the files of [`set_aside`] and [`recovery_offer`].
+//! A member that was recovered in place, or runs with `--join`, may also have
+//! the files of [`set_aside`] and [`recovery_offer`].
 
 mod directories;
 mod error;
@@ -34,6 +37,7 @@ pub mod set_aside;
 #[cfg(test)]
 mod tests;
 pub mod unchanged;
+mod witness;
 
 use std::path::Path;
 
@@ -42,6 +46,7 @@ pub use self::{
     error::DataDirError,
     identity::{LogOwner, StoredIdentity, check_layout, check_owner, is_unfinished, is_used},
     locked::DataDir,
+    witness::is_of_witness,
 };
 use self::{error::Result, etcd_files::has_etcd_files};
 pub(crate) use self::{files::private_file, moves::remove_log};

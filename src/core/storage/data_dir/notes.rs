@@ -1,4 +1,4 @@
-//! The files `last-run` and `damaged`, which one run of a member writes for the next one.
+//! The files `last-run`, `damaged` and `replaced`, which one run of a member writes for the next.
 
 use std::{fs, path::Path};
 
@@ -8,7 +8,7 @@ use super::{
     error::DataDirError,
     files::{read_file, replace_file},
     moves::remove_files,
-    paths::{DAMAGED, LAST_RUN, member_dir},
+    paths::{DAMAGED, LAST_RUN, REPLACED, member_dir},
 };
 
 /// What a start must know about the last run, even if the state is unreadable.
@@ -49,8 +49,7 @@ impl LastRun {
 /// # Errors
 /// [`DataDirError::Io`] if the mark exists but cannot be read.
 pub fn damage(root: &Path) -> Result<Option<String>, DataDirError> {
-    Ok(read_file(&member_dir(root).join(DAMAGED))?
-        .map(|reason| String::from_utf8_lossy(&reason).into_owned()))
+    read_reason(root, DAMAGED)
 }
 
 /// Marks the directory as damaged. No member uses its data until [`mark_repaired`].
@@ -67,4 +66,25 @@ pub fn mark_damaged(root: &Path, reason: &str) -> Result<(), DataDirError> {
 /// [`DataDirError::Io`] if the mark cannot be removed durably.
 pub fn mark_repaired(root: &Path) -> Result<(), DataDirError> {
     remove_files(&[member_dir(root).join(DAMAGED)])
+}
+
+/// Returns the reason if the directory is marked as part of a cluster that was replaced.
+///
+/// # Errors
+/// [`DataDirError::Io`] if the mark exists but cannot be read.
+pub fn replacement(root: &Path) -> Result<Option<String>, DataDirError> {
+    read_reason(root, REPLACED)
+}
+
+/// Marks the directory as part of a cluster that was replaced. No member starts on it any more.
+///
+/// # Errors
+/// [`DataDirError::Io`] if the mark cannot be written or synced.
+pub fn mark_replaced(root: &Path, reason: &str) -> Result<(), DataDirError> {
+    replace_file(&member_dir(root), REPLACED, reason.as_bytes())
+}
+
+fn read_reason(root: &Path, mark: &str) -> Result<Option<String>, DataDirError> {
+    let reason = read_file(&member_dir(root).join(mark))?;
+    Ok(reason.map(|reason| String::from_utf8_lossy(&reason).into_owned()))
 }

@@ -12,6 +12,8 @@ pub(super) const IDENTITY: &str = "identity";
 pub(super) const DIRECTORIES: &str = "directories";
 pub(super) const LAST_RUN: &str = "last-run";
 pub(super) const DAMAGED: &str = "damaged";
+pub(super) const REPLACED: &str = "replaced";
+pub(super) const WITNESS: &str = "witness";
 pub(super) const UNFINISHED: &str = "unfinished";
 /// The file in the log's directory that records how far the log was synced.
 pub(super) const DURABLE_MARK: &str = "durable";
@@ -74,6 +76,10 @@ pub(super) fn stored_state_file(root: &Path) -> Result<PathBuf> {
         .is_ok_and(|file| file.is_file() && file.len() > 0);
     if has_data {
         Ok(path)
+    } else if member_dir(root).join(WITNESS).exists() {
+        Err(DataDirError::Witness {
+            path: root.display().to_string(),
+        })
     } else {
         Err(DataDirError::StateLost {
             path: path.display().to_string(),

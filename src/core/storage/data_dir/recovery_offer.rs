@@ -1,6 +1,6 @@
 //! The files by which `quorate recover in-place` and a running member agree on a recovery.
 //!
-//! The best survivor of a lost quorum writes `recovery-offered`. The command renames it to
+//! A member that could replace its lost cluster writes `recovery-offered`. The command renames it to
 //! `recovery-requested`. So no recovery can be requested from any other member, and the right to
 //! request one is the right to write the data directory.
 
@@ -16,21 +16,38 @@ use super::{
 const OFFERED: &str = "recovery-offered";
 const REQUESTED: &str = "recovery-requested";
 
-/// Offers a recovery. `silent` names the members whose data is unknown.
+/// What an operator must know before a recovery. The file has one line for each field.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Offer {
+    /// The names of the members whose data is unknown; may be empty.
+    pub silent: String,
+    /// A sentence about the writes that may be lost; may be empty.
+    pub loss: String,
+}
+
+/// Offers a recovery.
 ///
 /// # Errors
 /// `DataDirError::Io` if the offer cannot be written or synced.
-pub fn offer(root: &Path, silent: &str) -> Result<()> {
-    replace_file(&member_dir(root), OFFERED, silent.as_bytes())
+pub fn offer(root: &Path, Offer { silent, loss }: &Offer) -> Result<()> {
+    let text = format!("{silent}\n{loss}");
+    replace_file(&member_dir(root), OFFERED, text.as_bytes())
 }
 
-/// Returns the silent members of the offer, if there is one.
+/// Returns the offer, if there is one.
 ///
 /// # Errors
 /// `DataDirError::Io` if the offer exists but cannot be read.
-pub fn offered(root: &Path) -> Result<Option<String>> {
-    let bytes = read_file(&member_dir(root).join(OFFERED))?;
-    Ok(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+pub fn offered(root: &Path) -> Result<Option<Offer>> {
+    let Some(bytes) = read_file(&member_dir(root).join(OFFERED))? else {
+        return Ok(None);
+    };
+    let text = String::from_utf8_lossy(&bytes);
+    let (silent, loss) = text.rsplit_once('\n').unwrap_or((&text, ""));
+    Ok(Some(Offer {
+        silent: silent.to_owned(),
+        loss: loss.to_owned(),
+    }))
 }
 
 /// Turns the offer into a request.

@@ -56,12 +56,15 @@ pub struct Rule {
     pub delay: Duration,
     pub jitter: Duration,
     pub bytes_per_sec: Option<u32>,
+    /// The bytes of both directions are kept for [`Network::recorded`].
+    pub records: bool,
 }
 
 struct Link {
     rule: watch::Sender<Rule>,
     /// Each change resets the current connections.
     resets: watch::Sender<u64>,
+    recorded: Mutex<Vec<u8>>,
 }
 
 impl Link {
@@ -69,6 +72,7 @@ impl Link {
         Self {
             rule: watch::Sender::new(Rule::default()),
             resets: watch::Sender::new(0),
+            recorded: Mutex::default(),
         }
     }
 }
@@ -217,6 +221,11 @@ impl Network {
             .sum()
     }
 
+    /// Returns the bytes that a link has carried while its rule was to record them.
+    pub fn recorded(&self, from: From, to: usize) -> Vec<u8> {
+        self.link(from, to).recorded.lock().clone()
+    }
+
     fn link(&self, from: From, to: usize) -> &Link {
         let index = match from {
             From::Member(member) => member,
@@ -283,8 +292,8 @@ async fn connect(
         let (near_read, near_write) = caller.split();
         let (far_read, far_write) = reached.split();
         tokio::select! {
-            _ = carry(near_read, far_write, rule.clone(), carried) => false,
-            _ = carry(far_read, near_write, rule.clone(), carried) => false,
+            _ = carry(near_read, far_write, link, carried) => false,
+            _ = carry(far_read, near_write, link, carried) => false,
             _ = resets.changed() => true,
         }
     };
@@ -299,11 +308,11 @@ async fn connect(
 async fn carry(
     mut from: ReadHalf<'_>,
     mut to: WriteHalf<'_>,
-    mut rule: watch::Receiver<Rule>,
+    link: &Link,
     carried: Option<&AtomicU64>,
 ) -> io::Result<()> {
     let (queue, mut in_flight) = mpsc::channel::<(Instant, Vec<u8>)>(CHUNKS_MAX);
-    let seen = rule.clone();
+    let mut rule = link.rule.subscribe();
     let receive = async move {
         let mut last = Instant::now();
         loop {
@@ -311,7 +320,15 @@ async fn carry(
             if from.read_buf(&mut chunk).await? == 0 {
                 return Ok(());
             }
-            let Rule { delay, jitter, .. } = *seen.borrow();
+            let Rule {
+                delay,
+                jitter,
+                records,
+                ..
+            } = *link.rule.borrow();
+            if records {
+                link.recorded.lock().extend(&chunk);
+            }
             let more = if jitter.is_zero() {
                 jitter
             } else {

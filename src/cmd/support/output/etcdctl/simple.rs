@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use quorate_client::gotext::{Hex16, quote};
+use quorate_proto::MemberKind;
 use quorate_proto::{
     etcdserverpb::{
         AlarmType, DeleteRangeResponse, LeaseTimeToLiveResponse, MemberAddResponse, PutResponse,
@@ -247,10 +248,11 @@ fn member_add(
     reply: &MemberAddResponse,
 ) -> io::Result<()> {
     let added = reply.member.clone().unwrap_or_default();
-    let what = if added.is_learner {
-        "added as learner to"
-    } else {
-        "added to"
+    let what = match MemberKind::of(added.id) {
+        MemberKind::Witness => "added as witness to",
+        MemberKind::Standby => "added as standby to",
+        MemberKind::Full if added.is_learner => "added as learner to",
+        MemberKind::Full => "added to",
     };
     member_line(out, added.id, what, &reply.header)?;
     start_settings(out, name, peer_urls, reply)
@@ -275,7 +277,12 @@ fn start_settings(
         "ETCD_INITIAL_ADVERTISE_PEER_URLS={}",
         quote(peer_urls.as_bytes())
     )?;
-    writeln!(out, "ETCD_INITIAL_CLUSTER_STATE=\"existing\"")
+    writeln!(out, "ETCD_INITIAL_CLUSTER_STATE=\"existing\"")?;
+    match MemberKind::of(reply.member.as_ref().map_or(0, |member| member.id)) {
+        MemberKind::Witness => writeln!(out, "ETCD_WITNESS=\"true\""),
+        MemberKind::Standby => writeln!(out, "ETCD_STANDBY=\"true\""),
+        MemberKind::Full => Ok(()),
+    }
 }
 
 fn joined<const N: usize>(out: &mut dyn Write, rows: &[[String; N]]) -> io::Result<()> {

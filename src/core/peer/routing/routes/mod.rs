@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_proto::peer as wire;
+use quorate_proto::{is_witness, peer as wire};
 
 /// A link is silent after this many ticks and two round trips without a response.
 const SILENCE_TICKS: u64 = 3;
@@ -230,7 +230,8 @@ impl Routes {
         }
     }
 
-    /// Records a response. Its sender becomes the relay for the silent peers that it hears.
+    /// Records a response. Its sender becomes the relay for the silent peers that it hears,
+    /// unless it is a witness.
     pub fn on_response(&mut self, from: u64, pong: &wire::Pong) {
         let now = self.now;
         let Some(sender) = self.links.get_mut(&from) else {
@@ -246,6 +247,10 @@ impl Routes {
         sender.works_since.get_or_insert(now);
         sender.peer_detours.clone_from(&pong.relayed);
         sender.peer_usable_bytes = pong.usable_bytes;
+        if is_witness(from) {
+            // A relay sees all data.
+            return;
+        }
         let patience = sender.patience();
 
         for (id, link) in &mut self.links {

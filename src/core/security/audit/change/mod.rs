@@ -171,6 +171,7 @@ impl Change {
             }
             Command::Downgrade(_) => Self::plain("downgrade cancel"),
             Command::Auth(change) => Self::of_auth(change)?,
+            Command::PreferLeaders(wanted) => Self::of("member prefer", wanted.names.join(",")),
             Command::EndEtcdMode => Self::plain("migrate finish"),
             Command::LeaseCheckpoint(_)
             | Command::Nothing

@@ -8,7 +8,7 @@
 use std::time::{Duration, Instant};
 
 use quorate_peer::message_type::{APPEND, PROPOSE, READ_INDEX};
-use quorate_proto::peer::Message;
+use quorate_proto::{is_witness, peer::Message};
 
 /// A notice waits this long, and only if an append followed the last one as quickly.
 const DELAY: Duration = Duration::from_millis(1);
@@ -31,7 +31,8 @@ impl CommitNotices {
     /// Takes the notices that can wait out of `messages`, and drops those that these replace.
     pub(super) fn delay(&mut self, messages: &mut Vec<Message>, now: Instant) {
         messages.retain_mut(|message| {
-            if message.r#type != APPEND {
+            // A witness gets no notices. Its marks look like them, but commits may wait for those.
+            if message.r#type != APPEND || is_witness(message.to) {
                 return true;
             }
             if !self.note_append(message, now) {

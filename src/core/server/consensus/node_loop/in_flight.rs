@@ -19,7 +19,7 @@ use quorate_state::apply::Proposal;
 use crate::consensus::mailbox::{FORWARDED_BYTES_MAX, FORWARDED_MAX};
 
 /// A proposal that a leader was given.
-pub(super) struct Sent {
+pub struct Sent {
     pub id: u64,
     pub data: Bytes,
     pub deadline: Instant,
@@ -31,7 +31,7 @@ pub(super) struct Sent {
 
 /// The proposals in the order of sending.
 #[derive(Default)]
-pub(super) struct InFlight {
+pub struct InFlight {
     sent: VecDeque<Sent>,
     ids: BTreeSet<u64>,
     bytes: usize,
@@ -47,7 +47,7 @@ impl InFlight {
     }
 
     /// Records a proposal, unless its entry could not be recognised by its id.
-    pub(super) fn add(&mut self, sent: Sent) {
+    pub fn add(&mut self, sent: Sent) {
         if Proposal::id_of(&sent.data) == Some(sent.id) {
             self.ids.insert(sent.id);
             self.bytes += sent.data.len();
@@ -57,7 +57,7 @@ impl InFlight {
 
     /// Removes the proposals that `entries` decide. Returns those that can never be committed.
     /// It must see every committed entry, in order.
-    pub(super) fn committed(&mut self, entries: &[Committed]) -> Vec<Sent> {
+    pub fn committed(&mut self, entries: &[Committed]) -> Vec<Sent> {
         let mut overtaken = Vec::new();
         for entry in entries {
             if self.sent.is_empty() {
@@ -94,7 +94,7 @@ impl InFlight {
     }
 
     /// Returns the number and the data of each proposal that is bound to `term`.
-    pub(super) fn bound_to(&self, term: u64) -> impl Iterator<Item = (u64, Bytes)> {
+    pub fn bound_to(&self, term: u64) -> impl Iterator<Item = (u64, Bytes)> {
         let of_term = self.sent.iter().filter(move |sent| sent.term == term);
         of_term.filter_map(|sent| Some((sent.number?, sent.data.clone())))
     }

@@ -15,7 +15,7 @@
 mod apply_backlog;
 mod commit_notices;
 mod effects;
-mod in_flight;
+pub mod in_flight;
 mod inputs;
 mod proposing;
 mod queued_changes;

@@ -1,9 +1,10 @@
 //! Decides what a newcomer does.
 //!
-//! Only the process with the first URL of the list founds a cluster, and it does so alone. All
+//! Only the first full member of the list founds a cluster, and it does so alone. All
 //! others join it. So founders need not agree on anything, and a restore runs once.
 
 use quorate_peer::join::Report;
+use quorate_proto::MemberKind;
 
 use super::survey::Survey;
 
@@ -12,7 +13,7 @@ use super::survey::Survey;
 pub enum Entry {
     /// It begins a cluster of one member.
     Found,
-    /// A cluster has added it as a learner.
+    /// A cluster has added it: as a learner, unless it is a witness.
     Join {
         cluster_id: u64,
         term: u64,
@@ -23,14 +24,14 @@ pub enum Entry {
 
 /// What a newcomer does next. The texts explain why it is no member yet.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Decision {
+pub enum Decision {
     Enter(Entry),
     Apply { cluster_id: u64, reason: String },
     Wait(String),
 }
 
 /// Decides from a survey that has asked each listed URL.
-pub(crate) fn decide(survey: &Survey) -> Decision {
+pub fn decide(survey: &Survey) -> Decision {
     let Some((first, cluster)) = survey.members().next() else {
         return match check_founders(survey) {
             Ok(()) => Decision::Enter(Entry::Found),
@@ -96,10 +97,12 @@ fn check_founders(survey: &Survey) -> Result<(), String> {
             silent.join("; ")
         ));
     }
-    if founders[0].id != own.id {
-        return Err(format!("{} is to found the cluster", founders[0].name));
+    let is_full = |it: &&&Report| MemberKind::of(it.id) == MemberKind::Full;
+    match founders.iter().find(is_full) {
+        Some(first) if first.id == own.id => Ok(()),
+        Some(first) => Err(format!("{} is to found the cluster", first.name)),
+        None => Err("a witness or a standby cannot found a cluster; list a full member".into()),
     }
-    Ok(())
 }
 
 fn check_founder(url: &str, it: &Report, own: &Report, before: &[&Report]) -> Result<(), String> {

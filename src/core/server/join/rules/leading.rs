@@ -12,6 +12,7 @@ use std::{
 
 use quorate_peer::join::{KnownMember, Report, Stopping};
 use quorate_planner::{Goal, NewMember, Step, plan, view::View};
+use quorate_proto::MemberKind;
 use quorate_state::membership::Member;
 
 use super::survey::{Survey, overlap};
@@ -27,6 +28,9 @@ pub(crate) enum Change {
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Add(member) if !member.is_learner => {
+                write!(f, "add {} as the witness {:x}", member.name, member.id)
+            }
             Self::Add(member) => write!(f, "add {} as the learner {:x}", member.name, member.id),
             Self::Promote(id) => write!(f, "promote {id:x}"),
             Self::Remove(id) => write!(f, "remove {id:x}"),
@@ -103,19 +107,20 @@ impl<'a> Leader<'a> {
             return if is_gone { self.removal(old) } else { Ok(None) };
         }
 
-        let goal = Goal::Add(NewMember::new(
-            new.name.clone(),
-            new.peer_urls.clone(),
-            true,
-        ));
-        let learner = Member {
+        let wanted = NewMember::new(new.name.clone(), new.peer_urls.clone(), true);
+        let goal = Goal::Add(wanted.of_kind(MemberKind::of(new.id)));
+        let is_learner = match self.step(&goal)? {
+            Step::AddLearner => true,
+            Step::AddWitness => false,
+            _ => return Ok(None),
+        };
+        Ok(Some(Change::Add(Member {
             id: new.id,
             name: new.name.clone(),
             peer_urls: new.peer_urls.clone(),
             client_urls: Vec::new(),
-            is_learner: true,
-        };
-        Ok((self.step(&goal)? == Step::AddLearner).then_some(Change::Add(learner)))
+            is_learner,
+        })))
     }
 
     /// Checks that no list of founders is outgrown. If all members of such a list lost their data,
@@ -143,6 +148,7 @@ impl<'a> Leader<'a> {
 
     fn promotion(&self, member: &KnownMember) -> Option<Change> {
         let voter = NewMember::new(member.name.clone(), member.peer_urls.clone(), true);
+        let voter = voter.of_kind(MemberKind::of(member.id));
         let is_due = self.step(&Goal::Add(voter)) == Ok(Step::Promote(member.id));
         is_due.then_some(Change::Promote(member.id))
     }

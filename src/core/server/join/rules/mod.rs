@@ -13,6 +13,6 @@ pub mod leaderless;
 pub(crate) mod leading;
 pub(crate) mod rivals;
 pub(crate) mod stopping;
-pub(crate) mod survey;
+pub mod survey;
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,7 @@
 //! Decides whether a member that was told to stop may do so now.
 
 use quorate_peer::join::{KnownMember, MemberReport, Stopping};
+use quorate_proto::is_witness;
 use quorate_state::membership::quorum;
 
 use super::survey::Survey;
@@ -33,9 +34,10 @@ pub(crate) fn effect_of_stop(survey: &Survey) -> StopEffect {
         let direct = reliable.clone().filter(|(id, other)| {
             !report.relayed.contains(id) && !other.relayed.contains(&candidate)
         });
-        direct.count() >= needed
+        direct.count() >= needed && !is_witness(candidate)
     });
-    if !voters.contains(&own) || keeps_quorum {
+    // A witness votes for no member that lacks the last writes.
+    if !voters.contains(&own) || (keeps_quorum && !survey.cluster().has_single_copy) {
         return StopEffect::Harmless;
     }
     let answering = answers.clone().count();

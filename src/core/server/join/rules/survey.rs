@@ -12,14 +12,15 @@ pub(crate) const UNRESOLVED: &str = "cannot look up";
 
 /// What one process has found out.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Survey {
+pub struct Survey {
     pub own: Report,
     /// The report from each URL, or why there is none. It includes the own URLs.
     pub answers: BTreeMap<String, Result<Report, String>>,
 }
 
 impl Survey {
-    pub(crate) fn new(own: Report) -> Self {
+    /// Begins a survey, with the own report as the answer at the own URLs.
+    pub fn new(own: Report) -> Self {
         let urls = own.peer_urls.iter();
         let answers = urls.map(|url| (url.clone(), Ok(own.clone()))).collect();
         Self { own, answers }

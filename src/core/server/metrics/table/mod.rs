@@ -222,6 +222,14 @@ metrics! {
         "The newest format of the cluster that this build knows";
     disk_lagging: IntGauge("quorate_disk_lagging"),
         "1 while the disk of the log stays behind those of a quorum, and is worked around";
+    single_copy: IntGauge("quorate_single_copy"),
+        "1 on a leader with a witness while only one full member is up to date";
+    witness_down: IntGauge("quorate_witness_down"),
+        "1 on a leader whose witness does not respond";
+    stale: IntGauge("quorate_stale"),
+        "1 while the witness keeps this member from leading, because it lacks entries";
+    standby_lag: Gauge("quorate_standby_lag_seconds"),
+        "On a standby, the time for which it may lack writes; infinite until it has caught up";
     disk_usable: IntGauge("quorate_disk_usable_bytes"),
         "Bytes that new data may take on the disk";
     scrub_passes: IntCounter("quorate_scrub_passes_total"),

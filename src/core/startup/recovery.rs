@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use quorate_config::ServerConfig;
+use quorate_config::{InitialMember, ServerConfig};
 use quorate_offline::{
     DataPaths,
     recovery::{Rebuild, check_rebuild_in_place, rebuild},
@@ -51,7 +51,10 @@ pub(crate) fn finish(config: &ServerConfig, source: &Path) -> Result<(), ServeEr
             to: paths(staging),
             name: config.name.clone(),
             advertise_peer_urls: config.initial_advertise_peer_urls.clone(),
-            initial_cluster: config.initial_cluster.clone(),
+            initial_cluster: vec![InitialMember {
+                name: config.name.clone(),
+                peer_urls: config.initial_advertise_peer_urls.clone(),
+            }],
             token: None,
             bump_revision: RECOVERY_BUMP,
             mark_compacted: true,
@@ -62,6 +65,10 @@ pub(crate) fn finish(config: &ServerConfig, source: &Path) -> Result<(), ServeEr
         set_aside::fill_atomically(&config.data_dir, fill)?;
     }
     recovery_offer::withdraw(source)?;
-    tracing::warn!("recovered a new cluster from this member's data; the others join it");
+    let others = match config.join {
+        Some(_) => "the others join it",
+        None => "add others with `quorate member add`",
+    };
+    tracing::warn!("recovered a new cluster from this member's data; {others}");
     Ok(())
 }

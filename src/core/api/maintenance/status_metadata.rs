@@ -1,0 +1,49 @@
+//! What a `Status` response reports beyond etcd's fields. `quorate_proto::metadata` has the keys.
+
+use quorate_proto::metadata;
+use quorate_server::ServerHandle;
+use quorate_state::membership::ORIGIN_IN_ETCD;
+use tonic::metadata::MetadataMap;
+
+/// Returns the metadata of this member's `Status` response.
+pub(super) fn status_metadata(server: &ServerHandle) -> MetadataMap {
+    let mut map = MetadataMap::new();
+    let mut add = |key: &'static str, text: &str| {
+        map.append(key, text.parse().expect("the text is ASCII"));
+    };
+    add(metadata::QUORATE, env!("CARGO_PKG_VERSION"));
+    for detour in server.transport.detours() {
+        let text = format!("{:x} via {:x}", detour.to, detour.via);
+        add(metadata::DETOUR, &text);
+    }
+    if let Some(lag) = server.lag() {
+        add(metadata::LAG_MILLIS, &lag.as_millis().to_string());
+    }
+    let members = server.state.members.read();
+    if let Some(origin) = members.origin().filter(|it| *it != ORIGIN_IN_ETCD) {
+        add(metadata::ORIGIN, &format!("{origin:x}"));
+    }
+    let node = server.node.status();
+    // Only the leader gets responses of the witness all the time.
+    let reaches_witness = match members.witness() {
+        Some(_) if server.is_leader() => node.hears_witness,
+        Some(witness) => server.transport.active_since(witness.id).is_some(),
+        None => false,
+    };
+    let is_preferred = members.is_preferred_leader(server.identity.member_id);
+    let flags = [
+        (metadata::SLOW_DISK, node.slow_disk),
+        (metadata::FULL_DISK, server.disk.flush.usable_bytes() == 0),
+        (metadata::ETCD_MODE, members.etcd_mode().is_on),
+        (metadata::REACHES_WITNESS, reaches_witness),
+        (metadata::SINGLE_COPY, node.has_single_copy),
+        (metadata::STALE, node.is_stale),
+        (metadata::PREFERRED, is_preferred),
+    ];
+    for (key, is_set) in flags {
+        if is_set {
+            add(key, "1");
+        }
+    }
+    map
+}

@@ -1,0 +1,97 @@
+//! Keeps the member list of a witness, and publishes its name.
+//!
+//! A witness applies no entries, so it asks its leader. The list decides only which members it
+//! connects to. Its votes do not depend on it, so an outdated list is harmless.
+
+use std::convert::Infallible;
+
+use quorate_config::ServerConfig;
+use quorate_peer::{Outbox, Transport, message_type::PROPOSE};
+use quorate_proto::peer as wire;
+use quorate_server::{CHECK_INTERVAL, attributes_command};
+use quorate_state::{apply::Proposal, auth::Author};
+use quorate_storage::data_dir::notes::LastRun;
+use tokio::time::{sleep, timeout};
+
+use super::handler::WitnessHandler;
+use crate::threads::run_blocking;
+
+/// Asks the leader for the members once a second. `ready` is called when the list has this witness
+/// with its name.
+pub(super) async fn follow(
+    config: &ServerConfig,
+    handler: &WitnessHandler,
+    outbox: &Outbox,
+    ready: impl FnOnce(),
+) -> Infallible {
+    let mut ready = Some(ready);
+    loop {
+        let leader = handler.leader();
+        let asking = timeout(config.request_timeout(), outbox.ask_cluster(leader));
+        // A leader that does not answer is asked again, or replaced.
+        if let Ok(Ok(answer)) = asking.await
+            && let Some(own) = answer
+                .members
+                .iter()
+                .find(|it| it.id == handler.ids.member_id)
+        {
+            let is_published = own.name == config.name;
+            update(config, handler, outbox, answer.members).await;
+            if !is_published {
+                outbox.send(vec![publication(config, handler.ids.member_id, leader)]);
+            } else if let Some(ready) = ready.take() {
+                handler.set_ready();
+                tracing::info!("ready to vote as a witness");
+                ready();
+            }
+        }
+        let pause = match ready {
+            Some(_) => 2 * config.heartbeat_interval,
+            None => CHECK_INTERVAL,
+        };
+        sleep(pause).await;
+    }
+}
+
+/// Adopts a member list, and saves the peers for the next start if they have changed.
+async fn update(
+    config: &ServerConfig,
+    handler: &WitnessHandler,
+    outbox: &Outbox,
+    members: Vec<wire::ClusterMember>,
+) {
+    let before = handler.peers();
+    handler.set_members(members);
+    let peers = handler.peers();
+    if peers == before {
+        return;
+    }
+    outbox.set_peers(peers.clone());
+    let last_run = LastRun {
+        peers,
+        ..LastRun::default()
+    };
+    let root = config.data_dir.clone();
+    if let Err(error) = run_blocking(move || last_run.write(&root)).await {
+        tracing::warn!(%error, "the list of peers was not saved");
+    }
+}
+
+/// Returns the proposal of this witness's name. It has no client URLs, so no client dials it.
+fn publication(config: &ServerConfig, own: u64, leader: u64) -> wire::Message {
+    let proposal = Proposal {
+        id: 0,
+        author: Author::default(),
+        command: attributes_command(own, config.name.clone(), Vec::new()),
+    };
+    wire::Message {
+        r#type: PROPOSE,
+        from: own,
+        to: leader,
+        entries: vec![wire::Entry {
+            data: proposal.encode(),
+            ..wire::Entry::default()
+        }],
+        ..wire::Message::default()
+    }
+}

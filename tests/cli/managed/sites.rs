@@ -1,0 +1,43 @@
+//! A witness and a standby that join by themselves.
+
+use super::group::Group;
+use crate::common::{
+    remedies::{attempt, step},
+    wait_until,
+};
+
+async fn wait_for_status(group: &Group, text: &str) {
+    let shows = async || attempt(&group.cluster, &["status"]).await.1.contains(text);
+    wait_until(text, shows).await;
+}
+
+/// The witness has the first URL, with which a full member would found the cluster.
+#[tokio::test]
+async fn witness_and_members_return_after_the_loss_of_their_disks() {
+    let mut group = Group::new(3, 3, &[]);
+    group.at(0).add_flags(&["--witness"]);
+    group.start(0..3);
+    group.cluster.all_ready().await.unwrap();
+    for (lost, writer) in [(0, 1), (1, 2), (2, 1)] {
+        wait_for_status(&group, "Healthy: voters 3, quorum 2, healthy 3").await;
+        group.wipe(lost);
+        group.write(writer).await;
+        group.at(lost).restart().await;
+    }
+    wait_for_status(&group, "Healthy: voters 3, quorum 2, healthy 3").await;
+    let count = ["get", "", "--prefix", "--count-only", "-w=fields"];
+    assert!(step(&group.cluster, &count).await.contains("\"Count\" : 3"));
+}
+
+#[tokio::test]
+async fn standby_joins_and_stays_a_learner() {
+    let mut group = Group::new(3, 3, &[]);
+    group.at(0).add_flags(&["--standby"]);
+    group.start(0..3);
+    group.cluster.all_ready().await.unwrap();
+    wait_for_status(&group, "s behind").await;
+    group.wipe(0);
+    group.at(0).restart().await;
+    wait_for_status(&group, "s behind").await;
+    wait_for_status(&group, "Healthy: voters 2, quorum 2, healthy 2").await;
+}

@@ -1,0 +1,85 @@
+//! A standby in another region.
+
+use quorate_proto::etcdserverpb::MemberPromoteRequest;
+
+use super::{keys, offered_recovery, wait_for_metric, write};
+use crate::common::{
+    Clients, auth,
+    doctor::{assert_has, examine},
+    faults::network::Rule,
+    remedies::{fault, refusal, refused_step, step},
+    sites::{CUT, Sites},
+    wait_until,
+};
+
+const STANDBY: usize = 2;
+
+async fn revision_of_standby(sites: &Sites) -> i64 {
+    let status = Clients::to(&sites.remote.endpoint()).await.status().await;
+    status.unwrap().header.unwrap().revision
+}
+
+#[tokio::test]
+async fn standby_shows_its_lag_and_is_never_promoted() {
+    let sites = Sites::start(2, "--standby").await;
+    sites.status_with("Standby m3: at most 0.").await;
+    let status = Clients::to(&sites.remote.endpoint()).await.status().await;
+    let id = status.unwrap().header.unwrap().member_id;
+    let mut clients = sites.cluster.clients().await;
+    let promoted = clients.cluster.member_promote(MemberPromoteRequest { id });
+    assert!(auth::refused(promoted.await).contains("never promoted"));
+    let data_dir = sites.remote.data_dir.display().to_string();
+    let recovery = ["recover", "in-place", &data_dir, "--without-silent"];
+    refused_step(&sites.cluster, &recovery, "offer").await;
+
+    (0..2).for_each(|at| sites.set_link(at, STANDBY, CUT));
+    wait_until("the doctor warns of the lag", async || {
+        examine(&sites.cluster, &[])
+            .await
+            .contains("warning standby")
+    })
+    .await;
+    sites.network.heal();
+    sites.status_with("Standby m3: at most 0.").await;
+    assert_has(&examine(&sites.cluster, &[]).await, &["ok standby"]);
+}
+
+#[tokio::test]
+async fn standby_becomes_the_cluster_and_the_old_site_stops() {
+    let mut sites = Sites::start(2, "--standby").await;
+    write(sites.at(0), "replicated").await;
+    wait_until("the standby has the write", async || {
+        revision_of_standby(&sites).await == 2
+    })
+    .await;
+    sites.status_with("Standby m3: at most 0.").await;
+    (0..2).for_each(|at| sites.set_link(at, STANDBY, CUT));
+    write(sites.at(0), "lost").await;
+    sites.at(0).kill();
+    sites.at(1).pause();
+
+    let recovery = offered_recovery(&sites.remote).await;
+    let printed = step(&sites.cluster, &recovery).await;
+    assert!(
+        printed.contains("has revision 2, and every write"),
+        "{printed}"
+    );
+    write(&sites.remote, "new").await;
+    assert_eq!(keys(&sites.remote).await, ["new", "replicated"]);
+    wait_for_metric(&sites.remote_metrics, "etcd_server_is_leader 1").await;
+
+    // One old member was only cut off, and the other one starts again.
+    (0..2).for_each(|at| sites.set_link(at, STANDBY, Rule::default()));
+    sites.at(1).resume();
+    sites.launch(0);
+    for at in 0..2 {
+        assert!(fault(sites.at(at)).await.contains("has replaced"));
+    }
+    assert!(!sites.at(0).is_ready());
+    // They remember it, also while the new cluster is out of reach.
+    sites.remote.kill();
+    assert!(refusal(sites.at(1)).await.contains("has replaced"));
+    // The flags of the former standby need no change.
+    sites.restart([STANDBY]).await;
+    assert_eq!(keys(&sites.remote).await, ["new", "replicated"]);
+}
