@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_proto::is_witness;
 use quorate_raft::{Configuration, Role};
 use quorate_state::membership::Member;
 
@@ -33,6 +34,10 @@ impl Newest {
 
     pub(crate) fn voters(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|member| !member.is_learner)
+    }
+
+    pub(crate) fn witness(&self) -> Option<u64> {
+        self.voters().map(|it| it.id).find(|id| is_witness(*id))
     }
 
     /// Returns a finding if a confirmed change is missing.

@@ -41,6 +41,8 @@ pub enum Kind {
     Quota,
     /// An operator ends etcd mode. Happens only in the scenario `etcd-mode`.
     Finish,
+    /// The witness crashes, pauses or is replaced, or another leader is preferred.
+    Witness,
     /// Operators change the membership. They act on their own, so this kind has no weight.
     Members,
     /// Clients act as users, and administrators change permissions. Not a fault, but it can be
@@ -72,7 +74,7 @@ pub(crate) const WEIGHTS: [(u32, Kind); 15] = [
 ];
 
 impl Kind {
-    pub(crate) const ALL: [Self; 21] = [
+    pub(crate) const ALL: [Self; 22] = [
         Self::Crash,
         Self::CrashAll,
         Self::Stop,
@@ -91,6 +93,7 @@ impl Kind {
         Self::Repair,
         Self::Quota,
         Self::Finish,
+        Self::Witness,
         Self::Members,
         Self::Users,
         Self::LostDisk,
@@ -117,6 +120,7 @@ impl Kind {
             Self::Repair => "repair",
             Self::Quota => "quota",
             Self::Finish => "finish",
+            Self::Witness => "witness",
             Self::Members => "members",
             Self::Users => "users",
             Self::LostDisk => "lost-disk",

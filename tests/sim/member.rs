@@ -45,7 +45,7 @@ use super::{
 
 pub(crate) const TICK: Duration = Duration::from_millis(100);
 /// Ticks without a leader before an election.
-const ELECTION_TICKS: usize = 10;
+pub(crate) const ELECTION_TICKS: usize = 10;
 /// Shortest election timeout.
 pub(crate) const ELECTION: Duration = Duration::from_millis(1000);
 /// Default request timeout of a server.
@@ -126,6 +126,8 @@ pub(crate) enum MachineState {
     Lost,
     /// The disk is set aside: it counts as lost, and returns at the end of the run.
     SetAside,
+    /// The machine is kept for the witness, whose process is in `cluster/witness.rs`.
+    Witness,
 }
 
 /// A machine and its member, running or not.
@@ -240,6 +242,14 @@ impl Member {
             defragmented: None,
             received_snapshot: None,
             time,
+        }
+    }
+
+    /// A machine on which no witness is set up yet.
+    pub(crate) fn for_witness() -> Self {
+        Self {
+            state: MachineState::Witness,
+            ..Self::spare()
         }
     }
 

@@ -119,6 +119,8 @@ pub(crate) struct Plan {
     /// Whether a majority of the voters loses its disks. Operators wait until then.
     pub loses_quorum: bool,
     pub begins_in_etcd_mode: bool,
+    /// Whether an operator adds a witness to the `members`.
+    pub has_witness: bool,
     /// Whether each new leader is isolated.
     pub isolates_new_leaders: bool,
     /// Whether a single fault happens, and the time of each request is checked.
@@ -227,6 +229,7 @@ impl Plan {
             loses_quorum: false,
             routes_around_cuts: false,
             begins_in_etcd_mode: false,
+            has_witness: false,
             isolates_new_leaders: false,
             checks_pauses: false,
             users: 0,

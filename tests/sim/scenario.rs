@@ -82,10 +82,13 @@ pub enum Scenario {
     /// Not an etcd bug: each GET of Kubernetes 1.38 waits until its watch has reached the current
     /// revision, and requests progress meanwhile. It must never wait until its fallback.
     WatchCache,
+    /// Not an etcd bug: two or four members have a witness. All faults happen, and in some runs the
+    /// members change.
+    Witness,
 }
 
 impl Scenario {
-    pub(crate) const ALL: [Self; 29] = [
+    pub(crate) const ALL: [Self; 30] = [
         Self::Issue13766,
         Self::Issue14370,
         Self::Issue14685,
@@ -115,6 +118,7 @@ impl Scenario {
         Self::Pauses,
         Self::Locks,
         Self::WatchCache,
+        Self::Witness,
     ];
 
     /// Returns the name on the command line.
@@ -149,6 +153,7 @@ impl Scenario {
             Self::Pauses => "pauses",
             Self::Locks => "locks",
             Self::WatchCache => "watch-cache",
+            Self::Witness => "witness",
         }
     }
 
@@ -181,6 +186,7 @@ impl Scenario {
             Self::Pauses => &["pause checked"],
             Self::Locks => &["won after giving up"],
             Self::WatchCache => &["get waited for progress"],
+            Self::Witness => &["stale member campaigns"],
         }
     }
 
@@ -464,6 +470,20 @@ impl Scenario {
                     (1, Kind::Transfer),
                     (1, Kind::WallClock),
                 ];
+            }
+            Self::Witness => {
+                plan.members = if plan.members == 5 { 4 } else { 2 };
+                plan.has_witness = true;
+                plan.operators = usize::from(plan.keys.is_multiple_of(3));
+                plan.weights
+                    .extend([(16, Kind::Witness), (4, Kind::Repair)]);
+                plan.clients = plan.clients.min(4);
+                plan.watchers = 1;
+                plan.think_time = 10 * MILLIS..400 * MILLIS;
+                plan.fault_pause = 100 * MILLIS..3 * SECONDS;
+                plan.restart = MILLIS..3 * SECONDS;
+                plan.pause = 20 * MILLIS..3 * SECONDS;
+                plan.fault_time = plan.fault_time.max(12 * SECONDS);
             }
             Self::SplitVotes => {
                 plan.members = 3;

@@ -83,6 +83,9 @@ impl Cluster {
                     }
                     self.start(at);
                 }
+                if let Some(at) = self.witness_position() {
+                    self.start_witness(at);
+                }
                 let healing = self.healing();
                 self.schedule_after(healing, Event::Ending(EndingEvent::CallsMustBeAnswered));
                 self.schedule_after(healing + HEALED_TIME, Event::Ending(EndingEvent::Quiet));

@@ -10,7 +10,7 @@ use quorate_proto::peer::{self as wire, snapshot_chunk::Part};
 use super::{Cluster, Event};
 use crate::{
     backup::check_backup,
-    member::Process,
+    member::{MachineState, Process},
     network::Nanos,
     plan::{MILLIS, SECONDS},
     planted,
@@ -108,6 +108,9 @@ impl Cluster {
                 message.index,
             ],
         );
+        if self.members[to].state == MachineState::Witness {
+            self.check_message_to_witness(from, &message);
+        }
         if message.r#type == message_type::SNAPSHOT {
             return self.send_snapshot(from, to, message);
         }
@@ -177,6 +180,9 @@ impl Cluster {
                     "arrive",
                     &[from as u64, to as u64, message.r#type as u64, message.index],
                 );
+                if self.members[to].state == MachineState::Witness {
+                    return self.witness_receives(to, &message);
+                }
                 // Meanwhile another member may have been set up on the machine.
                 let receiver = &self.members[to];
                 if let Some(process) = receiver

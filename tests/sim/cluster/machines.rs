@@ -4,8 +4,9 @@
 use std::sync::Arc;
 
 use quorate_core::internals::Inbound;
+use quorate_proto::is_witness;
 
-use super::{Cluster, Event, links::LinkEvent};
+use super::{Cluster, Event, links::LinkEvent, witness::WitnessEvent};
 use crate::{
     member::{MachineState, Process, position_of},
     plan::{MILLIS, SECONDS},
@@ -52,7 +53,7 @@ impl Cluster {
     /// get to.
     pub(super) fn run_all_members(&mut self) {
         let newest = self.recorder.configurations.newest().clone();
-        for member in &newest.members {
+        for member in newest.members.iter().filter(|it| !is_witness(it.id)) {
             let at = member
                 .peer_urls
                 .first()
@@ -84,7 +85,8 @@ impl Cluster {
             {
                 let cut = self.network.is_cut(at, other) || self.network.is_cut(other, at);
                 let connected = peer.process.as_ref().filter(|_| !cut);
-                let since = connected.map(|_| member.instant(&self.member_options, self.now));
+                let since = (self.runs(other) && !cut)
+                    .then(|| member.instant(&self.member_options, self.now));
                 let anew = process.transport.set_connected(peer.id, since);
                 if anew && connected.is_some_and(|peer| peer.assembly.inbound.is_removed(member.id))
                 {
@@ -100,6 +102,11 @@ impl Cluster {
     /// Lets the members that can reach this machine find that it refuses connections.
     pub(super) fn report_stopped(&mut self, at: usize) {
         let id = self.members[at].id;
+        if let Some(to) = self.witness_position()
+            && let Some(delay) = self.network.passage(at, to, &mut self.random)
+        {
+            self.schedule_after(3 * delay, Event::Witness(WitnessEvent::Stopped(id)));
+        }
         for to in 0..self.members.len() {
             let Some(process) = &self.members[to].process else {
                 continue;

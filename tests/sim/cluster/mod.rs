@@ -12,6 +12,7 @@
 //! | `clients`, `watchers`, `users` | requests and watches of clients |
 //! | `lockers` | clients of the Lock and Election services |
 //! | `operator` | membership changes |
+//! | `witness` | the witness and its faults; preferred leaders |
 //! | `nemesis`, `leader_isolation`, `lost_quorum`, `pauses` | faults |
 //! | `ending` | repair of all faults, and the final checks |
 
@@ -32,6 +33,7 @@ mod repairs;
 mod steps;
 mod users;
 mod watchers;
+mod witness;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -106,6 +108,7 @@ enum Event {
     },
     Fault(nemesis::FaultEvent),
     Operator(OperatorEvent),
+    Witness(witness::WitnessEvent),
     LostQuorum(lost_quorum::LostQuorumEvent),
     Ending(ending::EndingEvent),
 }
@@ -119,6 +122,7 @@ pub(crate) struct Cluster {
     options: Options,
     member_options: MemberOptions,
     members: Vec<Member>,
+    witness: witness::WitnessMachine,
     /// When each kind of step is scheduled, by member.
     scheduled: Vec<[Option<Nanos>; STEP_KINDS]>,
     /// Factor by which syncs are slower, by member.
@@ -232,6 +236,7 @@ impl Cluster {
             stopping: vec![false; machines],
             expects_failure: vec![false; machines],
             members,
+            witness: witness::WitnessMachine::default(),
             member_options,
             network,
             last_arrival: BTreeMap::new(),
@@ -314,6 +319,10 @@ impl Cluster {
         if self.plan.routes_around_cuts {
             self.start_routing();
         }
+        if self.plan.has_witness {
+            self.witness_event(witness::WitnessEvent::Tick);
+            self.witness_event(witness::WitnessEvent::Check);
+        }
     }
 
     /// Runs until the end.
@@ -369,6 +378,7 @@ impl Cluster {
             Event::Watcher { watcher, event } => self.watcher_event(watcher, event),
             Event::Fault(event) => self.fault_event(event),
             Event::Operator(event) => self.operator_event(event),
+            Event::Witness(event) => self.witness_event(event),
             Event::LostQuorum(event) => self.lost_quorum_event(event),
             Event::Ending(event) => self.ending_event(event),
         }
@@ -439,7 +449,7 @@ fn member_options(plan: &Plan, seed: u64, bug: Option<Bug>) -> MemberOptions {
     }
 }
 
-/// Sets up the initial members, whose clocks drift, and the spare machines.
+/// Sets up the initial members, whose clocks drift, the spare machines, and that of the witness.
 fn set_up_machines(plan: &Plan, options: &MemberOptions, random: &mut Random) -> Vec<Member> {
     let drift = plan.drift_ppm_max;
     let initial = options.ids.iter().map(|&id| {
@@ -455,5 +465,6 @@ fn set_up_machines(plan: &Plan, options: &MemberOptions, random: &mut Random) ->
     });
     initial
         .chain((0..plan.spare_machines).map(|_| Member::spare()))
+        .chain(plan.has_witness.then(Member::for_witness))
         .collect()
 }

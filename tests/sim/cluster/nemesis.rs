@@ -136,6 +136,9 @@ impl Cluster {
                     self.crash(at);
                     self.restart_later(at);
                 }
+                if let Some(at) = self.witness_position() {
+                    self.crash_witness(at);
+                }
                 "all members crash".into()
             }
             Kind::Stop => {
@@ -185,6 +188,7 @@ impl Cluster {
             Kind::Repair => self.begin_repair(at),
             Kind::Quota => self.set_quota(at),
             Kind::Finish => self.end_etcd_mode(at),
+            Kind::Witness => self.witness_fault(),
             Kind::Members | Kind::Users | Kind::LostDisk => {
                 unreachable!(
                     "operators and administrators do these, which have no weight among the others"
@@ -282,7 +286,8 @@ impl Cluster {
     }
 
     fn partition(&mut self, at: usize) -> String {
-        let all = self.in_use();
+        let mut all = self.in_use();
+        all.extend(self.witness_position());
         let others: Vec<usize> = all.iter().copied().filter(|&other| other != at).collect();
         let member = at + 1;
         let lasts = self.network_lasts();

@@ -283,7 +283,8 @@ impl Cluster {
         let is_free = |at: &usize| {
             let member = &self.members[*at];
             let gone = member.state == MachineState::Spare
-                || (member.state != MachineState::SetAside && removed.contains(&member.id));
+                || (!matches!(member.state, MachineState::SetAside | MachineState::Witness)
+                    && removed.contains(&member.id));
             gone && !self
                 .operators
                 .iter()

@@ -74,6 +74,8 @@ pub enum Bug {
     CommittedOlderTerm,
     /// A member votes for every candidate.
     VoteForAll,
+    /// A witness votes for a member that lacks the entries up to its mark.
+    WitnessIgnoresMark,
     /// A forwarded proposal is proposed twice.
     ProposedTwice,
     /// Forwarded proposals are not bound to a term, but are still proposed again.

@@ -1,7 +1,7 @@
 //! Bugs that change, repeat or add messages between members.
 
 use quorate_core::internals::message_type;
-use quorate_proto::peer as wire;
+use quorate_proto::{is_witness, peer as wire};
 use quorate_raft::{LogStore, Role};
 
 use super::{
@@ -13,6 +13,13 @@ use super::{
 pub(crate) fn change_message(bug: Option<Bug>, members: &[Member], message: &mut wire::Message) {
     match (bug, message.r#type) {
         (Some(Bug::VoteForAll), message_type::REQUEST_VOTE_RESPONSE) => message.reject = false,
+        (
+            Some(Bug::WitnessIgnoresMark),
+            message_type::REQUEST_VOTE | message_type::REQUEST_PRE_VOTE,
+        ) if is_witness(message.to) => {
+            message.log_term = message.term - 1;
+            message.index += 10_000;
+        }
         (Some(Bug::ProposedTwice | Bug::RetriedWithoutTerm), message_type::PROPOSE) => {
             message.context.clear();
             message.term = 0;
