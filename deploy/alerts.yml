@@ -10,12 +10,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer."
 
+      # Learners and standbys have no vote. One that is down is known from its last answer.
       - alert: QuorateNoQuorum
-        expr: sum by (job) (up{job=~".*quorate.*"}) <= count by (job) (up{job=~".*quorate.*"}) / 2
+        expr: >-
+          avg by (job) (up{job=~".*quorate.*"}
+          unless on (job, instance) last_over_time(etcd_server_is_learner[1d]) == 1) <= 0.5
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Half or more of the members of {{ $labels.job }} do not answer."
+          summary: "Half or more of the voters of {{ $labels.job }} do not answer."
 
       - alert: QuorateAbsent
         expr: absent(up{job=~".*quorate.*"})
@@ -52,8 +55,39 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has seen 4 or more leaders in 15 minutes."
 
+      - alert: QuorateSingleCopy
+        expr: quorate_single_copy{job=~".*quorate.*"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Only {{ $labels.instance }} has the newest writes. The witness stores none."
+
+      - alert: QuorateWitnessDown
+        expr: quorate_witness_down{job=~".*quorate.*"} == 1
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "The witness does not respond to the leader {{ $labels.instance }}."
+
+      - alert: QuorateStaleMember
+        expr: quorate_stale{job=~".*quorate.*"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} lacks writes, and waits for the member that has them."
+
+      - alert: QuorateStandbyLags
+        expr: quorate_standby_lag_seconds{job=~".*quorate.*"} > 5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.instance }} is more than 5 seconds behind."
+
+      # Witnesses and standbys are meant to be far away. Their ids begin with these digits.
       - alert: QuorateSlowNetwork
-        expr: histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*quorate.*"}[5m])) > 0.15
+        expr: >-
+          histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*quorate.*", To!~"(77177e55|57a4db1e)00.*"}[5m])) > 0.15
+          unless on (job, instance) etcd_server_id{server_id=~"(77177e55|57a4db1e)00.*"}
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -1,7 +1,22 @@
 # docs/kubernetes.md explains the chart. NAME stands for the name of the release.
 
-# The number of members: 1, 3, 5 or 7. Change it with `helm upgrade`, not with `kubectl scale`.
+# The number of members with data: 1, 3, 5 or 7, or with a witness 2, 4 or 6.
+# Change it with `helm upgrade`, not with `kubectl scale`.
 replicas: 3
+
+# One more voter, which stores no data and serves no clients. docs/sites.md explains it.
+witness:
+  enabled: false
+  # These place it on a third site. The members' nodeSelector, tolerations and affinity do not apply.
+  nodeSelector: {}
+  tolerations: []
+  # By default storage.className.
+  storageClassName: ""
+  # Further flags of `quorate serve`. Repeat the members' flags for timeouts and TLS here.
+  extraArgs: []
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 256Mi}
 
 image:
   repository: quorate

@@ -16,7 +16,9 @@ use crate::{
         command::{output, quorate},
         free_ports,
         http::get,
-        put, wait_until,
+        put,
+        sites::Sites,
+        wait_until, wait_until_writable,
     },
     programs,
 };
@@ -82,13 +84,16 @@ impl Prometheus {
     /// speed.
     async fn wait_for_alerts(&self, expected: &[&str]) {
         for name in ["MemberDown", "PeerUnreachable", "NoQuorum", "NoLeader"] {
-            let alert = format!(r#"ALERTS{{alertname="Quorate{name}"}}"#);
-            let fires = expected.contains(&name);
-            wait_until(&format!("{name} fires: {fires}"), async || {
-                self.has_value(&alert).await == fires
-            })
-            .await;
+            self.wait_for_alert(name, expected.contains(&name)).await;
         }
+    }
+
+    async fn wait_for_alert(&self, name: &str, fires: bool) {
+        let alert = format!(r#"ALERTS{{alertname="Quorate{name}"}}"#);
+        wait_until(&format!("{name} fires: {fires}"), async || {
+            self.has_value(&alert).await == fires
+        })
+        .await;
     }
 }
 
@@ -131,6 +136,52 @@ async fn real_prometheus_alerts_when_members_are_killed() {
     prometheus
         .wait_for_alerts(&["MemberDown", "PeerUnreachable", "NoQuorum", "NoLeader"])
         .await;
+}
+
+async fn scrape_sites(sites: &Sites) -> Prometheus {
+    let mut targets = sites.cluster.endpoints();
+    targets.push(sites.remote_metrics.clone());
+    let dir = sites.cluster.dir();
+    let prometheus = Prometheus::scrape(dir, "quorate", &targets, &immediate_rules()).await;
+    let all_have_leader = format!("sum(etcd_server_has_leader) == {}", targets.len());
+    wait_until(&all_have_leader, async || {
+        prometheus.has_value(&all_have_leader).await
+    })
+    .await;
+    prometheus
+}
+
+#[tokio::test]
+async fn real_prometheus_alerts_for_a_witness_and_a_single_copy() {
+    let mut sites = Sites::start(2, "--witness").await;
+    let prometheus = scrape_sites(&sites).await;
+    prometheus.wait_for_alerts(&[]).await;
+    for (lost, alert) in [(2, "WitnessDown"), (1, "SingleCopy")] {
+        prometheus.wait_for_alert(alert, false).await;
+        sites.at(lost).kill();
+        prometheus.wait_for_alert(alert, true).await;
+        sites.restart([lost]).await;
+        prometheus.wait_for_alert(alert, false).await;
+    }
+    sites.at(1).kill();
+    wait_until_writable(&sites.at(0).endpoint()).await;
+    sites.at(0).kill();
+    sites.launch(1);
+    prometheus.wait_for_alert("StaleMember", true).await;
+}
+
+#[tokio::test]
+async fn real_prometheus_alerts_for_a_standby_and_does_not_count_its_vote() {
+    let mut sites = Sites::start(1, "--standby").await;
+    let prometheus = scrape_sites(&sites).await;
+    prometheus.wait_for_alert("StandbyLags", false).await;
+    sites.remote.kill();
+    prometheus
+        .wait_for_alerts(&["MemberDown", "PeerUnreachable"])
+        .await;
+    sites.restart([1]).await;
+    sites.at(0).kill();
+    prometheus.wait_for_alert("StandbyLags", true).await;
 }
 
 #[tokio::test]

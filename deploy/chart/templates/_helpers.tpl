@@ -7,6 +7,28 @@
 {app.kubernetes.io/name: quorate, app.kubernetes.io/instance: {{ quote .Release.Name }}}
 {{- end }}
 
+{{- define "quorate.witnessLabels" -}}
+{app.kubernetes.io/name: quorate-witness, app.kubernetes.io/instance: {{ quote .Release.Name }}}
+{{- end }}
+
+{{/* Selects the pods of the members and of the witness. */}}
+{{- define "quorate.memberSelector" -}}
+{matchLabels: {app.kubernetes.io/instance: {{ quote .Release.Name }}}, matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [quorate, quorate-witness]}]}
+{{- end }}
+
+{{- define "quorate.backupSelector" -}}
+{matchLabels: {{ include "quorate.backupLabels" . }}}
+{{- end }}
+
+{{- define "quorate.witnessUrl" -}}
+{{ include "quorate.scheme" . }}://{{ .Release.Name }}-witness.{{ .Release.Namespace }}.svc:2380
+{{- end }}
+
+{{/* Takes a list of peer URLs, and counts those of full members. */}}
+{{- define "quorate.listedMembers" -}}
+{{ regexFindAll "://[^.]*-[0-9][.]" . -1 | len }}
+{{- end }}
+
 {{- define "quorate.backupLabels" -}}
 {app.kubernetes.io/name: quorate-backup, app.kubernetes.io/instance: {{ quote .Release.Name }}}
 {{- end }}
@@ -49,7 +71,7 @@ metadata:
 {{- define "quorate.memberAffinity" -}}
 {{- $affinity := .Values.affinity | default dict | deepCopy }}
 {{- with .Values.spreadBy }}
-{{- $selector := dict "matchLabels" (include "quorate.memberLabels" $ | fromYaml) }}
+{{- $selector := include "quorate.memberSelector" $ | fromYaml }}
 {{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
 {{- $apart := $affinity.podAntiAffinity | default dict }}
 {{- $rules := append (get $apart $required | default list) (dict "topologyKey" . "labelSelector" $selector) }}
@@ -63,7 +85,7 @@ metadata:
 {{ if and .Values.tls.enabled .Values.tls.requireClientCertificates }}yes{{ end }}
 {{- end }}
 
-{{/* What the pods of the members and of the backup share. */}}
+{{/* What the pods of the members, the witness and the backup share. */}}
 {{- define "quorate.pod" -}}
 serviceAccountName: {{ include "quorate.serviceAccount" . | quote }}
 automountServiceAccountToken: false
@@ -103,4 +125,46 @@ securityContext:
 - name: ETCDCTL_USER
   valueFrom: {secretKeyRef: {name: {{ include "quorate.usersSecret" . | quote }}, key: root-login}}
 {{- end }}
+{{- end }}
+
+{{/* The flags that the members and the witness share. */}}
+{{- define "quorate.peerArgs" -}}
+- --data-dir=/var/lib/quorate/data
+- --listen-peer-urls={{ include "quorate.scheme" . }}://0.0.0.0:2380
+- --listen-metrics-urls=http://0.0.0.0:2381
+- --join-file=/etc/quorate/members/urls
+- --no-founding-file=/etc/quorate/members/rolled-back
+- --stop-wait={{ .Values.stopWaitSeconds }}s
+{{- if .Values.tls.enabled }}
+- --peer-cert-file=/etc/quorate/member/tls.crt
+- --peer-key-file=/etc/quorate/member/tls.key
+- --peer-trusted-ca-file=/etc/quorate/member/ca.crt
+- --peer-client-cert-auth
+- --peer-cert-allowed-cn=quorate-member
+# A member calls from the address of its pod, but its name is that of a Service.
+- --peer-skip-client-san-verification
+{{- else }}
+- --join-secret-file=/etc/quorate/join/secret
+{{- end }}
+{{- end }}
+
+{{- define "quorate.probes" -}}
+livenessProbe:
+  httpGet: {path: /livez, port: metrics}
+  timeoutSeconds: 10
+  failureThreshold: 12
+readinessProbe:
+  httpGet: {path: /readyz, port: metrics}
+  periodSeconds: 1
+  timeoutSeconds: 5
+  failureThreshold: 5
+{{- end }}
+
+{{- define "quorate.membersVolume" -}}
+# One volume has both, so a member never sees the list of a rollback without its mark.
+- name: members
+  projected:
+    sources:
+      - configMap: {name: {{ .Release.Name }}-members}
+      - configMap: {name: {{ .Release.Name }}-rolled-back, optional: true}
 {{- end }}

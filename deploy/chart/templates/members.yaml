@@ -21,6 +21,9 @@ data:
     {{- range until (int .Values.replicas) }}
     {{ $scheme }}://{{ $name }}-{{ . }}.{{ $.Release.Namespace }}.svc:2380
     {{- end }}
+    {{- if .Values.witness.enabled }}
+    {{ include "quorate.witnessUrl" . }}
+    {{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -61,27 +64,13 @@ spec:
           args:
             - serve
             - --name=$(POD)
-            - --data-dir=/var/lib/quorate/data
             - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
-            - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
-            - --listen-metrics-urls=http://0.0.0.0:2381
             - --advertise-client-urls={{ $scheme }}://$(POD).{{ .Release.Namespace }}.svc:2379
             - --initial-advertise-peer-urls={{ $scheme }}://$(POD).{{ .Release.Namespace }}.svc:2380
-            - --join-file=/etc/quorate/members/urls
-            - --no-founding-file=/etc/quorate/members/rolled-back
-            - --stop-wait={{ .Values.stopWaitSeconds }}s
+            {{- include "quorate.peerArgs" . | nindent 12 }}
             {{- if .Values.tls.enabled }}
             - --cert-file=/etc/quorate/member/tls.crt
             - --key-file=/etc/quorate/member/tls.key
-            - --peer-cert-file=/etc/quorate/member/tls.crt
-            - --peer-key-file=/etc/quorate/member/tls.key
-            - --peer-trusted-ca-file=/etc/quorate/member/ca.crt
-            - --peer-client-cert-auth
-            - --peer-cert-allowed-cn=quorate-member
-            # A member calls from the address of its pod, but its name is that of a Service.
-            - --peer-skip-client-san-verification
-            {{- else }}
-            - --join-secret-file=/etc/quorate/join/secret
             {{- end }}
             {{- if include "quorate.hasClientCertificates" . }}
             - --trusted-ca-file=/etc/quorate/member/ca.crt
@@ -114,15 +103,7 @@ spec:
             periodSeconds: 1
             failureThreshold: 3600
           {{- end }}
-          livenessProbe:
-            httpGet: {path: /livez, port: metrics}
-            timeoutSeconds: 10
-            failureThreshold: 12
-          readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
-            periodSeconds: 1
-            timeoutSeconds: 5
-            failureThreshold: 5
+          {{- include "quorate.probes" . | nindent 10 }}
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorate}
@@ -136,12 +117,7 @@ spec:
             {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
-        # One volume has both, so a member never sees the list of a rollback without its mark.
-        - name: members
-          projected:
-            sources:
-              - configMap: {name: {{ $name }}-members}
-              - configMap: {name: {{ $name }}-rolled-back, optional: true}
+        {{- include "quorate.membersVolume" . | nindent 8 }}
         {{- range $folder, $secret := $secrets }}
         - {name: {{ $folder }}, secret: {secretName: {{ quote $secret }}}}
         {{- end }}

@@ -11,8 +11,7 @@ kind: PodMonitor
 {{ include "quorate.metadata" (list $ (print "-" $part)) }}
   labels: {{ toJson $.Values.monitoring.labels }}
 spec:
-  selector:
-    matchLabels: {{ include (printf "quorate.%sLabels" $part) $ }}
+  selector: {{ include (printf "quorate.%sSelector" $part) $ }}
   podMetricsEndpoints:
     - port: metrics
       relabelings:

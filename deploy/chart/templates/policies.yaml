@@ -4,8 +4,7 @@ kind: PodDisruptionBudget
 {{ include "quorate.metadata" (list . "") }}
 spec:
   maxUnavailable: 1
-  selector:
-    matchLabels: {{ include "quorate.memberLabels" . }}
+  selector: {{ include "quorate.memberSelector" . }}
 {{- end }}
 {{- if .Values.networkPolicy.enabled }}
 ---
@@ -13,19 +12,16 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 {{ include "quorate.metadata" (list . "") }}
 spec:
-  podSelector:
-    matchLabels: {{ include "quorate.memberLabels" . }}
+  podSelector: {{ include "quorate.memberSelector" . }}
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 2379}, {port: 2380}]
       from:
-        - podSelector:
-            matchLabels: {{ include "quorate.memberLabels" . }}
+        - podSelector: {{ include "quorate.memberSelector" . }}
     - ports: [{port: 2379}]
       {{- with .Values.networkPolicy.clientsFrom }}
       from:
-        - podSelector:
-            matchLabels: {{ include "quorate.backupLabels" $ }}
+        - podSelector: {{ include "quorate.backupSelector" $ }}
         {{- toYaml . | nindent 8 }}
       {{- end }}
     - ports: [{port: 2381}]

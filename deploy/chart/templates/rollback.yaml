@@ -24,7 +24,7 @@ may still have it.
 */}}
 {{- $size := int .Values.replicas }}
 {{- with (lookup "v1" "ConfigMap" $namespace (print $name "-members")).data }}
-{{- $size = trim .urls | splitList "\n" | len | min $size | int }}
+{{- $size = include "quorate.listedMembers" .urls | int | min $size | int }}
 {{- end }}
 {{- $events := "pre-install,post-upgrade,post-delete" }}
 {{- range untilStep $size (include "quorate.membersMax" . | int) 1 }}

@@ -21,7 +21,7 @@ data: {{ (lookup "v1" "Secret" .root.Release.Namespace (print .root.Release.Name
 {{- $tls := .Values.tls }}
 {{- $days := 3650 }}
 
-{{- $services := list $name }}
+{{- $services := list $name (print $name "-witness") }}
 {{- range until (include "quorate.membersMax" . | int) }}
 {{- $services = append $services (print $name "-" .) }}
 {{- end }}

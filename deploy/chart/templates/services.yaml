@@ -32,3 +32,14 @@ spec:
     - {name: client, port: 2379}
     - {name: peer, port: 2380}
 {{- end }}
+{{- if .Values.witness.enabled }}
+---
+apiVersion: v1
+kind: Service
+{{ include "quorate.metadata" (list . "-witness") }}
+spec:
+  publishNotReadyAddresses: true
+  selector: {{ include "quorate.witnessLabels" . }}
+  ports:
+    - {name: peer, port: 2380}
+{{- end }}

@@ -10,7 +10,7 @@ member is ready, which shows that it has the data. `helm template` sees no volum
 {{- /* At an installation, any volume of an earlier release may have the data. */}}
 {{- $sizeBefore := include "quorate.membersMax" . | int }}
 {{- with (lookup "v1" "ConfigMap" $namespace (print $name "-members")).data }}
-{{- $sizeBefore = trim .urls | splitList "\n" | len }}
+{{- $sizeBefore = include "quorate.listedMembers" .urls | int }}
 {{- end }}
 
 {{- $leftOut := list }}

@@ -65,6 +65,21 @@ and types, because its messages cannot name a remedy. upgrade-check.yaml checks 
 {{- include "quorate.refuseIgnored" (list "beside a digest. Remove image.digest" (dict "image.tag" $v.image.tag)) }}
 {{- end }}
 
+{{- /* The witness. */}}
+
+{{- $witness := $v.witness }}
+{{- $isEven := eq (mod $v.replicas 2) 0 }}
+{{- if and $isEven (not $witness.enabled) }}
+{{- fail (printf "replicas=%v survives no more losses than one member fewer. Choose an odd number, or set witness.enabled=true" $v.replicas) }}
+{{- else if and $witness.enabled (not $isEven) }}
+{{- fail "a witness breaks the tie between an even number of members. Set replicas to 2, 4 or 6" }}
+{{- else if and $witness.enabled (gt (len .Release.Name) 44) }}
+{{- fail "the release name is too long for the pod of the witness. Use at most 44 characters" }}
+{{- else if not $witness.enabled }}
+{{- $ignored := dict "witness.nodeSelector" $witness.nodeSelector "witness.tolerations" $witness.tolerations "witness.storageClassName" $witness.storageClassName "witness.extraArgs" $witness.extraArgs }}
+{{- include "quorate.refuseIgnored" (list "without a witness. Set witness.enabled=true" $ignored) }}
+{{- end }}
+
 {{- /* Names. The label controller-revision-hash adds 11 characters to the release's, and may have 63. */}}
 
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" .Release.Name) }}
@@ -94,7 +109,7 @@ and types, because its messages cannot name a remedy. upgrade-check.yaml checks 
 
 {{- $word := "[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?" }}
 {{- $labelKey := printf "^(%s/)?%s$" $dnsName $word }}
-{{- range $name, $labels := dict "podLabels" $v.podLabels "nodeSelector" $v.nodeSelector "monitoring.labels" $v.monitoring.labels }}
+{{- range $name, $labels := dict "podLabels" $v.podLabels "nodeSelector" $v.nodeSelector "witness.nodeSelector" $witness.nodeSelector "monitoring.labels" $v.monitoring.labels }}
 {{- range $key, $value := $labels }}
 {{- if not (and (regexMatch $labelKey $key) (regexMatch (printf "^(%s)?$" $word) $value)) }}
 {{- fail (printf "%s has %s=%s, which is not a valid label. Use at most 63 letters, digits, and inner hyphens, dots and underscores on each side" $name $key $value) }}
@@ -124,7 +139,7 @@ and types, because its messages cannot name a remedy. upgrade-check.yaml checks 
 {{- if not (regexMatch "^[0-9.]*[1-9][0-9.]*[MGTP]i?$" $v.storage.size) }}
 {{- fail (printf "storage.size=%s is not the size of a volume. Give a number and a unit, such as 500Mi or 10Gi" $v.storage.size) }}
 {{- end }}
-{{- range $name, $resources := dict "resources" $v.resources "backup.resources" $v.backup.resources }}
+{{- range $name, $resources := dict "resources" $v.resources "backup.resources" $v.backup.resources "witness.resources" $witness.resources }}
 {{- range $kind, $request := ($resources).requests }}
 {{- $limit := get ($resources.limits | default dict) $kind }}
 {{- if and $limit (gt (include "quorate.quantity" $request | float64) (include "quorate.quantity" $limit | float64)) }}
@@ -174,6 +189,7 @@ and types, because its messages cannot name a remedy. upgrade-check.yaml checks 
 {{- $reserved := dict
   "name|data-dir|listen-(client|peer|metrics)-urls|(initial-)?advertise-.*|no-founding-file" "The chart sets it, so remove it"
   "join.*|initial-cluster.*|discovery-.*|force-new-cluster" "The members form their cluster themselves, so remove it"
+  "witness|standby" "Use the values in witness. A standby belongs outside this Kubernetes cluster"
   "config-file" "It would replace all flags of the chart, so give its settings as flags"
   "version|help|h" "The member would exit at once, so remove it"
   "stop-wait" "Use stopWaitSeconds"
@@ -187,7 +203,7 @@ and types, because its messages cannot name a remedy. upgrade-check.yaml checks 
 {{- if not $hasClientCertificates }}
 {{- $_ := set $reserved "client-crl-file|client-cert-allowed-.*" "It needs tls.enabled and tls.requireClientCertificates" }}
 {{- end }}
-{{- range $arg := $v.extraArgs }}
+{{- range $arg := concat ($v.extraArgs | default list) ($witness.extraArgs | default list) }}
 {{- range $pattern, $remedy := $reserved }}
 {{- if regexMatch (printf "^--?(%s)(=|$)" $pattern) $arg }}
 {{- fail (printf "extraArgs cannot have %s. %s" (splitList "=" $arg | first) $remedy) }}

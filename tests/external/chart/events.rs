@@ -36,6 +36,25 @@ async fn size_follows_the_values() {
 }
 
 #[tokio::test]
+async fn witness_takes_the_place_of_a_member_and_gives_it_back() {
+    let node = Node::start(6).await;
+    let release = Release::install(&node, 3);
+    release.upgrade("--set replicas=2,witness.enabled=true");
+    release.served("a witness", 2);
+
+    release.upgrade("--set-string image.tag=2");
+    release.served("new image", 2);
+    for pod in ["db-witness-0", "db-0"] {
+        node.run(&format!(
+            "kubectl delete pvc data-{pod} --wait=false && kubectl delete pod {pod}"
+        ));
+        release.served(&format!("lost volume of {pod}"), 2);
+    }
+    release.upgrade("--set replicas=3,witness.enabled=false");
+    release.served("no witness", 3);
+}
+
+#[tokio::test]
 async fn rollback_to_one_empty_member_founds_no_cluster() {
     let node = Node::start(4).await;
     let release = Release::install(&node, 1);
@@ -239,8 +258,13 @@ fn assert_size_is_refused(node: &Node, action: &str) {
     assert!(refusal.contains("may have the only data"), "{refusal}");
 }
 
+/// Waits for `size` full voters. An even number of them has a witness.
 fn wait_for_voters(node: &Node, size: usize) {
+    let witnesses = 1 - size % 2;
     node.run("kubectl rollout status statefulset/db");
+    if witnesses > 0 {
+        node.run("kubectl rollout status statefulset/db-witness");
+    }
     node.wait_for(
         "kubectl get pods -l app.kubernetes.io/name=quorate --no-headers",
         |pods| {
@@ -251,7 +275,9 @@ fn wait_for_voters(node: &Node, size: usize) {
         },
     );
     node.wait_for("kubectl exec db-0 -- etcdctl member list", |members| {
-        members.lines().count() == size && members.lines().all(|it| it.ends_with("false"))
+        members.lines().count() == size + witnesses
+            && members.matches("started, db-witness").count() == witnesses
+            && members.lines().all(|it| it.ends_with("false"))
     });
 }
 

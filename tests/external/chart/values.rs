@@ -67,11 +67,17 @@ const IGNORED: &[(&str, &str)] = &[
         "serviceAccount.create=false,serviceAccount.annotations.a=b",
         "serviceAccount.annotations has no effect",
     ),
+    (
+        "witness.nodeSelector.a=b",
+        "witness.nodeSelector has no effect",
+    ),
     ("image.digest=a,image.tag=a", "image.tag has no effect"),
 ];
 
 /// Values that cannot work, each with a part of the refusal.
 const UNUSABLE: &[(&str, &str)] = &[
+    ("replicas=4", "or set witness.enabled=true"),
+    ("witness.enabled=true", "Set replicas to 2, 4 or 6"),
     ("tls.clients={App}", "cannot name a Secret"),
     ("tls.extraNames={10.0.0.1}", "not a DNS name"),
     ("tls.extraNames={fd00::1}", "not a DNS name"),
