@@ -41,13 +41,15 @@ type cluster struct {
 	processes []*os.Process
 	// lines has the command line of each member.
 	lines [][]string
-	// clients has a client for each single member.
+	// clients has a client for each single member, except for a distant one.
 	clients []*etcd.Client
 }
 
 func url(port int) string { return fmt.Sprint("http://127.0.0.1:", port) }
 
 func (c *cluster) home(member int) string { return fmt.Sprint(c.dir, "/m", member) }
+
+func (c *cluster) logPath(member int) string { return fmt.Sprintf("%s-m%d.log", c.Logs, member) }
 
 // shell runs a script in the directory of the run, with the arguments as $1 and so on.
 func (c *cluster) shell(script string, arguments ...string) error {
@@ -70,11 +72,25 @@ func (c *cluster) prepare() error {
 	return nil
 }
 
-// start returns when every member has accepted a write.
+// peerURL is reached without a delay, except by a distant member.
+func (c *cluster) peerURL(port int) string {
+	if c.hasDistantMember() {
+		return fmt.Sprint("http://", nearHost, ":", port)
+	}
+	return url(port)
+}
+
+// start returns when every member has accepted a write. The size includes a distant member.
 func (c *cluster) start(size, listenPort int, firstDisk disk) error {
+	if c.hasDistantMember() {
+		size--
+		if err := c.openMirror(size); err != nil {
+			return err
+		}
+	}
 	var peers []string
 	for i := range size {
-		peers = append(peers, fmt.Sprintf("m%d=%s", i, url(peerPort+i)))
+		peers = append(peers, fmt.Sprintf("m%d=%s", i, c.peerURL(peerPort+i)))
 	}
 	disks := append([]disk{firstDisk}, make([]disk, size-1)...)
 	for i, disk := range disks {
@@ -92,10 +108,13 @@ func (c *cluster) start(size, listenPort int, firstDisk disk) error {
 			return fmt.Errorf("m%d does not serve: %w", i, err)
 		}
 	}
+	if c.hasDistantMember() {
+		return c.addDistantMember(size, peers)
+	}
 	return nil
 }
 
-func (c *cluster) startMember(i int, peers string, listenPort int, disk disk) error {
+func (c *cluster) startMember(i int, peers string, listenPort int, disk disk, flags ...string) error {
 	user := fmt.Sprint(firstUser + i)
 	setup := `mkdir "$1"; `
 	if disk == separateDisk {
@@ -115,17 +134,16 @@ func (c *cluster) startMember(i int, peers string, listenPort int, disk disk) er
 		"--initial-cluster="+peers,
 		"--listen-client-urls="+url(clientPort+i),
 		"--advertise-client-urls="+url(clientPort+i),
-		"--listen-peer-urls="+url(listenPort+i),
-		"--initial-advertise-peer-urls="+url(peerPort+i))
-	c.lines = append(c.lines, line)
+		"--listen-peer-urls="+c.peerURL(listenPort+i),
+		"--initial-advertise-peer-urls="+c.peerURL(peerPort+i))
+	c.lines = append(c.lines, append(line, flags...))
 	c.processes = append(c.processes, nil)
 	return c.launch(i, os.O_TRUNC)
 }
 
 // launch starts the process of a member. The mode of its log is os.O_TRUNC or os.O_APPEND.
 func (c *cluster) launch(i, logMode int) error {
-	logPath := fmt.Sprintf("%s-m%d.log", c.Logs, i)
-	logFile, err := os.OpenFile(logPath, os.O_WRONLY|os.O_CREATE|logMode, 0o666)
+	logFile, err := os.OpenFile(c.logPath(i), os.O_WRONLY|os.O_CREATE|logMode, 0o666)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -26,8 +27,15 @@ type action func(*cluster) error
 // A path is one direction of a link.
 type path struct{ from, to int }
 
-func rows() []row {
-	heal := script("nft flush chain ip failover cuts")
+var heal = script("nft flush chain ip failover cuts")
+
+func rows(server string) []row {
+	switch server {
+	case witness:
+		return rowsWithWitness()
+	case standby:
+		return nil
+	}
 	faults := []row{
 		{name: "killed", size: 3, lost: 1, begin: signal(syscall.SIGKILL, 1)},
 		{name: "stopped", size: 3, lost: 1, begin: signal(syscall.SIGTERM, 1)},
@@ -54,8 +62,33 @@ func rows() []row {
 	return all
 }
 
-func rowNamed(name string) row {
-	all := rows()
+// rowsWithWitness has the loss of each member and of each link. The witness is the last member.
+func rowsWithWitness() []row {
+	atWitness := func(number syscall.Signal) action {
+		return func(c *cluster) error { return c.processes[2].Signal(number) }
+	}
+	all := []row{
+		{name: "healthy", size: 3},
+		{name: "witness-killed", size: 3, begin: atWitness(syscall.SIGKILL)},
+		{name: "witness-frozen", size: 3, begin: atWitness(syscall.SIGSTOP)},
+		{name: "leader-link-to-witness-cut", size: 3, begin: cut(link(0, 2)...), end: heal},
+		{name: "follower-link-to-witness-cut", size: 3, begin: cut(link(1, 2)...), end: heal},
+		// Without a relay, the follower is cut off.
+		{name: "follower-link-cut", size: 3, leader: 1, lost: 1, begin: cut(link(0, 1)...), end: heal},
+	}
+	for _, r := range rows("") {
+		if r.size == 3 && r.leader == 2 {
+			r.leader = 1
+		}
+		if r.name != "healthy" && !strings.Contains(r.name, "link") {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+func rowNamed(server, name string) row {
+	all := rows(server)
 	return all[slices.IndexFunc(all, func(r row) bool { return r.name == name })]
 }
 
@@ -103,6 +136,9 @@ func cut(paths ...path) action {
 		const rule = "add rule ip failover cuts ct mark %d tcp %s %d drop\n"
 		rules += fmt.Sprintf(rule, firstUser+p.from, "dport", peerPort+p.to)
 		rules += fmt.Sprintf(rule, firstUser+p.to, "sport", peerPort+p.from)
+		// A packet that has passed the mirror begins a new connection, which has no mark.
+		const mirrored = "add rule ip failover cuts ip ttl %d tcp dport %d drop\n"
+		rules += fmt.Sprintf(mirrored, firstTTL+p.from, peerPort+p.to)
 	}
 	return func(c *cluster) error { return c.shell(`nft "$1"`, rules) }
 }

@@ -168,10 +168,10 @@ func (o labOptions) server(argument string) (name, program string, err error) {
 	case hasProgram:
 	case name == baseline:
 		return name, o.builtEtcd(), nil
-	case name == "quorate":
+	case name == "quorate" || name == witness:
 		program = o.target + "/release/quorate"
 	default:
-		return "", "", fmt.Errorf("%q is not etcd, quorate or NAME=PROGRAM", argument)
+		return "", "", fmt.Errorf("%q is not etcd, quorate, witness or NAME=PROGRAM", argument)
 	}
 	if _, err := os.Stat(program); err != nil {
 		return "", "", fmt.Errorf("server %s: %w", name, err)

@@ -28,7 +28,7 @@ var (
 )
 
 // connectionsOf counts the connections to each member of the processes that have this argument.
-func connectionsOf(argument string) (counts [labSize]int, err error) {
+func connectionsOf(argument string) (counts [labVoters]int, err error) {
 	sockets, err := listSockets()
 	if err != nil {
 		return counts, err

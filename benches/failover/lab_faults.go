@@ -10,8 +10,11 @@ import (
 	"time"
 )
 
+// labSize is the number of members that serve clients. A pass with a witness lowers it.
+var labSize = labVoters
+
 const (
-	labSize = 3
+	labVoters = 3
 	// shortFault is longer than a loop of Patroni, so that every Patroni meets the fault.
 	shortFault = 12 * time.Second
 	// longFault is longer than Patroni's loop_wait and retry_timeout together.
@@ -44,7 +47,7 @@ func labRows() []labRow {
 		{name: "frozen", apply: freezeFor(longFault)},
 		{name: "disk-slow", apply: slowDownDisk},
 		{name: "disk-stalled", apply: stallDisk, freezesDisk: true},
-		{name: "link-cut", apply: cutFor(shortFault, link(0, 2))},
+		{name: "link-cut", apply: cutFor(shortFault, link(0, labSize-1))},
 		{name: "isolated", apply: cutFor(longFault, isolation)},
 	}
 	all := []labRow{{name: "healthy", apply: func(*laboratory) error { return nil }}}
@@ -52,13 +55,13 @@ func labRows() []labRow {
 		atLeader, atFollower := fault, fault
 		atLeader.name = "leader-" + fault.name
 		atFollower.name = "follower-" + fault.name
-		atFollower.leader = 2
+		atFollower.leader = labSize - 1
 		all = append(all, atLeader, atFollower)
 	}
 	return append(all,
 		labRow{name: "quorum-lost-4s", apply: cutFor(4*time.Second, allLinks), losesQuorum: true},
 		labRow{name: "quorum-lost-30s", apply: cutFor(30*time.Second, allLinks), losesQuorum: true},
-		labRow{name: "loss-then-frozen", apply: losePacketsThenFreeze, leader: 2},
+		labRow{name: "loss-then-frozen", apply: losePacketsThenFreeze, leader: labSize - 1},
 		labRow{name: "rolling-restart", apply: restartInTurn},
 	)
 }
@@ -141,7 +144,7 @@ func losePacketsThenFreeze(l *laboratory) error {
 	rules := ""
 	for _, side := range []string{"sport", "dport"} {
 		const rule = "add rule ip failover cuts tcp %s %d-%d numgen random mod 100 < %d drop\n"
-		rules += fmt.Sprintf(rule, side, peerPort, peerPort+labSize-1, lossPercent)
+		rules += fmt.Sprintf(rule, side, peerPort, peerPort+labVoters-1, lossPercent)
 	}
 	if err := l.shell(`nft "$1"`, rules); err != nil {
 		return err
@@ -157,7 +160,7 @@ func losePacketsThenFreeze(l *laboratory) error {
 	}
 	// The second fault must hit a follower, also if the loss has caused an election.
 	if status.Leader == status.Header.MemberId {
-		if err := l.elect(2); err != nil {
+		if err := l.elect(labSize - 1); err != nil {
 			return err
 		}
 	}
@@ -166,7 +169,7 @@ func losePacketsThenFreeze(l *laboratory) error {
 
 // restartInTurn begins with the leader.
 func restartInTurn(l *laboratory) error {
-	for member := range labSize {
+	for member := range labVoters {
 		if member > 0 {
 			time.Sleep(betweenRestarts)
 		}

@@ -42,6 +42,9 @@ func (c *cluster) restartMember(member int) error {
 }
 
 func (c *cluster) awaitService(member int) error {
+	if isWitness := member == len(c.clients); isWitness {
+		return nil
+	}
 	err := eventually(func(ctx context.Context) error {
 		// Without this, the client would connect only after its growing pause.
 		c.clients[member].ActiveConnection().ResetConnectBackoff()
@@ -57,7 +60,7 @@ func (c *cluster) awaitService(member int) error {
 
 // restartExited restarts the members that have exited without a signal, and returns them.
 func (c *cluster) restartExited() (members []int, err error) {
-	for member := range labSize {
+	for member := range labVoters {
 		exited, err := c.reap(member)
 		if exited {
 			members = append(members, member)
@@ -93,7 +96,10 @@ func (c *cluster) withOnlyFirstMember(step func()) error {
 	return err
 }
 
-// startingAt lists all members, beginning with this one.
-func startingAt(first int) []int {
-	return []int{first, (first + 1) % labSize, (first + 2) % labSize}
+// startingAt lists the members that serve clients, beginning with this one.
+func startingAt(first int) (members []int) {
+	for i := range labSize {
+		members = append(members, (first+i)%labSize)
+	}
+	return members
 }

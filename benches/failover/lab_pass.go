@@ -61,13 +61,16 @@ type trial struct {
 }
 
 func runPass(c *cluster) error {
+	if c.Server == witness {
+		labSize--
+	}
 	l := &laboratory{cluster: c}
 	go l.exitOnSignal()
 	// In memory, the syncs of parallel passes do not delay each other.
 	if err := syscall.Mount("tmpfs", c.dir, "tmpfs", 0, ""); err != nil {
 		return fmt.Errorf("mounting %s: %w", c.dir, err)
 	}
-	if err := errors.Join(c.prepare(), markConnections(c, labSize)); err != nil {
+	if err := errors.Join(c.prepare(), markConnections(c, labVoters)); err != nil {
 		return err
 	}
 	firstDisk := sharedDisk
@@ -75,7 +78,7 @@ func runPass(c *cluster) error {
 	if slices.ContainsFunc(c.Lab.Rows, freezesDisk) {
 		firstDisk = separateDisk
 	}
-	if err := c.start(labSize, peerPort, firstDisk); err != nil {
+	if err := c.start(labVoters, peerPort, firstDisk); err != nil {
 		return err
 	}
 	for i, name := range c.Lab.Programs {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -39,6 +40,7 @@ type outcome struct {
 	job
 	Fault     faultResult
 	Stability stabilityResult
+	Cost      costResult
 	// Error says why the run has no measurements.
 	Error string
 }
@@ -62,10 +64,11 @@ func runAll() error {
 	pattern := flag.String("rows", "", "regular expression that selects rows")
 	out := flag.String("out", "failover-results", "directory for the table, the plot and the logs")
 	elections := flag.Duration("elections", 0, "count the elections of healthy clusters for this long")
+	cost := flag.Bool("cost", false, "measure what a witness or a standby costs")
 	apiserver := flag.String("apiserver", "", "path of a kube-apiserver through which the load is sent")
 	flag.Parse()
-	if *apiserver != "" && *elections > 0 {
-		return errors.New("-apiserver cannot be combined with -elections")
+	if *apiserver != "" && *elections > 0 || *cost && (*apiserver != "" || *elections > 0) {
+		return errors.New("-apiserver, -elections and -cost cannot be combined")
 	}
 	selection, err := regexp.Compile(*pattern)
 	if err != nil {
@@ -73,13 +76,14 @@ func runAll() error {
 	}
 	var jobs []job
 	for run := range *runs {
-		for _, row := range rowNames(*elections > 0) {
+		for _, row := range rowNames(*elections > 0, *cost) {
 			for _, argument := range flag.Args() {
 				server, program, ok := strings.Cut(argument, "=")
 				if !ok {
 					return fmt.Errorf("%q is not NAME=PROGRAM", argument)
 				}
-				if selection.MatchString(row) {
+				exists := *elections > 0 || *cost || slices.Contains(faultNames(server), row)
+				if exists && selection.MatchString(row) {
 					logs := fmt.Sprintf("%s/logs/%s-%s-%d", *out, row, server, run+1)
 					jobs = append(jobs, job{server, program, row, *elections, logs, *apiserver, nil})
 				}
@@ -95,11 +99,24 @@ func runAll() error {
 	return report(*out, runJobs(jobs, *parallel))
 }
 
-func rowNames(countsElections bool) (names []string) {
-	if countsElections {
+func rowNames(countsElections, measuresCost bool) []string {
+	switch {
+	case countsElections:
 		return []string{fullLoad, longRoundTrips, resets}
+	case measuresCost:
+		return []string{costRow}
 	}
-	for _, row := range rows() {
+	names := faultNames("")
+	for _, name := range faultNames(witness) {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func faultNames(server string) (names []string) {
+	for _, row := range rows(server) {
 		names = append(names, row.name)
 	}
 	return names
@@ -163,8 +180,10 @@ func runInside() (err error) {
 		err = runPass(cluster)
 	case result.Elections > 0:
 		result.Stability, err = countElections(cluster)
+	case result.Row == costRow:
+		result.Cost, err = measureCost(cluster)
 	default:
-		result.Fault, err = measureFault(cluster, rowNamed(result.Row))
+		result.Fault, err = measureFault(cluster, rowNamed(result.Server, result.Row))
 	}
 	if err != nil {
 		result.Error = err.Error()

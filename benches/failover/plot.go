@@ -50,7 +50,7 @@ func plot(outcomes []outcome) string {
 	for at, panel := range panels {
 		d.add(`<g transform="translate(%d %d)">`,
 			leftMargin+at%panelsPerLine*panelWidth, topMargin+at/panelsPerLine*panelHeight)
-		d.axes(rowNamed(panel[0].Row))
+		d.axes(rowNamed(panel[0].Server, panel[0].Row))
 		for i, runs := range groupBy(panel, byServer) {
 			d.medianRun(completed(runs), colours[i%len(colours)])
 		}

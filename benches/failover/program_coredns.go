@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,7 +64,7 @@ func (d *coreDNS) observe(t trial, seen *observation) error {
 // checkConnected fails if CoreDNS still avoids a member because of an earlier fault.
 func (d *coreDNS) checkConnected() error {
 	counts, err := connectionsOf(d.dir + "/Corefile")
-	if err == nil && min(counts[0], counts[1], counts[2]) == 0 {
+	if err == nil && slices.Contains(counts[:labSize], 0) {
 		return fmt.Errorf("%w: CoreDNS has %v connections to the members", errNotAsPlanned, counts)
 	}
 	return err

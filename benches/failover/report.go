@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	faultHeader = "| fault | server | runs | put p90 | slowest put | failed puts | get p90 | slowest get " +
+	faultHeader = "| fault | server | runs | longest pause | put p90 | slowest put | failed puts | get p90 | slowest get " +
 		"| failed gets | slowest event | lost leases | wrong writes | wrong events |"
 	stabilityHeader = "| condition | server | runs | time | elections | puts | failed puts |"
 )
@@ -26,7 +26,9 @@ func report(dir string, outcomes []outcome) error {
 	}
 	files := map[string]string{"runs.json": string(raw)}
 	header := stabilityHeader
-	if outcomes[0].Elections == 0 {
+	if outcomes[0].Row == costRow {
+		header = costHeader
+	} else if outcomes[0].Elections == 0 {
 		header = faultHeader
 		files["latency.svg"] = plot(outcomes)
 	}
@@ -94,11 +96,30 @@ func (o outcome) figures() (figures []float64) {
 	if o.Elections > 0 {
 		return []float64{float64(o.Stability.Terms), float64(o.Stability.Puts), float64(o.Stability.Failed)}
 	}
+	if o.Row == costRow {
+		return o.Cost.figures()
+	}
 	f := o.Fault
+	figures = append(figures, longestPause(f.Puts))
 	for _, samples := range [][]sample{f.Puts, f.Gets} {
 		figures = append(figures, latency(samples, 90), latency(samples, 100), float64(failures(samples)))
 	}
 	return append(figures, millis(f.WatchDelay), float64(f.LostLeases), float64(f.WrongWrites), float64(f.WrongEvents))
+}
+
+// longestPause returns the longest time of the load in which no call has succeeded.
+func longestPause(samples []sample) (longest float64) {
+	ends := []time.Duration{0, loadEnd}
+	for i, s := range samples {
+		if s.Error == "" {
+			ends = append(ends, min(time.Duration(i)*interval+s.Took, loadEnd))
+		}
+	}
+	slices.Sort(ends)
+	for i := range len(ends) - 1 {
+		longest = max(longest, millis(ends[i+1]-ends[i]))
+	}
+	return longest
 }
 
 func latency(samples []sample, percent int) float64 {
