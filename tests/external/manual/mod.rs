@@ -34,6 +34,11 @@ async fn tutorial_shows_what_its_commands_print() {
     replay("docs/tutorial.md").await;
 }
 
+#[tokio::test]
+async fn guide_to_two_sites_shows_what_its_commands_print() {
+    replay("docs/sites.md").await;
+}
+
 #[test]
 fn each_alert_has_one_runbook() {
     let alerts = names_after("- alert: ", include_str!("../../../deploy/alerts.yml"));
