@@ -7,7 +7,7 @@ use tokio::process::Command;
 
 use crate::common::{
     command::{Running, output, quorate, stdout},
-    free_ports,
+    free_ports, wait_until,
 };
 
 fn dev(ports: &[u16], temporary: &Path) -> Command {
@@ -50,6 +50,24 @@ async fn cluster_with_tls_serves_restarts_a_member_and_cleans_up() {
     assert_eq!(running.finish().await.1, Some(0));
     assert!(!lines[..3].iter().any(runs));
     assert_eq!(dir.path().read_dir().unwrap().count(), 0);
+}
+
+#[tokio::test]
+async fn last_member_can_be_a_witness() {
+    let dir = tempfile::tempdir().unwrap();
+    let ports = free_ports(6);
+    let mut running = Running::start(dev(&ports, dir.path()).arg("--witness"));
+    let lines = running.lines(5).await;
+    assert!(lines[2].starts_with("m3  witness"), "{lines:?}");
+    assert!(!lines[4].contains(&ports[2].to_string()), "{lines:?}");
+    let endpoints = [format!("127.0.0.1:{}", ports[0])];
+    wait_until("the status shows the witness", async || {
+        let status = output(&mut quorate(&endpoints, &["status"])).await;
+        String::from_utf8_lossy(&status.stdout).contains("\twitness\t")
+    })
+    .await;
+    running.signal(Signal::INT);
+    assert_eq!(running.finish().await.1, Some(0));
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@
 
 use std::process::{Output, Stdio};
 
+use quorate_proto::etcdserverpb::{MemberRemoveRequest, MemberUpdateRequest};
 use serde_json::Value;
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, BufReader, Lines},
@@ -11,7 +12,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::common::{Cluster, DEADLINE, Member, wait_for};
+use crate::common::{Cluster, DEADLINE, Member, auth, put, wait_for};
 
 /// Builds a `quorate` command without configuration from the environment.
 fn quorate(endpoints: &[String], args: &[&str]) -> Command {
@@ -659,4 +660,19 @@ async fn dead_member_is_replaced_under_its_old_name() {
         printed.contains("is a voting member of cluster"),
         "{printed}"
     );
+}
+
+/// Regression: the entry for this id stopped every member, also after a restart.
+#[tokio::test]
+async fn member_with_id_zero_is_not_found() {
+    let cluster = Cluster::start(1, &["--strict-reconfig-check=false"]).await;
+    let mut clients = cluster.clients().await;
+    let update = clients.cluster.member_update(MemberUpdateRequest {
+        id: 0,
+        peer_ur_ls: vec!["http://a:1".into()],
+    });
+    assert!(auth::refused(update.await).contains("member not found"));
+    let removal = clients.cluster.member_remove(MemberRemoveRequest { id: 0 });
+    assert!(auth::refused(removal.await).contains("member not found"));
+    put(&mut clients, "still", "serves").await;
 }

@@ -17,7 +17,7 @@ use crate::{
         free_ports,
         http::get,
         put,
-        sites::Sites,
+        sites::{CUT, Sites},
         wait_until, wait_until_writable,
     },
     programs,
@@ -163,10 +163,10 @@ async fn real_prometheus_alerts_for_a_witness_and_a_single_copy() {
         sites.restart([lost]).await;
         prometheus.wait_for_alert(alert, false).await;
     }
-    sites.at(1).kill();
-    wait_until_writable(&sites.at(0).endpoint()).await;
-    sites.at(0).kill();
-    sites.launch(1);
+    let leader = sites.cluster.leader().await;
+    sites.set_link(0, 1, CUT);
+    wait_until_writable(&sites.at(leader).endpoint()).await;
+    sites.at(leader).kill();
     prometheus.wait_for_alert("StaleMember", true).await;
 }
 

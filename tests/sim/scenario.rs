@@ -475,6 +475,8 @@ impl Scenario {
                 plan.members = if plan.members == 5 { 4 } else { 2 };
                 plan.has_witness = true;
                 plan.operators = usize::from(plan.keys.is_multiple_of(3));
+                // The check delays the first addition by five seconds.
+                plan.strict_reconfig &= plan.operators > 0;
                 plan.weights
                     .extend([(16, Kind::Witness), (4, Kind::Repair)]);
                 plan.clients = plan.clients.min(4);

@@ -2,7 +2,10 @@
 //! raised.
 
 use quorate_client::{Client, call, gotext::format_duration};
-use quorate_proto::etcdserverpb::{AlarmType, RangeRequest};
+use quorate_proto::{
+    etcdserverpb::{AlarmType, RangeRequest, StatusRequest},
+    is_standby,
+};
 use tokio::{task::JoinSet, time::Instant};
 use tonic::Code;
 
@@ -48,6 +51,8 @@ impl Args {
 }
 
 /// Checks an endpoint with a linearizable read. An active alarm also makes it unhealthy.
+///
+/// A standby serves no such read. It is healthy if it has a leader and no alarm.
 async fn check(client: &Client, endpoint: String) -> Health {
     let deadline = client.deadline();
     let start = Instant::now();
@@ -65,6 +70,20 @@ async fn check(client: &Client, endpoint: String) -> Health {
     .await;
     let took = format_duration(start.elapsed());
     let error = match read {
+        Err(error) if error.to_string().ends_with("not supported for learner") => {
+            let status = call!(
+                client,
+                Idempotent,
+                maintenance.status(StatusRequest {}),
+                until = Some(deadline)
+            );
+            match status.await {
+                Ok(status) if status.header.is_some_and(|it| is_standby(it.member_id)) => {
+                    status.errors.into_iter().next()
+                }
+                _ => Some(error.to_string()),
+            }
+        }
         Err(error) if error.code() != Code::PermissionDenied => Some(error.to_string()),
         _ => match alarms(client, deadline).await {
             Err(_) => Some("Unable to fetch the alarm list".to_owned()),

@@ -15,6 +15,7 @@ use quorate_tools::{
 use super::{guided, kind::KindFlags, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
+    client::own_call_error,
     context::Context,
     error::{CliError, Kind},
     key,
@@ -88,7 +89,9 @@ impl Args {
             return guided::print_step(context, |view| self.describe(view, &name, &urls)).await;
         }
         let session = context.session()?;
-        let reply = add_member(&session.client, urls, kind, self.learner).await?;
+        let reply = add_member(&session.client, urls, kind, self.learner)
+            .await
+            .map_err(own_call_error)?;
         session.output.print(Reply::MemberAdd {
             name: &name,
             peer_urls: &self.peer_urls,

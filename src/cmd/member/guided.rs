@@ -30,7 +30,7 @@ use quorate_tools::{
 };
 use tokio::time::{Instant, sleep};
 
-use super::{dry_run::print_plan, failures};
+use super::{dry_run::print_plan, failures, prefer};
 use crate::cmd::support::{
     client::Patience,
     context::Context,
@@ -82,6 +82,10 @@ pub(crate) async fn run(
     if options.dry_run {
         return dry_run(&output, &first.view, &goal);
     }
+    let old_name = match goal {
+        Goal::Replace { old, .. } => first.view.get(old).map(|it| it.name.clone()),
+        _ => options.possibly_removed.clone(),
+    };
     let mut guided = GuidedChange {
         output,
         collector,
@@ -95,9 +99,17 @@ pub(crate) async fn run(
         refusal: None,
     };
     tokio::select! {
-        result = guided.run_steps(first) => result,
-        result = interruption() => result,
+        result = guided.run_steps(first) => result?,
+        result = interruption() => result?,
     }
+    if let (Some(old), Some(new)) = (old_name, guided.goal.new_member())
+        && let Err(error) = prefer::pass_on(guided.collector.client(), &old, &new.name).await
+    {
+        note(format_args!(
+            "if {old} was a preferred leader, run `quorate member prefer` again: {error}"
+        ));
+    }
+    Ok(())
 }
 
 /// Fetches the first status of a command. It must be confirmed by a quorum, because nothing can be

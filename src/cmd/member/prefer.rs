@@ -1,9 +1,15 @@
 //! `member prefer`.
 
-use quorate_client::call;
+use quorate_client::{Client, Error, call};
 use quorate_proto::storage::{ListPreferredLeadersRequest, PreferredLeaders};
+use tonic::Code;
 
-use crate::cmd::support::{context::Context, error::CliError, output::row};
+use crate::cmd::support::{
+    client::own_call_error,
+    context::Context,
+    error::{CliError, note},
+    output::row,
+};
 
 /// Name the members that should lead, or show them
 ///
@@ -28,11 +34,12 @@ impl Args {
         let client = &session.client;
         let PreferredLeaders { names } = if self.none || !self.names.is_empty() {
             let wanted = PreferredLeaders { names: self.names };
-            call!(client, Idempotent, storage.set_preferred_leaders(wanted)).await?
+            call!(client, Idempotent, storage.set_preferred_leaders(wanted)).await
         } else {
             let request = ListPreferredLeadersRequest {};
-            call!(client, Idempotent, storage.list_preferred_leaders(request)).await?
-        };
+            call!(client, Idempotent, storage.list_preferred_leaders(request)).await
+        }
+        .map_err(own_call_error)?;
         let text = if names.is_empty() {
             "No member is preferred as the leader".to_owned()
         } else {
@@ -40,4 +47,26 @@ impl Args {
         };
         session.output.result(&text, row!["preferred" => names])
     }
+}
+
+/// Makes the member `new` a preferred leader instead of `old`, if that was one.
+pub(super) async fn pass_on(client: &Client, old: &str, new: &str) -> Result<(), Error> {
+    let request = ListPreferredLeadersRequest {};
+    let listed = call!(client, Idempotent, storage.list_preferred_leaders(request)).await;
+    let mut preferred = match listed {
+        Err(error) if error.code() == Code::Unimplemented => return Ok(()),
+        listed => listed?,
+    };
+    if let Some(name) = preferred
+        .names
+        .iter_mut()
+        .find(|it| *it == old && old != new)
+    {
+        new.clone_into(name);
+        call!(client, Idempotent, storage.set_preferred_leaders(preferred)).await?;
+        note(format_args!(
+            "{new} is preferred as the leader, as {old} was"
+        ));
+    }
+    Ok(())
 }

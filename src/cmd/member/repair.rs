@@ -73,7 +73,8 @@ impl Args {
     }
 }
 
-/// Waits until the alarm of the member is gone, and the member answers.
+/// Waits until the alarm of the member is gone, and the member answers. With `--join`, it may also
+/// have replaced itself under a new id.
 async fn until_repaired(client: &Client, collector: &mut StatusCollector, member: u64) {
     loop {
         sleep(CHECK_INTERVAL).await;
@@ -93,7 +94,7 @@ async fn until_repaired(client: &Client, collector: &mut StatusCollector, member
             && status
                 .view
                 .get(member)
-                .is_some_and(|member| member.status().is_some())
+                .is_none_or(|member| member.status().is_some())
         {
             return;
         }

@@ -24,6 +24,9 @@ use crate::cmd::support::{
 /// or the new one takes over its peer URLs, it is removed first, provided that the others have a
 /// quorum.
 ///
+/// A witness is replaced by a witness, and a standby by a standby. If the old member is a preferred
+/// leader, the new one becomes one.
+///
 /// The command prints the settings for the start of the new member. It can be interrupted and run
 /// again at any time: it continues from the current state of the cluster.
 ///
@@ -105,11 +108,16 @@ fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goa
         }
     };
     let old_kind = MemberKind::of(id);
-    if old_kind != MemberKind::Full && old_kind != new.kind {
-        let text = format!("{old} is a {old_kind}, and can only be replaced by another one");
-        let hint = format!("Add --{old_kind}, or use `member add` and `member remove`.");
-        return Err(CliError::new(Kind::BadArgs, text).hint(hint));
-    }
+    let new = match (old_kind, new.kind) {
+        (MemberKind::Full, _) => new,
+        (_, MemberKind::Full) => new.of_kind(old_kind),
+        (_, new_kind) if new_kind == old_kind => new,
+        _ => {
+            let text = format!("{old} is a {old_kind}, and can only be replaced by another one");
+            let hint = "Use `member add` and `member remove`.";
+            return Err(CliError::new(Kind::BadArgs, text).hint(hint));
+        }
+    };
     // By its name alone, the old member could not be distinguished from the new one after the
     // replacement.
     if old == new.name && u64::from_str_radix(old, 16) != Ok(id) {

@@ -97,6 +97,7 @@ fn plan_row(plan: &Plan) -> Row<'static> {
     };
     row![
         "directories" => directories,
+        "witness" => plan.witness.as_ref().map(|it| it.place.data_dir.to_string_lossy()),
         "best" => best.map(|best| best.place.data_dir.to_string_lossy()),
         "quorum" => quorum,
         "token" => plan.token.clone(),

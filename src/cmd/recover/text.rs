@@ -9,6 +9,7 @@ use quorate_core::{
         recovery::{Facts, Plan, Quorum, Rebuild, Rebuilt},
     },
 };
+use quorate_proto::{is_standby, is_witness};
 
 /// The suffix of the directories that `recover plan` suggests.
 const RECOVERED: &str = ".recovered";
@@ -29,6 +30,18 @@ pub(crate) fn plan(plan: &Plan) -> String {
         }
         text += "\n";
     }
+    if let Some(witness) = &plan.witness {
+        text += &format!(
+            "{}\n  cluster {:x}, witness {:x} ({}), which has no data\n  \
+             it votes only for a log that reaches entry {} of term {}\n\n",
+            witness.place.data_dir.display(),
+            witness.identity.cluster_id,
+            witness.identity.member_id,
+            witness.identity.name,
+            witness.mark.index,
+            witness.mark.term
+        );
+    }
     let (Some(quorum), Some(best)) = (&plan.quorum, plan.best) else {
         return text
             + "None of these directories can be used for recovery. Look for others, or for a \
@@ -43,6 +56,7 @@ pub(crate) fn plan(plan: &Plan) -> String {
         return text + &not_lost(facts, quorum);
     }
     text += &note_on_longer_log(plan, best);
+    text += note_on_witness(plan, quorum, facts);
     text += "The quorum is lost: these members cannot commit writes. If the others are \
         permanently lost, recover from the directory that has the newest data:\n\n";
     text += &format!("  {}\n\n", apply_command(&plan.found[best].place, facts));
@@ -149,7 +163,11 @@ fn facts_of(facts: &Facts) -> String {
     }
     for member in &facts.members {
         let is = |ids: &[u64]| ids.contains(&member.id);
-        let role = if is(&facts.configuration.voters) {
+        let role = if is_witness(member.id) {
+            "witness"
+        } else if is_standby(member.id) {
+            "standby"
+        } else if is(&facts.configuration.voters) {
             "voter"
         } else if is(&facts.configuration.learners) {
             "learner"
@@ -205,6 +223,21 @@ fn not_lost(facts: &Facts, quorum: &Quorum) -> String {
         }
     }
     text
+}
+
+/// Explains what the witness changes about a quorum that seems to be lost.
+fn note_on_witness(plan: &Plan, quorum: &Quorum, best: &Facts) -> &'static str {
+    match &plan.witness {
+        Some(witness) if witness.is_ahead_of(best) => {
+            "The witness knows of entries that none of these directories has. A recovery loses \
+             the writes in them, so first try to bring back the member that led last.\n"
+        }
+        None if quorum.lacks_only_witness() => {
+            "The witness would complete the quorum. If it still has its directory, first start \
+             it and these members as they are.\n"
+        }
+        _ => "",
+    }
 }
 
 /// Explains why a longer log of another member was not chosen.

@@ -217,6 +217,7 @@ impl Assembly {
         });
         let inbound = Arc::new(PeerHandler {
             server: server.clone(),
+            log: Arc::clone(&log),
             received: Arc::clone(&received),
             removal: RemovalConfirmations::new(
                 identity.member_id,

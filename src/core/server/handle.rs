@@ -254,6 +254,10 @@ impl ServerHandle {
         &self,
         mut change: MemberChange,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
+        // To consensus, 0 means "no member". It accepts no such entry in its log.
+        if change.step().member() == 0 {
+            return Ok(Err(Refusal::MemberNotFound));
+        }
         let as_etcd = self.state.etcd_mode().changes_members_as_etcd;
         change.learners_max = self.config.max_learners as u64;
         // etcd checks the quorum only before it proposes a change.

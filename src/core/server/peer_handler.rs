@@ -13,6 +13,7 @@ use quorate_peer::{
 };
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, is_witness, peer as wire};
 use quorate_raft::AppliedState;
+use quorate_raft::LogStore;
 use quorate_security::audit::Change;
 use quorate_state::{alarm::AlarmKind, apply::Command, auth::Author, refusal::Refusal};
 
@@ -33,6 +34,7 @@ use super::{
 /// Handles what other members send.
 pub struct PeerHandler {
     pub server: ServerHandle,
+    pub log: Arc<dyn LogStore>,
     pub received: Arc<ReceivedSnapshots>,
     pub removal: RemovalConfirmations,
     pub directory_conflicts: DirectoryConflicts,
@@ -192,6 +194,8 @@ impl Inbound for PeerHandler {
     }
 
     fn cluster(&self, member: u64) -> wire::ClusterAnswer {
+        // A log that cannot be read is of no use for a recovery.
+        let last = self.log.state().map(|it| it.last).unwrap_or_default();
         let known = self.server.state.members.read();
         let members = known.iter().map(|member| wire::ClusterMember {
             id: member.id,
@@ -207,6 +211,8 @@ impl Inbound for PeerHandler {
             cluster_version: known.cluster_version().unwrap_or_default().to_owned(),
             server_version: SERVER_VERSION.to_owned(),
             term: self.server.progress.term(),
+            last_term: last.term,
+            last_index: last.index,
         }
     }
 }

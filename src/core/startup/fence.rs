@@ -4,6 +4,9 @@
 //! was made from their standby or their stale member. That cluster has an id which they can
 //! compute: [`successor_id`]. So they ask the members that they cannot connect to for the id of
 //! their cluster. Only clusters with a witness or a standby do this.
+//!
+//! Even with `--join`, such a member stays stopped. If it became a voter of the new cluster, the
+//! next failure of its site could take that down too.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,9 +21,6 @@ use quorate_storage::data_dir::notes;
 use tokio::sync::watch;
 
 use super::threads::run_blocking;
-
-/// A part of the fault of a member whose cluster was replaced.
-pub(crate) const REPLACED: &str = "has replaced the cluster of this member";
 
 /// Asks other members whether they have replaced the cluster.
 pub(crate) struct Fence {
@@ -68,9 +68,10 @@ impl Fence {
         };
         let (cluster_id, url) = answers.into_iter().flatten().find(is_successor)?;
         Some(format!(
-            "cluster {cluster_id:x} at {url} {REPLACED} by a recovery. This member must not serve \
-             again. Its data directory may have writes that the new cluster lacks, so keep it. To \
-             join the new cluster, move it away and use `quorate member add`"
+            "cluster {cluster_id:x} at {url} has replaced the cluster of this member by a recovery. \
+             This member must not serve again. Its data directory may have writes that the new \
+             cluster lacks, so keep it. To join the new cluster, move it away. Then start with \
+             that URL in --join, or use `quorate member add`"
         ))
     }
 

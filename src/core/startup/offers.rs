@@ -5,16 +5,24 @@
 //! | a standby | it has lost its cluster |
 //! | a stale member | the witness refuses its vote, and the member with the last writes is away |
 //! | with `--join`, the best survivor | too few voters answer; see `managed/running.rs` |
+//!
+//! Of the members that reach each other, only the one with the newest log offers it.
 
 use std::{
     path::{Path, PathBuf},
+    sync::Arc,
     time::Instant,
 };
 
+use futures_util::future::join_all;
 use jiff::Timestamp;
-use quorate_proto::is_standby;
+use quorate_peer::{Inbound, Outbox};
+use quorate_proto::{is_standby, is_witness, peer::ClusterAnswer};
 use quorate_server::{ServerHandle, join::link::Repetition};
+use quorate_state::membership::Member;
 use quorate_storage::data_dir::recovery_offer::{self, Offer};
+
+use crate::running_member::RunningMember;
 
 /// A standby or a stale member offers a recovery after this many election timeouts.
 const LOST_AFTER_ELECTIONS: u32 = 2;
@@ -24,20 +32,38 @@ const LOST_AFTER_ELECTIONS: u32 = 2;
 pub(crate) struct Offers {
     root: PathBuf,
     server: ServerHandle,
+    inbound: Arc<dyn Inbound>,
+    outbox: Arc<Outbox>,
     offered: Option<Offer>,
+    /// The loss that the last run has stated. It is still an upper bound.
+    earlier_loss: Option<String>,
     /// When this member was last known to be neither stale nor a standby that lags.
     current_at: Instant,
     repetition: Repetition,
 }
 
+/// What the other members with data have answered.
+#[derive(Default)]
+struct Others {
+    /// The names of those that have not answered, in order.
+    silent: Vec<String>,
+    /// The name of the one that must be recovered instead of this member.
+    better: Option<String>,
+}
+
 impl Offers {
     /// Withdraws the offer of an earlier run.
-    pub(crate) fn new(root: &Path, server: ServerHandle) -> Self {
+    pub(crate) fn new(root: &Path, member: &RunningMember) -> Self {
+        // Without it, the next offer only says less.
+        let earlier = recovery_offer::offered(root).ok().flatten();
         let offers = Self {
             root: root.to_owned(),
-            current_at: server.clock.now(),
-            server,
+            server: member.server().clone(),
+            inbound: member.inbound().0.clone(),
+            outbox: Arc::clone(member.outbox()),
             offered: None,
+            earlier_loss: earlier.map(|it| it.loss).filter(|it| !it.is_empty()),
+            current_at: member.server().clock.now(),
             repetition: Repetition::default(),
         };
         offers.write();
@@ -46,15 +72,19 @@ impl Offers {
 
     /// Keeps the offer of a standby or a stale member up to date, until it is accepted.
     pub(crate) async fn wait_for_request(mut self) {
-        while !self.update(None) {
+        while !self.update(None).await {
             self.server.next_check(self.offered.is_some()).await;
         }
     }
 
-    /// Offers what [`Self::own_offer`] returns, or else `other`. Returns whether an operator has
-    /// accepted the offer. A request for an earlier one is dropped, because the facts have changed.
-    pub(crate) fn update(&mut self, other: Option<Offer>) -> bool {
-        let offer = self.own_offer().or(other);
+    /// Makes the offer of a standby or a stale member, or else `other`. Returns whether an operator
+    /// has accepted it. A request for an earlier offer is dropped, because the facts have changed.
+    pub(crate) async fn update(&mut self, other: Option<Offer>) -> bool {
+        let offer = if self.has_lost_cluster() {
+            self.own_offer().await
+        } else {
+            other
+        };
         if offer == self.offered {
             return offer.is_some() && recovery_offer::is_requested(&self.root);
         }
@@ -73,35 +103,30 @@ impl Offers {
         }
     }
 
-    /// Returns and logs the offer of a standby or a stale member.
-    fn own_offer(&mut self) -> Option<Offer> {
+    /// Whether this member is stale, or a standby without a leader, and has been so for some time.
+    fn has_lost_cluster(&mut self) -> bool {
         let server = &self.server;
-        let now = server.clock.now();
-        let is_standby = is_standby(server.identity.member_id);
+        let (own, now) = (server.identity.member_id, server.clock.now());
         let status = server.node.status();
         // A standby that is only slow, or that starts, still hears its leader.
-        let is_lost = if is_standby {
+        let is_lost = if is_standby(own) {
             status.is_cut_off || status.leader == 0
         } else {
             status.is_stale
         };
         if !is_lost {
             self.current_at = now;
-            return None;
+            return false;
         }
-        let has_waited =
-            now >= self.current_at + server.config.election_timeout * LOST_AFTER_ELECTIONS;
-        let has_data = server
-            .state
-            .members
-            .read()
-            .get(server.identity.member_id)
-            .is_some();
-        if !has_data || !(has_waited || status.is_cut_off) {
-            return None;
-        }
-        let (problem, loss) = if is_standby {
-            ("this standby has lost its cluster", loss_of_standby(server))
+        let patience = server.config.election_timeout * LOST_AFTER_ELECTIONS;
+        let has_data = server.state.members.read().get(own).is_some();
+        has_data && (status.is_cut_off || now >= self.current_at + patience)
+    }
+
+    /// Returns the offer of a standby or a stale member, and logs what an operator can do.
+    async fn own_offer(&mut self) -> Option<Offer> {
+        let (problem, loss) = if is_standby(self.server.identity.member_id) {
+            ("this standby has lost its cluster", self.loss_of_standby())
         } else {
             (
                 "this member is stale and never leads: it lacks writes, and waits for the member \
@@ -110,47 +135,82 @@ impl Offers {
                     .to_owned(),
             )
         };
-        let silent = other_voters(server);
-        let text = format!(
-            "{problem}. Only if {silent} will not return, accept the loss with `quorate recover \
-             in-place {} --without-silent`. {loss}",
-            self.root.display()
-        );
-        if self.repetition.is_due(&text, now) {
+        let Others { silent, better } = self.ask_others().await;
+        let silent = silent.join(", ");
+        let (advice, offer) = match better {
+            // An election is possible, or a link is missing. No data is gone.
+            _ if silent.is_empty() => ("All members answer; see their logs".to_owned(), None),
+            Some(name) => {
+                let advice = format!(
+                    "There is no answer from {silent}. If they will not return, recover from \
+                     {name}, whose data is at least as new. See its log, or stop it and run \
+                     `quorate recover plan` there"
+                );
+                (advice, None)
+            }
+            None => {
+                let advice = format!(
+                    "Only if {silent} will not return, accept the loss with `quorate recover \
+                     in-place {} --without-silent`. {loss}",
+                    self.root.display()
+                );
+                (advice, Some(Offer { silent, loss }))
+            }
+        };
+        let text = format!("{problem}. {advice}");
+        if self.repetition.is_due(&text, self.server.clock.now()) {
             tracing::error!("{text}");
         }
-        Some(Offer { silent, loss })
+        offer
     }
-}
 
-/// Names the other full voters, which may have newer data.
-fn other_voters(server: &ServerHandle) -> String {
-    let members = server.state.members.read();
-    let mut names = Vec::new();
-    for voter in members.full_voters() {
-        if voter.id == server.identity.member_id {
-            continue;
+    /// Asks the other members with data for the end of their logs.
+    async fn ask_others(&self) -> Others {
+        let own = self.server.identity;
+        let mut members = self.server.members();
+        members.retain(|it| it.id != own.member_id && !is_witness(it.id));
+        let ask = async |member: &Member| {
+            let asking = self.outbox.ask_cluster(member.id);
+            let limit = self.server.config.election_timeout;
+            let answer = tokio::time::timeout(limit, asking).await.ok()?.ok()?;
+            (answer.cluster_id == own.cluster_id).then_some(answer)
+        };
+        let answers = join_all(members.iter().map(ask)).await;
+
+        // Members with `--join` use the same order. The id decides between equal logs.
+        let rank = |answer: &ClusterAnswer, id| (answer.last_term, answer.last_index, id);
+        let mut best = rank(&self.inbound.cluster(0), own.member_id);
+        let mut others = Others::default();
+        for (member, answer) in members.iter().zip(answers) {
+            let name = if member.is_started() {
+                member.name.clone()
+            } else {
+                format!("{:x}", member.id)
+            };
+            match answer.map(|it| rank(&it, member.id)) {
+                None => others.silent.push(name),
+                Some(rank) if rank > best => (best, others.better) = (rank, Some(name)),
+                Some(_) => {}
+            }
         }
-        names.push(match server.transport.active_since(voter.id) {
-            Some(_) => format!("{} (it runs, and may have newer data)", voter.name),
-            None => voter.name.clone(),
-        });
+        others.silent.sort();
+        others
     }
-    names.sort();
-    names.join(", ")
-}
 
-fn loss_of_standby(server: &ServerHandle) -> String {
-    let revision = server.state.store.current_revision();
-    let time = server.up_to_date().map(|it| it.unix_millis.cast_signed());
-    match time.and_then(|millis| Timestamp::from_millisecond(millis).ok()) {
-        Some(time) => format!(
-            "This standby has revision {revision}, and every write that was acknowledged before \
-             {time:.3}. Later writes may be lost."
-        ),
-        None => format!(
-            "This standby has revision {revision}. It has not caught up since its start, so all \
-             later writes may be lost."
-        ),
+    fn loss_of_standby(&self) -> String {
+        let revision = self.server.state.store.current_revision();
+        let millis = self.server.up_to_date().map(|it| it.unix_millis);
+        let time = millis.and_then(|it| Timestamp::from_millisecond(it.cast_signed()).ok());
+        match (time, &self.earlier_loss) {
+            (Some(time), _) => format!(
+                "This standby has revision {revision}, and every write that was acknowledged \
+                 before {time:.3}. Later writes may be lost."
+            ),
+            (None, Some(earlier)) => earlier.clone(),
+            (None, None) => format!(
+                "This standby has revision {revision}. It has not caught up since its start, so \
+                 all later writes may be lost."
+            ),
+        }
     }
 }

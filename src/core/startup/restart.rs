@@ -3,7 +3,7 @@
 use quorate_raft::DIVERGED;
 use quorate_storage::data_dir::DataDirError;
 
-use crate::{error::ServeError, fence::REPLACED};
+use crate::error::ServeError;
 
 /// Why a process starts another member after the last one has stopped.
 pub(crate) enum Restart {
@@ -21,11 +21,6 @@ impl Restart {
     pub(crate) fn after(error: &ServeError) -> Option<Self> {
         if matches!(error, ServeError::Fault(fault) if fault.contains(DIVERGED)) {
             return Some(Self::AsNewcomer(DIVERGED.into()));
-        }
-        if let ServeError::Fault(fault) | ServeError::Replaced(fault) = error
-            && fault.contains(REPLACED)
-        {
-            return Some(Self::AsNewcomer(format!("a recovered cluster {REPLACED}")));
         }
         let is_unusable = matches!(
             error,

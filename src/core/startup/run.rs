@@ -237,7 +237,7 @@ fn serve(
     .concat();
     let open = move || announce_ready(&stopping, &opened, &listening, || on_ready(grpc_urls));
     let manager = managed.as_ref().map(|it| Arc::clone(&it.manager));
-    let offers = Offers::new(&config.data_dir, server.clone());
+    let offers = Offers::new(&config.data_dir, &member);
     let mut fence = start_fence(config, &member, &member_tls, jobs);
     let opening = open_for_clients(config.clone(), server, outbox, manager, is_restart, open);
     let opening = async move {

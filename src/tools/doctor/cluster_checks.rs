@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_planner::view::{MemberView, View};
+use quorate_planner::view::{Answer, MemberView, View};
 use quorate_proto::MemberKind;
 
 use super::{
@@ -85,7 +85,11 @@ fn quorum(view: &View, cuts: &[[u64; 2]]) -> Verdict {
         )
         .warning_if(
             tally.voters == 2,
-            "Add a third member or a witness: with two, the failure of either stops the cluster.",
+            if view.witness().is_some() {
+                "Add a full member: with two voters, the failure of either stops the cluster."
+            } else {
+                "Add a third member or a witness: with two, the failure of either stops the cluster."
+            },
         )
         .warning_if(
             !needed.is_empty() && tally.voters > 1,
@@ -161,10 +165,17 @@ fn unhealthy_member(view: &View, member: &MemberView) -> Option<Finding> {
             "a learner accepts no login",
             "Run again after its promotion.",
         )
+    } else if member.status().is_some_and(|it| it.is_stale) {
+        Verdict::ok(problem).warning(
+            "Start the member that led last. If it is lost for good, the log of this member has \
+             the command that accepts the loss.",
+        )
+    } else if member.answer == Answer::Reached {
+        Verdict::ok(problem).warning("The witness runs. Repair the other members.")
     } else if member.kind() == MemberKind::Witness {
         Verdict::ok(problem).warning(
             "Start the witness or read its log, and check its peer URL. If its directory is lost, \
-             run `quorate member replace` with --witness.",
+             run `quorate member replace`.",
         )
     } else if member.status().is_some() {
         Verdict::ok(problem).warning(

@@ -8,6 +8,7 @@ pub(super) fn run(view: &View) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(copies(view).map(|verdict| verdict.of("copies", None)));
     findings.extend(view.members.iter().filter_map(standby));
+    findings.extend(view.witness().and_then(certificate));
     findings.extend(preference(view).map(|verdict| verdict.of("leader", None)));
     findings
 }
@@ -24,6 +25,16 @@ fn copies(view: &View) -> Option<Verdict> {
     } else {
         Verdict::ok("at least two full members are up to date")
     })
+}
+
+/// A witness has no client port, so its certificate cannot be examined from here.
+fn certificate(witness: &MemberView) -> Option<Finding> {
+    let uses_tls = witness.peer_urls.iter().any(|it| it.starts_with("https:"));
+    let verdict = Verdict::unknown(
+        "a witness shows its certificate only to members",
+        "Run `quorate cert check` on its files, or let Prometheus scrape its metrics.",
+    );
+    uses_tls.then(|| verdict.of("certificates", Some(&witness.name)))
 }
 
 fn standby(member: &MemberView) -> Option<Finding> {

@@ -1,8 +1,10 @@
 //! A witness and a standby that join by themselves.
 
+use std::fs;
+
 use super::group::Group;
 use crate::common::{
-    remedies::{attempt, step},
+    remedies::{advised, attempt, fault, step},
     wait_until,
 };
 
@@ -40,4 +42,27 @@ async fn standby_joins_and_stays_a_learner() {
     group.at(0).restart().await;
     wait_for_status(&group, "s behind").await;
     wait_for_status(&group, "Healthy: voters 2, quorum 2, healthy 2").await;
+}
+
+/// As voters, they could take the new cluster down when their site fails again.
+#[tokio::test]
+async fn old_members_stay_out_of_a_recovered_cluster_until_their_data_is_moved() {
+    let mut group = Group::new(3, 3, &[]);
+    group.at(0).add_flags(&["--standby"]);
+    group.start(0..3);
+    group.cluster.all_ready().await.unwrap();
+    wait_for_status(&group, "s behind").await;
+    (1..3).for_each(|at| group.at(at).kill());
+    group.logs(0, "accept the loss").await;
+    let recovery = advised(&group.at(0).log_text(), "recover in-place");
+    step(&group.cluster, &recovery).await;
+    group.write(0).await;
+
+    group.start(1..3);
+    for at in 1..3 {
+        assert!(fault(group.at(at)).await.contains("has replaced"));
+        fs::remove_dir_all(&group.at(at).data_dir).unwrap();
+    }
+    group.start(1..3);
+    group.check(3).await;
 }

@@ -2,7 +2,7 @@
 
 use crate::common::{
     Cluster,
-    remedies::{refused_step, step},
+    remedies::{refused_step, replace, step},
     wait_until,
 };
 
@@ -30,4 +30,17 @@ async fn leadership_returns_to_the_preferred_member() {
     step(&cluster, &["member", "prefer", "--none"]).await;
     let listed = step(&cluster, &["member", "prefer"]).await;
     assert!(listed.contains("No member is preferred"), "{listed}");
+}
+
+#[tokio::test]
+async fn replacement_of_a_preferred_member_is_preferred() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    step(&cluster, &["member", "prefer", "m1", "m3"]).await;
+    cluster.members[2].kill();
+    cluster.members[2].add_flags(&["--name=m4"]);
+    let peer_urls = format!("--peer-urls={}", cluster.members[2].peer_url());
+    let args = ["member", "replace", "m3", "m4", &peer_urls].map(str::to_owned);
+    replace(&mut cluster, 2, &args).await;
+    let listed = step(&cluster, &["member", "prefer"]).await;
+    assert!(listed.contains("m1, m4"), "{listed}");
 }

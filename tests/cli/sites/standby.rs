@@ -5,6 +5,7 @@ use quorate_proto::etcdserverpb::MemberPromoteRequest;
 use super::{keys, offered_recovery, wait_for_metric, write};
 use crate::common::{
     Clients, auth,
+    command::{output, quorate},
     doctor::{assert_has, examine},
     faults::network::Rule,
     remedies::{fault, refusal, refused_step, step},
@@ -32,6 +33,14 @@ async fn standby_shows_its_lag_and_is_never_promoted() {
     let recovery = ["recover", "in-place", &data_dir, "--without-silent"];
     refused_step(&sites.cluster, &recovery, "offer").await;
 
+    for command in [
+        &["endpoint", "health"][..],
+        &["endpoint", "hashkv"],
+        &["defrag"],
+    ] {
+        step(&sites.cluster, &[command, &["--cluster"]].concat()).await;
+    }
+
     (0..2).for_each(|at| sites.set_link(at, STANDBY, CUT));
     wait_until("the doctor warns of the lag", async || {
         examine(&sites.cluster, &[])
@@ -58,6 +67,14 @@ async fn standby_becomes_the_cluster_and_the_old_site_stops() {
     sites.at(0).kill();
     sites.at(1).pause();
 
+    offered_recovery(&sites.remote).await;
+    let status = output(&mut quorate(&[sites.remote.endpoint()], &["status"])).await;
+    let status = String::from_utf8(status.stdout).unwrap();
+    assert!(status.contains("Standby m3: at most"), "{status}");
+
+    // After a restart, it still knows how recent its data is.
+    sites.remote.kill();
+    sites.launch(STANDBY);
     let recovery = offered_recovery(&sites.remote).await;
     let printed = step(&sites.cluster, &recovery).await;
     assert!(

@@ -2,7 +2,7 @@
 
 use std::{fs, net::TcpStream, path::Path};
 
-use quorate_proto::etcdserverpb::MemberRemoveRequest;
+use quorate_proto::etcdserverpb::{MemberAddRequest, MemberListRequest, MemberRemoveRequest};
 use rand::RngCore;
 
 use super::{keys, offered_recovery, wait_for_metric, write};
@@ -12,8 +12,9 @@ use crate::common::{
     faults::network::{From, Rule},
     http::get,
     put,
-    remedies::{fault, refusal, refused_step, step},
+    remedies::{attempt, fault, refusal, refused_step, step},
     sites::{CUT, Sites},
+    wait_until,
 };
 
 const WITNESS: usize = 2;
@@ -196,6 +197,81 @@ async fn witness_never_sees_a_key_a_value_or_a_user() {
         assert!(!of_witness.iter().any(|bytes| has(bytes, secret)));
     }
     assert!(of_witness.iter().all(|bytes| !bytes.is_empty()));
+}
+
+#[tokio::test]
+async fn only_the_survivor_with_the_newest_log_offers_a_recovery() {
+    let mut sites = Sites::start(4, "--witness").await;
+    sites.status_with("Healthy: voters 5").await;
+    sites.at(0).kill();
+    write(sites.at(1), "second has it").await;
+    sites.at(1).kill();
+    write(sites.at(2), "lost").await;
+    (2..4).for_each(|at| sites.at(at).kill());
+    (0..2).for_each(|at| sites.launch(at));
+
+    let first = &sites.cluster.members[0];
+    let names_second = async || first.log_of_this_run().contains("recover from m2");
+    wait_until("the first member names the second", names_second).await;
+    let data_dir = first.data_dir.display().to_string();
+    let recovery = ["recover", "in-place", &data_dir, "--without-silent"];
+    wait_until("the first member has no offer", async || {
+        let (_, printed) = attempt(&sites.cluster, &recovery[..3]).await;
+        printed.contains("no running member offers")
+    })
+    .await;
+    let recovery = offered_recovery(&sites.cluster.members[1]).await;
+    step(&sites.cluster, &recovery).await;
+    assert_eq!(keys(sites.at(1)).await, ["second has it"]);
+}
+
+#[tokio::test]
+async fn recovery_plan_counts_the_witness_only_for_a_member_that_it_would_elect() {
+    let mut sites = with_stale_member().await;
+    sites.at(1).kill();
+    sites.remote.kill();
+    let [newest, stale, witness] = [0, 1, 2].map(|at| sites.at(at).data_dir.display().to_string());
+    let plan =
+        async |dirs: &[&str]| attempt(&sites.cluster, &[&["recover", "plan"], dirs].concat()).await;
+    for (dirs, code, text) in [
+        (&[&*newest, &witness][..], 3, "quorum is NOT lost"),
+        (&[&stale, &witness], 0, "The witness knows of entries"),
+        (&[&newest], 0, "would complete the quorum"),
+    ] {
+        let (exit_code, printed) = plan(dirs).await;
+        assert!(exit_code == code && printed.contains(text), "{printed}");
+    }
+}
+
+#[tokio::test]
+async fn witness_is_not_removed_while_commits_need_it() {
+    let mut sites = two_and_witness().await;
+    let leader = sites.cluster.leader().await;
+    let mut clients = Clients::to(&sites.at(leader).endpoint()).await;
+    let listed = clients.cluster.member_list(MemberListRequest::default());
+    let members = listed.await.unwrap().into_inner().members;
+    let id = members.iter().find(|it| it.name == "m3").unwrap().id;
+    // Otherwise the removal is refused because the links are younger than five seconds.
+    wait_until("the links are old enough", async || {
+        let request = MemberAddRequest {
+            peer_ur_ls: members[0].peer_ur_ls.clone(),
+            is_learner: true,
+        };
+        !auth::refused(clients.cluster.member_add(request).await).contains("unhealthy")
+    })
+    .await;
+    sites.at(1 - leader).pause();
+    write(sites.at(leader), "one copy").await;
+    let answer = clients.cluster.member_remove(MemberRemoveRequest { id });
+    assert!(auth::refused(answer.await).contains("unhealthy"));
+}
+
+#[tokio::test]
+async fn witness_is_replaced_by_a_witness_without_a_flag() {
+    let sites = two_and_witness().await;
+    let replace = ["member", "replace", "m3", "w", "--peer-urls=http://w:1"];
+    let plan = step(&sites.cluster, &[&replace[..], &["--dry-run"]].concat()).await;
+    assert!(plan.contains("as a witness"), "{plan}");
 }
 
 #[tokio::test]

@@ -83,6 +83,9 @@ impl Cluster {
                     }
                     self.start(at);
                 }
+                if self.awaits_first_witness() {
+                    self.finding("the witness was not added to a healthy cluster".into());
+                }
                 if let Some(at) = self.witness_position() {
                     self.start_witness(at);
                 }

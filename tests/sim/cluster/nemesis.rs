@@ -37,6 +37,9 @@ impl Cluster {
 
     pub(super) fn fault_event(&mut self, event: FaultEvent) {
         match event {
+            FaultEvent::Next if self.phase == Phase::Faults && self.awaits_first_witness() => {
+                self.schedule_next_fault();
+            }
             FaultEvent::Next if self.phase == Phase::Faults => {
                 let kind = self.fault_random.weighted(&self.plan.weights);
                 self.fault_happens(kind, |cluster| cluster.fault(kind));

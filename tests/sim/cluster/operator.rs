@@ -164,7 +164,8 @@ impl Cluster {
             .options
             .faults_max
             .is_none_or(|max| self.fault_count < max);
-        if newest.members.is_empty() || !allowed || self.quorum_loss_pending {
+        let is_early = self.quorum_loss_pending || self.awaits_first_witness();
+        if newest.members.is_empty() || !allowed || is_early {
             return;
         }
         let lost = self

@@ -42,6 +42,12 @@ impl Cluster {
         (0..self.members.len()).find(is_witness)
     }
 
+    /// Whether the run has a witness that was never added. Faults wait for that.
+    pub(super) fn awaits_first_witness(&self) -> bool {
+        self.witness_position()
+            .is_some_and(|at| self.members[at].id == 0)
+    }
+
     /// Whether a process runs on this machine.
     pub(super) fn runs(&self, at: usize) -> bool {
         match self.members[at].state {

@@ -14,6 +14,7 @@ use quorate_listener::{
     connection::info::add_connection,
     grpc::{gzip::take_gzip_header, request_body::RequestBody},
 };
+use quorate_proto::is_standby;
 use quorate_proto::{
     etcdserverpb::{
         RangeRequest, auth_server::AuthServer, cluster_server::ClusterServer,
@@ -97,16 +98,16 @@ impl GrpcHandler for GrpcRouter {
 }
 
 impl GrpcRouter {
-    /// Whether a call logs in at a standby. Operators need that to ask it for its lag.
-    fn is_standby_login(&self, path: &str) -> bool {
-        let is_standby = quorate_proto::is_standby(self.server.identity.member_id);
-        is_standby && path == "/etcdserverpb.Auth/Authenticate"
+    fn may_serve(&self, path: &str) -> bool {
+        !self.server.is_learner()
+            || may_serve_as_learner(path)
+            || (is_standby(self.server.identity.member_id) && may_serve_as_standby(path))
     }
 
     /// Passes a call to its service.
     fn route(&mut self, mut request: Request<RequestBody>) -> GrpcFuture {
         let path = request.uri().path();
-        if self.server.is_learner() && !may_serve_as_learner(path) && !self.is_standby_login(path) {
+        if !self.may_serve(path) {
             let status = older_versions::not_for_learner(&self.server);
             return refuse(status);
         }
@@ -246,6 +247,19 @@ fn may_serve_as_learner(path: &str) -> bool {
             | "/quorate.storage.Storage/CloseClients"
             | "/quorate.storage.Storage/ListLeases"
             | "/quorate.storage.Storage/TryHandshakes"
+    )
+}
+
+/// What a standby serves beyond that. It stays a learner, so operators must be able to examine and
+/// maintain it, also when no voter is left.
+fn may_serve_as_standby(path: &str) -> bool {
+    matches!(
+        path,
+        "/etcdserverpb.Auth/Authenticate"
+            | "/etcdserverpb.Cluster/MemberList"
+            | "/etcdserverpb.Maintenance/Defragment"
+            | "/etcdserverpb.Maintenance/Hash"
+            | "/etcdserverpb.Maintenance/HashKV"
     )
 }
 

@@ -29,6 +29,6 @@ mod tests;
 pub use contents::Facts;
 pub use force::force_new_cluster;
 pub use in_place::{InPlace, Progress};
-pub use plan::{Found, Plan, Quorum, plan};
+pub use plan::{Found, FoundWitness, Plan, Quorum, plan};
 pub use rebuild::check_rebuild_in_place;
 pub use rebuild::{Rebuild, Rebuilt, rebuild, token};

@@ -3,7 +3,10 @@
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
+use quorate_proto::is_witness;
+use quorate_raft::LogPoint;
 use quorate_state::membership;
+use quorate_storage::data_dir::{StoredIdentity, is_of_witness, read_witness};
 
 use super::{contents::Facts, rebuild::token};
 use crate::{
@@ -16,6 +19,21 @@ pub struct Found {
     pub place: DataPaths,
     /// Its contents, or the problem.
     pub facts: Result<Facts, OfflineError>,
+}
+
+/// The intact directory of a witness.
+pub struct FoundWitness {
+    pub place: DataPaths,
+    pub identity: StoredIdentity,
+    /// It votes only for a member that has the log up to here.
+    pub mark: LogPoint,
+}
+
+impl FoundWitness {
+    /// Whether the member lacks entries that may have been acknowledged.
+    pub fn is_ahead_of(&self, member: &Facts) -> bool {
+        (self.mark.term, self.mark.index) > member.rank()
+    }
 }
 
 /// The voters of the cluster, and those whose directories are intact.
@@ -31,6 +49,13 @@ impl Quorum {
         membership::quorum(self.voters.len())
     }
 
+    /// Returns whether the vote of the witness would complete the quorum.
+    pub fn lacks_only_witness(&self) -> bool {
+        let has_witness = |ids: &[u64]| ids.iter().any(|id| is_witness(*id));
+        let is_missing = has_witness(&self.voters) && !has_witness(&self.surviving);
+        is_missing && self.surviving.len() + 1 == self.needed()
+    }
+
     /// Returns whether too few voters survive.
     pub fn is_lost(&self) -> bool {
         self.surviving.len() < self.needed()
@@ -39,8 +64,9 @@ impl Quorum {
 
 /// The result of [`plan`].
 pub struct Plan {
-    /// In the order of the arguments.
+    /// In the order of the arguments, without `witness`.
     pub found: Vec<Found>,
+    pub witness: Option<FoundWitness>,
     /// Index of the directory with the most data; `None` if none is intact.
     pub best: Option<usize>,
     /// The voters that the best directory knows.
@@ -56,21 +82,32 @@ pub struct Plan {
 /// If they belong to different clusters, or one is listed twice.
 pub fn plan(places: &[DataPaths]) -> Result<Plan, OfflineError> {
     refuse_duplicates(places)?;
-    let examine =
-        |place: &DataPaths| Survivor::open(place).and_then(|survivor| Facts::of(&survivor));
-    let found: Vec<Found> = places
-        .iter()
-        .map(|place| Found {
-            place: place.clone(),
-            facts: examine(place),
-        })
-        .collect();
+    let mut found = Vec::new();
+    let mut witness = None;
+    for place in places.iter().cloned() {
+        let facts = if is_of_witness(&place.data_dir) {
+            match read_witness(&place.data_dir) {
+                Ok((identity, state)) => {
+                    witness = Some(FoundWitness {
+                        place,
+                        identity,
+                        mark: state.mark,
+                    });
+                    continue;
+                }
+                Err(error) => Err(error.into()),
+            }
+        } else {
+            Survivor::open(&place).and_then(|survivor| Facts::of(&survivor))
+        };
+        found.push(Found { place, facts });
+    }
     let intact: Vec<(usize, &Facts)> = found
         .iter()
         .enumerate()
         .filter_map(|(at, found)| Some((at, found.facts.as_ref().ok()?)))
         .collect();
-    refuse_different_clusters(places, &intact)?;
+    refuse_different_clusters(&found, &intact)?;
 
     // `max_by_key` returns the last of equal items, so the reverse order chooses the first.
     let best = intact
@@ -79,11 +116,20 @@ pub fn plan(places: &[DataPaths]) -> Result<Plan, OfflineError> {
         .max_by_key(|(_, facts)| facts.rank())
         .copied();
     let quorum = best.map(|(_, facts)| {
-        let here: BTreeSet<u64> = intact
+        let mut here: BTreeSet<u64> = intact
             .iter()
             .map(|(_, facts)| facts.identity.member_id)
             .collect();
         let voters = facts.configuration.voters.clone();
+        // A witness counts only if it would elect one of these voters.
+        let has_candidate = |witness: &&FoundWitness| {
+            let mut members = intact.iter().map(|(_, it)| it);
+            witness.identity.cluster_id == facts.identity.cluster_id
+                && members
+                    .any(|it| voters.contains(&it.identity.member_id) && !witness.is_ahead_of(it))
+        };
+        let voting = witness.iter().filter(has_candidate);
+        here.extend(voting.map(|it| it.identity.member_id));
         let surviving = voters
             .iter()
             .copied()
@@ -95,15 +141,16 @@ pub fn plan(places: &[DataPaths]) -> Result<Plan, OfflineError> {
     let best = best.map(|(at, _)| at);
     Ok(Plan {
         found,
+        witness,
         best,
         quorum,
         token,
     })
 }
 
-/// Refuses directories of several clusters. `intact` has indexes into `places`.
+/// Refuses directories of several clusters. `intact` has indexes into `found`.
 fn refuse_different_clusters(
-    places: &[DataPaths],
+    found: &[Found],
     intact: &[(usize, &Facts)],
 ) -> Result<(), OfflineError> {
     let Some((first, one)) = intact.first() else {
@@ -112,9 +159,9 @@ fn refuse_different_clusters(
     for (second, other) in intact {
         if other.identity.cluster_id != one.identity.cluster_id {
             return Err(OfflineError::DifferentClusters {
-                first: places[*first].data_dir.display().to_string(),
+                first: found[*first].place.data_dir.display().to_string(),
                 first_cluster: one.identity.cluster_id,
-                second: places[*second].data_dir.display().to_string(),
+                second: found[*second].place.data_dir.display().to_string(),
                 second_cluster: other.identity.cluster_id,
             });
         }

@@ -80,7 +80,7 @@ impl Managed {
                 _ => None,
             };
             let is_best = offer.is_some();
-            if offers.update(offer) {
+            if offers.update(offer).await {
                 return Restart::Recovered;
             }
             let text = match diagnosis {

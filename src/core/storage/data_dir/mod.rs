@@ -46,7 +46,7 @@ pub use self::{
     error::DataDirError,
     identity::{LogOwner, StoredIdentity, check_layout, check_owner, is_unfinished, is_used},
     locked::DataDir,
-    witness::is_of_witness,
+    witness::{is_of_witness, read_witness},
 };
 use self::{error::Result, etcd_files::has_etcd_files};
 pub(crate) use self::{files::private_file, moves::remove_log};

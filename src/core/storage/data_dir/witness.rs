@@ -8,9 +8,10 @@ use serde::{Deserialize, Serialize};
 use super::{
     error::{DataDirError, Result},
     files::{read_file, replace_file},
-    identity::{LogOwner, is_used},
+    identity::{LogOwner, StoredIdentity, is_used},
     locked::DataDir,
     paths::{DIRECTORIES, WITNESS, member_dir},
+    unchanged::ReadOnlyDir,
 };
 
 /// The content of the file, as JSON.
@@ -29,31 +30,24 @@ pub fn is_of_witness(root: &Path) -> bool {
     member_dir(root).join(WITNESS).exists()
 }
 
+/// Reads the identity and the state of a witness that does not run, without a change.
+///
+/// # Errors
+/// Those of [`ReadOnlyDir::open`] and [`DataDir::witness_state`].
+pub fn read_witness(root: &Path) -> Result<(StoredIdentity, WitnessState)> {
+    let dir = ReadOnlyDir::open(root)?;
+    let identity = dir.identity().clone();
+    let state = read_state(root, identity.log_owner())?;
+    Ok((identity, state))
+}
+
 impl DataDir {
     /// Reads the state of the witness `owner`.
     ///
     /// # Errors
     /// [`DataDirError::WitnessLost`] if the file is missing or damaged, and [`DataDirError::Io`].
     pub fn witness_state(&self, owner: LogOwner) -> Result<WitnessState> {
-        let path = member_dir(&self.root).join(WITNESS);
-        let lost = || DataDirError::WitnessLost {
-            path: path.display().to_string(),
-        };
-        let bytes = read_file(&path)?.ok_or_else(lost)?;
-        let file: WitnessFile = serde_json::from_slice(&bytes).map_err(|_| lost())?;
-        let state = WitnessState {
-            term: file.term,
-            vote: file.vote,
-            mark: LogPoint {
-                index: file.mark_index,
-                term: file.mark_term,
-            },
-        };
-        if file.checksum == checksum(owner, state) {
-            Ok(state)
-        } else {
-            Err(lost())
-        }
+        read_state(&self.root, owner)
     }
 
     /// Replaces the state of a witness, atomically and durably.
@@ -86,6 +80,28 @@ impl DataDir {
         }
         self.set_witness_state(owner, state)?;
         self.set_identity(owner, name)
+    }
+}
+
+fn read_state(root: &Path, owner: LogOwner) -> Result<WitnessState> {
+    let path = member_dir(root).join(WITNESS);
+    let lost = || DataDirError::WitnessLost {
+        path: path.display().to_string(),
+    };
+    let bytes = read_file(&path)?.ok_or_else(lost)?;
+    let file: WitnessFile = serde_json::from_slice(&bytes).map_err(|_| lost())?;
+    let state = WitnessState {
+        term: file.term,
+        vote: file.vote,
+        mark: LogPoint {
+            index: file.mark_index,
+            term: file.mark_term,
+        },
+    };
+    if file.checksum == checksum(owner, state) {
+        Ok(state)
+    } else {
+        Err(lost())
     }
 }
 

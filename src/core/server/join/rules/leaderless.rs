@@ -1,7 +1,7 @@
 //! Finds out why a member has no leader.
 
 use quorate_peer::join::{KnownMember, MemberReport};
-use quorate_state::membership::{ORIGIN_IN_ETCD, quorum};
+use quorate_state::membership::{ORIGIN_IN_ETCD, has_several_sites, quorum};
 
 use super::survey::{Survey, UNRESOLVED, overlap};
 
@@ -57,7 +57,7 @@ pub(crate) fn diagnose(survey: &Survey) -> Option<Diagnosis> {
     }
     let is_silent = |member: &&KnownMember| !survey.has_answer_at(member);
     let silent = cluster.members.iter().filter(is_silent);
-    let mut silent: Vec<String> = silent.map(|member| member.name.clone()).collect();
+    let mut silent: Vec<String> = silent.map(name_or_id).collect();
     // A damaged member answers as a newcomer, but may have the only copy of the last writes.
     for report in survey.answers.values().flatten() {
         let name = format!("{} (it runs, but has damaged or old data)", report.name);
@@ -82,6 +82,14 @@ pub(crate) fn diagnose(survey: &Survey) -> Option<Diagnosis> {
     })
 }
 
+fn name_or_id(member: &KnownMember) -> String {
+    if member.name.is_empty() {
+        format!("{:x}", member.id)
+    } else {
+        member.name.clone()
+    }
+}
+
 /// Returns whether `other` was recovered from the own cluster, or this member has no data to lose.
 fn replaces(other: &MemberReport, own: &MemberReport) -> bool {
     let has_same_origin = own.origin.is_some() && own.origin == other.origin;
@@ -92,5 +100,7 @@ fn replaces(other: &MemberReport, own: &MemberReport) -> bool {
         members.any(|new| new.name == old.name && overlap(&new.peer_urls, &old.peer_urls))
     };
     let is_stranger = own.origin == Some(ORIGIN_IN_ETCD) && !own.members.iter().any(is_kept);
-    (has_same_origin && is_raised && !is_stranger) || own.log_end == (0, 0)
+    // With several sites, an operator decides when the old members join (`startup/fence.rs`).
+    let is_fenced = has_several_sites(own.members.iter().map(|it| it.id));
+    (has_same_origin && is_raised && !is_stranger && !is_fenced) || own.log_end == (0, 0)
 }

@@ -7,7 +7,8 @@
 
 use std::collections::BTreeSet;
 
-use quorate_state::membership::quorum;
+use quorate_peer::join::MemberReport;
+use quorate_state::membership::{quorum, successor_id};
 
 use super::survey::Survey;
 
@@ -32,6 +33,8 @@ pub(crate) struct Rival {
 /// The claim of a cluster to a list. The fields are compared in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
+    /// A cluster never gives way to the one that an operator has replaced by it.
+    is_successor: bool,
     /// Clients must not see an empty store while their data exists.
     has_data: bool,
     /// The remains of an earlier cluster must not stop one that works.
@@ -90,6 +93,8 @@ fn compare(survey: &Survey, cluster_id: u64, list: &[String]) -> Rival {
     let other = rank(survey, cluster_id, list);
     let precedence = if other < own {
         None
+    } else if other.is_successor != own.is_successor {
+        Some("that cluster has replaced this one by a recovery")
     } else if other.has_data != own.has_data {
         Some("only that cluster has ever had keys")
     } else if other.has_quorum != own.has_quorum {
@@ -112,7 +117,12 @@ fn compare(survey: &Survey, cluster_id: u64, list: &[String]) -> Rival {
 
 fn rank(survey: &Survey, cluster_id: u64, list: &[String]) -> Rank {
     let answered = |id| survey.members_of(cluster_id).any(|(it, _)| it.id == id);
+    let is_predecessor = |old: &MemberReport| {
+        let mut members = old.members.iter();
+        members.any(|it| successor_id(old.cluster_id, it.id) == cluster_id)
+    };
     let mut rank = Rank {
+        is_successor: survey.members().any(|(_, it)| is_predecessor(it)),
         has_data: false,
         has_quorum: false,
         listed_urls: urls_of(survey, cluster_id, list).len(),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_peer::join::{KnownMember, MemberReport, NewcomerReport, Report, Standing, Stopping};
-use quorate_state::membership::ORIGIN_IN_ETCD;
+use quorate_state::membership::{ORIGIN_IN_ETCD, successor_id};
 
 use super::{
     entering::{Decision, Entry, decide},
@@ -306,6 +306,17 @@ fn empty_cluster_gives_way_to_any_data() {
 fn remains_of_a_larger_cluster_do_not_stop_one_with_a_quorum() {
     let remains = cluster(&[1, 2, 3, 4, 5], &[2, 3], 900, 5);
     assert_eq!(serving(&[cluster(&[1], &[1], 5, 5), remains]), [1]);
+}
+
+#[test]
+fn recovered_cluster_never_gives_way_to_the_one_that_it_has_replaced() {
+    let old = cluster(&[1, 2, 3], &[2, 3], 5, 3);
+    let was = old[0].member().unwrap();
+    let mut new = cluster(&[1], &[1], 900, 3);
+    if let Standing::Member(it) = &mut new[0].standing {
+        it.cluster_id = successor_id(was.cluster_id, was.members[0].id);
+    }
+    assert_eq!(serving(&[old, new]), [1]);
 }
 
 #[test]
