@@ -196,6 +196,7 @@ impl Inbound for PeerHandler {
     fn cluster(&self, member: u64) -> wire::ClusterAnswer {
         // A log that cannot be read is of no use for a recovery.
         let last = self.log.state().map(|it| it.last).unwrap_or_default();
+        let revision = self.server.state.store.current_revision();
         let known = self.server.state.members.read();
         let members = known.iter().map(|member| wire::ClusterMember {
             id: member.id,
@@ -213,6 +214,8 @@ impl Inbound for PeerHandler {
             term: self.server.progress.term(),
             last_term: last.term,
             last_index: last.index,
+            origin: known.origin().unwrap_or_default(),
+            revision,
         }
     }
 }

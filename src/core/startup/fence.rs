@@ -2,32 +2,32 @@
 //!
 //! The members of a lost site may return with a quorum. They must not serve beside the cluster that
 //! was made from their standby or their stale member. That cluster has an id which they can
-//! compute: [`successor_id`]. So they ask the members that they cannot connect to for the id of
-//! their cluster. Only clusters with a witness or a standby do this.
+//! compute: [`successor_id`]. After further recoveries it still has their origin, and a raised
+//! revision. So they ask the members that they cannot connect to about their cluster. Only clusters
+//! with a witness or a standby do this.
 //!
 //! Even with `--join`, such a member stays stopped. If it became a voter of the new cluster, the
 //! next failure of its site could take that down too.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use futures_util::future::join_all;
-use quorate_config::ServerConfig;
-use quorate_net::tls::ClientTls;
-use quorate_peer::{Ids, Outbox, Transport, ask_cluster};
+use quorate_peer::{Ids, Inbound, Outbox, Transport};
+use quorate_proto::peer::ClusterAnswer;
 use quorate_runtime::clock::Clock;
-use quorate_server::CHECK_INTERVAL;
+use quorate_server::{CHECK_INTERVAL, join::rules::leaderless::is_raised};
 use quorate_state::membership::{has_several_sites, successor_id};
 use quorate_storage::data_dir::notes;
 use tokio::sync::watch;
 
-use super::threads::run_blocking;
+use super::{asker::Asker, threads::run_blocking};
 
 /// Asks other members whether they have replaced the cluster.
 pub(crate) struct Fence {
-    pub config: ServerConfig,
+    pub asker: Asker,
     pub ids: Ids,
+    pub inbound: Arc<dyn Inbound>,
     pub outbox: Arc<Outbox>,
-    pub tls: Option<Arc<ClientTls>>,
 }
 
 impl Fence {
@@ -47,7 +47,7 @@ impl Fence {
             is_checked.send_if_modified(|is_checked| !std::mem::replace(is_checked, true));
             Clock::System.sleep_to_multiple(CHECK_INTERVAL).await;
         };
-        let root = self.config.data_dir;
+        let root = self.asker.config.data_dir;
         let reason = fault.clone();
         if let Err(error) = run_blocking(move || notes::mark_replaced(&root, &reason)).await {
             tracing::error!(%error, "the data directory was not marked as replaced");
@@ -60,28 +60,32 @@ impl Fence {
         if !has_several_sites(ids().chain([self.ids.member_id])) {
             return None;
         }
-        let is_unlinked = |(id, _): &&(u64, _)| self.outbox.active_since(*id).is_none();
-        let urls = peers.iter().filter(is_unlinked).flat_map(|(_, urls)| urls);
-        let answers = join_all(urls.map(|url| self.cluster_at(url))).await;
-        let is_successor = |(cluster_id, _): &(u64, &str)| {
-            ids().any(|id| successor_id(self.ids.cluster_id, id) == *cluster_id)
+        let mut urls = self
+            .asker
+            .unknown_urls(peers.iter().flat_map(|(_, urls)| urls));
+        for (id, known_urls) in peers {
+            if self.outbox.active_since(*id).is_none() {
+                urls.extend_from_slice(known_urls);
+            }
+        }
+        let answers = join_all(urls.iter().map(|url| self.asker.ask(url))).await;
+        let is_successor = |other: &ClusterAnswer| {
+            let own = self.inbound.cluster(0);
+            let is_direct = ids().any(|id| successor_id(own.cluster_id, id) == other.cluster_id);
+            let is_related = own.origin != 0 && own.origin == other.origin;
+            let is_later =
+                own.cluster_id != other.cluster_id && is_raised(own.revision, other.revision);
+            is_direct || (is_related && is_later)
         };
-        let (cluster_id, url) = answers.into_iter().flatten().find(is_successor)?;
+        let (url, cluster_id) = urls
+            .iter()
+            .zip(answers)
+            .find_map(|(url, answer)| Some((url, answer.filter(is_successor)?.cluster_id)))?;
         Some(format!(
             "cluster {cluster_id:x} at {url} has replaced the cluster of this member by a recovery. \
              This member must not serve again. Its data directory may have writes that the new \
              cluster lacks, so keep it. To join the new cluster, move it away. Then start with \
              that URL in --join, or use `quorate member add`"
         ))
-    }
-
-    /// Returns the id of the cluster that answers at `url`, with that URL.
-    async fn cluster_at<'a>(&self, url: &'a str) -> Option<(u64, &'a str)> {
-        let limit = self.config.election_timeout.max(Duration::from_secs(1));
-        let source = self.config.peer_source_address;
-        let asking = ask_cluster(url, 0, limit, self.tls.as_ref(), source);
-        // The outer limit includes the lookup of the name.
-        let answer = tokio::time::timeout(3 * limit, asking).await.ok()?.ok()?;
-        Some((answer.cluster_id, url))
     }
 }

@@ -19,6 +19,7 @@
 
 pub mod discovery;
 
+mod asker;
 mod conversion;
 mod directories;
 mod error;

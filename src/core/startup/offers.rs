@@ -8,13 +8,9 @@
 //!
 //! Of the members that reach each other, only the one with the newest log offers it.
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Instant,
-};
+use std::{path::PathBuf, sync::Arc, time::Instant};
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use jiff::Timestamp;
 use quorate_peer::{Inbound, Outbox};
 use quorate_proto::{is_standby, is_witness, peer::ClusterAnswer};
@@ -22,7 +18,7 @@ use quorate_server::{ServerHandle, join::link::Repetition};
 use quorate_state::membership::Member;
 use quorate_storage::data_dir::recovery_offer::{self, Offer};
 
-use crate::running_member::RunningMember;
+use crate::{asker::Asker, running_member::RunningMember};
 
 /// A standby or a stale member offers a recovery after this many election timeouts.
 const LOST_AFTER_ELECTIONS: u32 = 2;
@@ -31,6 +27,7 @@ const LOST_AFTER_ELECTIONS: u32 = 2;
 /// on the thread that started the member.
 pub(crate) struct Offers {
     root: PathBuf,
+    asker: Asker,
     server: ServerHandle,
     inbound: Arc<dyn Inbound>,
     outbox: Arc<Outbox>,
@@ -41,6 +38,9 @@ pub(crate) struct Offers {
     current_at: Instant,
     repetition: Repetition,
 }
+
+/// The name and the id of another process, and its answer.
+type Asked = (String, u64, Option<ClusterAnswer>);
 
 /// What the other members with data have answered.
 #[derive(Default)]
@@ -53,11 +53,13 @@ struct Others {
 
 impl Offers {
     /// Withdraws the offer of an earlier run.
-    pub(crate) fn new(root: &Path, member: &RunningMember) -> Self {
+    pub(crate) fn new(asker: Asker, member: &RunningMember) -> Self {
+        let root = asker.config.data_dir.clone();
         // Without it, the next offer only says less.
-        let earlier = recovery_offer::offered(root).ok().flatten();
+        let earlier = recovery_offer::offered(&root).ok().flatten();
         let offers = Self {
-            root: root.to_owned(),
+            root,
+            asker,
             server: member.server().clone(),
             inbound: member.inbound().0.clone(),
             outbox: Arc::clone(member.outbox()),
@@ -80,17 +82,26 @@ impl Offers {
     /// Makes the offer of a standby or a stale member, or else `other`. Returns whether an operator
     /// has accepted it. A request for an earlier offer is dropped, because the facts have changed.
     pub(crate) async fn update(&mut self, other: Option<Offer>) -> bool {
-        let offer = if self.has_lost_cluster() {
+        let has_lost_cluster = self.has_lost_cluster();
+        // The others were asked a moment ago. Silent ones would delay the recovery again.
+        if has_lost_cluster && self.is_requested() {
+            return true;
+        }
+        let offer = if has_lost_cluster {
             self.own_offer().await
         } else {
             other
         };
         if offer == self.offered {
-            return offer.is_some() && recovery_offer::is_requested(&self.root);
+            return self.is_requested();
         }
         self.offered = offer;
         self.write();
         false
+    }
+
+    fn is_requested(&self) -> bool {
+        self.offered.is_some() && recovery_offer::is_requested(&self.root)
     }
 
     fn write(&self) {
@@ -104,7 +115,8 @@ impl Offers {
     }
 
     /// Whether this member is stale, or a standby without a leader, and has been so for some time.
-    fn has_lost_cluster(&mut self) -> bool {
+    /// [`Self::update`] then logs the advice.
+    pub(crate) fn has_lost_cluster(&mut self) -> bool {
         let server = &self.server;
         let (own, now) = (server.identity.member_id, server.clock.now());
         let status = server.node.status();
@@ -166,28 +178,20 @@ impl Offers {
 
     /// Asks the other members with data for the end of their logs.
     async fn ask_others(&self) -> Others {
-        let own = self.server.identity;
-        let mut members = self.server.members();
-        members.retain(|it| it.id != own.member_id && !is_witness(it.id));
-        let ask = async |member: &Member| {
-            let asking = self.outbox.ask_cluster(member.id);
-            let limit = self.server.config.election_timeout;
-            let answer = tokio::time::timeout(limit, asking).await.ok()?.ok()?;
-            (answer.cluster_id == own.cluster_id).then_some(answer)
-        };
-        let answers = join_all(members.iter().map(ask)).await;
-
+        let own = self.inbound.cluster(0);
+        let own_id = self.server.identity.member_id;
         // Members with `--join` use the same order. The id decides between equal logs.
         let rank = |answer: &ClusterAnswer, id| (answer.last_term, answer.last_index, id);
-        let mut best = rank(&self.inbound.cluster(0), own.member_id);
+        let mut best = rank(&own, own_id);
         let mut others = Others::default();
-        for (member, answer) in members.iter().zip(answers) {
-            let name = if member.is_started() {
-                member.name.clone()
-            } else {
-                format!("{:x}", member.id)
+        let (mut answers, unknown) = join(self.ask_members(), self.ask_unknown(&own)).await;
+        answers.extend(unknown);
+        for (name, id, answer) in answers {
+            // A cluster that was founded again with the same flags has the same id.
+            let is_related = |it: &ClusterAnswer| {
+                it.cluster_id == own.cluster_id && (it.origin == own.origin || own.origin == 0)
             };
-            match answer.map(|it| rank(&it, member.id)) {
+            match answer.filter(is_related).map(|it| rank(&it, id)) {
                 None => others.silent.push(name),
                 Some(rank) if rank > best => (best, others.better) = (rank, Some(name)),
                 Some(_) => {}
@@ -195,6 +199,36 @@ impl Offers {
         }
         others.silent.sort();
         others
+    }
+
+    async fn ask_members(&self) -> Vec<Asked> {
+        let mut members = self.server.members();
+        members.retain(|it| it.id != self.server.identity.member_id && !is_witness(it.id));
+        let ask = async |member: Member| {
+            let asking = self.outbox.ask_cluster(member.id);
+            let answer = tokio::time::timeout(self.server.config.election_timeout, asking).await;
+            let name = if member.is_started() {
+                member.name
+            } else {
+                format!("{:x}", member.id)
+            };
+            (name, member.id, answer.ok().and_then(Result::ok))
+        };
+        join_all(members.into_iter().map(ask)).await
+    }
+
+    /// Asks the listed processes that are not in this member's own list of members.
+    async fn ask_unknown(&self, own: &ClusterAnswer) -> Vec<Asked> {
+        let known = own.members.iter().flat_map(|it| &it.peer_urls);
+        let ask = async |url: String| {
+            let answer = self.asker.ask(&url).await;
+            let mut members = answer.iter().flat_map(|it| &it.members);
+            match members.find(|it| it.peer_urls.contains(&url)) {
+                Some(member) => (member.name.clone(), member.id, answer),
+                None => (url, 0, answer),
+            }
+        };
+        join_all(self.asker.unknown_urls(known).into_iter().map(ask)).await
     }
 
     fn loss_of_standby(&self) -> String {

@@ -18,6 +18,7 @@ use tokio::{runtime::Handle, sync::watch, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    asker::Asker,
     error::ServeError,
     fence::Fence,
     initial_users, joining,
@@ -237,8 +238,9 @@ fn serve(
     .concat();
     let open = move || announce_ready(&stopping, &opened, &listening, || on_ready(grpc_urls));
     let manager = managed.as_ref().map(|it| Arc::clone(&it.manager));
-    let offers = Offers::new(&config.data_dir, &member);
-    let mut fence = start_fence(config, &member, &member_tls, jobs);
+    let asker = Asker::new(config, &member_tls);
+    let offers = Offers::new(asker.clone(), &member);
+    let mut fence = start_fence(asker, &member, jobs);
     let opening = open_for_clients(config.clone(), server, outbox, manager, is_restart, open);
     let opening = async move {
         // The sender is dropped if the cluster was replaced.
@@ -277,18 +279,13 @@ fn serve(
 
 /// Starts the task that stops the member if its cluster was replaced. The result becomes true after
 /// the first check.
-fn start_fence(
-    config: &ServerConfig,
-    member: &RunningMember,
-    tls: &MemberTls,
-    jobs: &Handle,
-) -> watch::Receiver<bool> {
-    let (_, ids) = member.inbound();
+fn start_fence(asker: Asker, member: &RunningMember, jobs: &Handle) -> watch::Receiver<bool> {
+    let (inbound, ids) = member.inbound();
     let fence = Fence {
-        config: config.clone(),
+        asker,
         ids,
+        inbound: inbound.clone(),
         outbox: Arc::clone(member.outbox()),
-        tls: tls.peer_calls.clone(),
     };
     let server = member.server().clone();
     let (checked, is_checked) = watch::channel(false);

@@ -53,9 +53,7 @@ async fn old_members_stay_out_of_a_recovered_cluster_until_their_data_is_moved()
     group.cluster.all_ready().await.unwrap();
     wait_for_status(&group, "s behind").await;
     (1..3).for_each(|at| group.at(at).kill());
-    group.logs(0, "accept the loss").await;
-    let recovery = advised(&group.at(0).log_text(), "recover in-place");
-    step(&group.cluster, &recovery).await;
+    recover(&mut group, 0, "accept the loss").await;
     group.write(0).await;
 
     group.start(1..3);
@@ -65,4 +63,53 @@ async fn old_members_stay_out_of_a_recovered_cluster_until_their_data_is_moved()
     }
     group.start(1..3);
     group.check(3).await;
+}
+
+async fn recover(group: &mut Group, at: usize, offer: &str) {
+    group.logs(at, offer).await;
+    let log = group.at(at).log_of_this_run();
+    let newest = &log[log.rfind(offer).unwrap()..];
+    step(&group.cluster, &advised(newest, "recover in-place")).await;
+}
+
+#[tokio::test]
+async fn old_members_stop_also_after_a_second_recovery() {
+    let mut group = Group::new(4, 3, &[]);
+    group.at(0).add_flags(&["--standby"]);
+    (0..4).for_each(|at| group.join(at, 0..3));
+    group.start(0..3);
+    wait_for_status(&group, "s behind").await;
+    (1..3).for_each(|at| group.at(at).kill());
+    recover(&mut group, 0, "accept the loss").await;
+
+    group.at(3).restart().await;
+    group.at(3).kill();
+    recover(&mut group, 0, "the cluster has no quorum").await;
+    group.write(0).await;
+    group.start(1..3);
+    for at in 1..3 {
+        assert!(fault(group.at(at)).await.contains("has replaced"));
+    }
+    group.write(0).await;
+}
+
+#[tokio::test]
+async fn stale_member_finds_a_standby_whose_addition_it_has_missed() {
+    let mut group = Group::new(4, 3, &[]);
+    group.at(2).add_flags(&["--witness"]);
+    group.at(3).add_flags(&["--standby"]);
+    (0..4).for_each(|at| group.join(at, 0..3));
+    group.start(0..3);
+    wait_for_status(&group, "Healthy: voters 3").await;
+    group.write(1).await;
+    group.at(1).terminate().await;
+    group.at(3).restart().await;
+    group.at(0).kill();
+
+    group.join(1, 0..4);
+    group.start(1..2);
+    let standby = group.at(3).name.clone();
+    group.logs(1, &format!("recover from {standby}")).await;
+    recover(&mut group, 3, "accept the loss").await;
+    assert!(fault(group.at(1)).await.contains("has replaced"));
 }

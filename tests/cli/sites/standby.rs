@@ -100,3 +100,20 @@ async fn standby_becomes_the_cluster_and_the_old_site_stops() {
     sites.restart([STANDBY]).await;
     assert_eq!(keys(&sites.remote).await, ["new", "replicated"]);
 }
+
+/// Configuration management may do that before anyone thinks of the standby.
+#[tokio::test]
+async fn standby_can_be_recovered_after_its_site_was_installed_again() {
+    let mut sites = Sites::start(2, "--standby").await;
+    write(sites.at(0), "old").await;
+    wait_until("the standby has the write", async || {
+        revision_of_standby(&sites).await == 2
+    })
+    .await;
+    sites.remote.kill();
+    sites.cluster.lose_all_disks();
+    sites.restart(0..2).await;
+    sites.launch(STANDBY);
+    step(&sites.cluster, &offered_recovery(&sites.remote).await).await;
+    assert_eq!(keys(&sites.remote).await, ["old"]);
+}

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
+use quorate_proto::is_standby;
 use quorate_state::membership::{Membership, quorum};
 
 /// The members that disagree with this one about a data directory.
@@ -52,7 +53,9 @@ impl DirectoryConflicts {
         let was_replaced = others.values().any(|knew| *knew);
         let has_quorum = voters.saturating_sub(against) >= quorum(voters);
         let is_outvoted = against >= quorum(voters);
-        let is_on_losing_side = !has_quorum && (is_outvoted || was_replaced);
+        // A standby has no vote. It stays, because it may have the only data of a lost site.
+        let gives_way = is_outvoted && !is_standby(own);
+        let is_on_losing_side = !has_quorum && (gives_way || was_replaced);
         if *must_stop || !is_on_losing_side {
             return None;
         }

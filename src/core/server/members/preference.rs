@@ -98,7 +98,10 @@ async fn healthy_successors(server: &ServerHandle, committed: u64) -> Vec<u64> {
         let is_current = followers.matched.get(id).is_some_and(|it| *it >= committed);
         let is_cut = |other: &u64| server.transport.is_link_cut(*id, *other);
         let has_cut_link = detours.iter().any(|it| it.to == *id) || voters.iter().any(is_cut);
-        let is_damaged = server.state.alarms.read().has(AlarmKind::Damaged, *id);
+        let alarms = server.state.alarms.read();
+        let is_damaged = alarms.has(AlarmKind::Damaged, *id)
+            || alarms.has(AlarmKind::Corrupt, *id)
+            || alarms.has(AlarmKind::Corrupt, 0);
         followers.responsive.contains(id) && is_current && !has_cut_link && !is_damaged
     });
     preferred

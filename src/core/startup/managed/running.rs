@@ -85,6 +85,7 @@ impl Managed {
             }
             let text = match diagnosis {
                 None => continue,
+                Some(Diagnosis::NoQuorum { .. }) if offers.has_lost_cluster() => continue,
                 Some(Diagnosis::Outdated(reason)) => return Restart::AsNewcomer(reason),
                 Some(Diagnosis::NoData) => String::from(
                     "no member with data answers; start one. If all are lost, move all data \

@@ -35,6 +35,7 @@ use self::{
     voting::Voting,
 };
 use crate::{
+    asker::Asker,
     directories::open_directories,
     error::ServeError,
     fence::Fence,
@@ -105,10 +106,10 @@ pub(crate) fn serve(
     };
     let voting = runtimes.peers.spawn(voting.run(inputs, stop.clone()));
     let fence = Fence {
-        config: config.clone(),
+        asker: Asker::new(config, tls),
         ids,
+        inbound: handler.clone(),
         outbox: Arc::clone(&outbox),
-        tls: tls.peer_calls.clone(),
     };
     let manager = manager.as_deref();
     let ended = runtimes.jobs.block_on(async {

@@ -8,6 +8,11 @@ use super::survey::{Survey, UNRESOLVED, overlap};
 /// A recovery raises the revision by this amount, so that clients never see it decrease.
 pub const RECOVERY_BUMP: i64 = 1_000_000_000;
 
+/// Whether the revision `new` shows a recovery since `old`, in two clusters of one origin.
+pub fn is_raised(old: i64, new: i64) -> bool {
+    new > old.saturating_add(RECOVERY_BUMP / 2)
+}
+
 /// Why a member has no leader.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Diagnosis {
@@ -93,7 +98,7 @@ fn name_or_id(member: &KnownMember) -> String {
 /// Returns whether `other` was recovered from the own cluster, or this member has no data to lose.
 fn replaces(other: &MemberReport, own: &MemberReport) -> bool {
     let has_same_origin = own.origin.is_some() && own.origin == other.origin;
-    let is_raised = other.revision > own.revision.saturating_add(RECOVERY_BUMP / 2);
+    let is_raised = is_raised(own.revision, other.revision);
     // All converted clusters have one origin. A recovery also keeps the survivor's name and URLs.
     let is_kept = |old: &KnownMember| {
         let mut members = other.members.iter();

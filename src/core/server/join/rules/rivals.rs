@@ -8,9 +8,9 @@
 use std::collections::BTreeSet;
 
 use quorate_peer::join::MemberReport;
-use quorate_state::membership::{quorum, successor_id};
+use quorate_state::membership::{has_several_sites, quorum, successor_id};
 
-use super::survey::Survey;
+use super::{leaderless::is_raised, survey::Survey};
 
 /// The revision of a store in which no key was ever written.
 const FIRST_REVISION: i64 = 1;
@@ -117,12 +117,12 @@ fn compare(survey: &Survey, cluster_id: u64, list: &[String]) -> Rival {
 
 fn rank(survey: &Survey, cluster_id: u64, list: &[String]) -> Rank {
     let answered = |id| survey.members_of(cluster_id).any(|(it, _)| it.id == id);
-    let is_predecessor = |old: &MemberReport| {
-        let mut members = old.members.iter();
-        members.any(|it| successor_id(old.cluster_id, it.id) == cluster_id)
-    };
+    let is_successor = survey.members_of(cluster_id).any(|(_, new)| {
+        let mut others = survey.members().map(|(_, it)| it);
+        others.any(|old| succeeds(new, old))
+    });
     let mut rank = Rank {
-        is_successor: survey.members().any(|(_, it)| is_predecessor(it)),
+        is_successor,
         has_data: false,
         has_quorum: false,
         listed_urls: urls_of(survey, cluster_id, list).len(),
@@ -133,6 +133,17 @@ fn rank(survey: &Survey, cluster_id: u64, list: &[String]) -> Rank {
         rank.has_quorum |= member.leader != 0 || answering >= quorum(member.voters().count());
     }
     rank
+}
+
+/// Whether one or more recoveries have made `new` from `old`, which had several sites.
+fn succeeds(new: &MemberReport, old: &MemberReport) -> bool {
+    let ids = || old.members.iter().map(|it| it.id);
+    let is_direct = ids().any(|id| successor_id(old.cluster_id, id) == new.cluster_id);
+    let is_later = new.cluster_id != old.cluster_id
+        && old.origin.is_some()
+        && old.origin == new.origin
+        && is_raised(old.revision, new.revision);
+    is_direct || (is_later && has_several_sites(ids()))
 }
 
 /// Returns the URLs of a list that belong to a cluster. A member that is down keeps its URL, unless
