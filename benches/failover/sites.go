@@ -119,7 +119,7 @@ func (c *cluster) addDistantMember(i int, peers []string) error {
 
 // quorate runs a command of the server's program against member 0.
 func (c *cluster) quorate(arguments ...string) error {
-	const script = `ln -sf etcd quorate; ./quorate --endpoints="$@"`
+	const script = `export ETCDCTL_ENDPOINTS="$1"; shift; ln -sf etcd quorate; ./quorate "$@"`
 	return c.shell(script, append([]string{url(clientPort)}, arguments...)...)
 }
 

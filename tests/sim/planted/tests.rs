@@ -16,7 +16,7 @@ const PLANTED: &[(Bug, Option<Scenario>, u64)] = &[
     (Bug::AcknowledgedBeforeSync, Some(Scenario::Issue13766), 9),
     (Bug::CommittedOlderTerm, Some(Scenario::ManyLeaders), 63),
     (Bug::VoteForAll, None, 1),
-    (Bug::WitnessIgnoresMark, Some(Scenario::Witness), 1),
+    (Bug::WitnessIgnoresMark, Some(Scenario::Witness), 9),
     (Bug::AppliedIndexBehind, None, 3),
     (Bug::AppliedIndexAhead, None, 1),
     (Bug::ReusedRevision, Some(Scenario::Issue17780), 1),
