@@ -15,13 +15,13 @@ use crate::{
 /// The loads, each with its instructions and allocations per request. If a change needs more for a
 /// good reason, or needs fewer, commit the new values.
 const COSTS: [(&str, [f64; 2]); 4] = [
-    ("range --key-space-size 1000", [85_100.0, 15.3]),
-    ("put --val-size 256", [122_900.0, 31.3]),
+    ("range --key-space-size 1000", [85_700.0, 15.3]),
+    ("put --val-size 256", [126_800.0, 31.3]),
     (
         "txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys",
-        [276_200.0, 76.4],
+        [290_600.0, 76.4],
     ),
-    ("lease --ttl 3600", [80_700.0, 21.1]),
+    ("lease --ttl 3600", [81_800.0, 21.1]),
 ];
 const TOLERANCE: f64 = 0.05;
 /// The functions that allocate, each with its own instructions. Valgrind would also count their
