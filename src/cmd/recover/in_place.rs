@@ -72,8 +72,8 @@ impl Args {
         }
         match recovery.progress() {
             Progress::Done => output::line(
-                "Recovered. Members with --join join it automatically; add others with `quorate \
-                 member add`.",
+                "Recovered. Other members join with --join, or after `quorate member add`. If the \
+                 cluster had a witness or a standby, first move their data directories away.",
             )?,
             Progress::Running => return Err(unmet("the member has not finished; see its log")),
             Progress::Dropped => {
