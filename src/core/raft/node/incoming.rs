@@ -69,12 +69,16 @@ impl Node {
         self.drop_obsolete_probes(&message);
         let timer = self.timer_before_vote(&message);
         let is_notice = is_commit_notice(&message) && message.term == self.raw.raft.term;
+        let is_read = message.get_msg_type() == MessageType::MsgReadIndex;
         let unsent = self.raw.raft.msgs.len();
         if let Err(error) = self.raw.step(message) {
             tracing::debug!("the consensus library dropped a message: {error}");
         }
         if is_notice {
             self.drop_acknowledgement(unsent);
+        }
+        if is_read {
+            self.drop_heartbeats_to_learners(unsent);
         }
         if let Some(timer) = timer {
             self.continue_timer_unless_voted(timer);

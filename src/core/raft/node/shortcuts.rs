@@ -6,8 +6,9 @@
 //! - **A follower's read** needs no round of heartbeats if that follower and the leader are a
 //!   quorum. The request has the follower's term, at a time after the read began. That is all that
 //!   its response to a heartbeat would prove (section 6.4 of Ongaro's dissertation).
+//! - **Learners** get no heartbeats for reads, because their responses complete no quorum.
 //!
-//! etcd ignores both marks, and then the messages are sent as usual.
+//! etcd ignores the marks of the first two, and then the messages are sent as usual.
 
 use bytes::Bytes;
 use raft::{
@@ -47,6 +48,21 @@ impl Node {
         {
             unsent.pop();
         }
+    }
+
+    /// Removes the heartbeats to learners that a read has added behind the first `earlier` unsent
+    /// messages.
+    pub(super) fn drop_heartbeats_to_learners(&mut self, earlier: usize) {
+        let raft = &mut self.raw.raft;
+        if raft.prs().conf().learners().is_empty() {
+            return;
+        }
+        let mut added = raft.msgs.split_off(earlier);
+        added.retain(|message| {
+            message.get_msg_type() != MessageType::MsgHeartbeat
+                || !raft.prs().conf().learners().contains(&message.to)
+        });
+        raft.msgs.append(&mut added);
     }
 
     /// Whether `message` asks this leader for a read index, and its sender completes a quorum for
