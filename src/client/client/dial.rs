@@ -254,10 +254,16 @@ impl Client {
             return Ok(());
         }
         let first_cluster = *self.state.lock().cluster.get_or_insert(cluster);
-        if cluster != first_cluster {
-            return Err(format!("it belongs to another cluster, {cluster:x}"));
+        if cluster == first_cluster {
+            return Ok(());
         }
-        Ok(())
+        if !std::mem::replace(&mut self.state.lock().has_met_other_cluster, true) {
+            self.warn(&format!(
+                "An endpoint belongs to another cluster, {cluster:x}, and is not used. If a \
+                 recovery has replaced cluster {first_cluster:x}, start this command again."
+            ));
+        }
+        Err(format!("it belongs to another cluster, {cluster:x}"))
     }
 
     /// Logs in. Returns the server's refusal, if there is one.

@@ -93,6 +93,8 @@ struct State {
     answered_at: Option<Instant>,
     /// The cluster of the first usable endpoint. The client must not continue in another one.
     cluster: Option<u64>,
+    /// Whether the user was told that an endpoint belongs to another cluster.
+    has_met_other_cluster: bool,
     /// Why endpoints could not be dialed, by their index. Timeouts are not included.
     dial_errors: BTreeMap<usize, String>,
     /// Why the server refused the login on the open connection.

@@ -111,6 +111,7 @@ impl Args {
                 "Danger: new connections between members are refused. Restart no member.".into(),
                 format!("  {}", rejections.join("\n  ")),
                 "Replace a revoked or expired certificate with `quorate cert issue`, in both folders.".into(),
+                "If a witness refuses, or is refused, take the earlier steps there too.".into(),
                 again.into(),
             ],
             Step::TrustBoth { members, is_urgent: true } => vec![

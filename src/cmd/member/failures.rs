@@ -52,13 +52,15 @@ pub(crate) fn explain_obstacle(view: &View, refusal: &Obstacle) -> CliError {
             } else {
                 format!("Not healthy: {}. ", unhealthy.join(", "))
             };
-            cli.hint(format!("{reason}Bring members back or add others first"))
+            cli.hint(format!(
+                "{reason}Bring members back, or first remove or replace those that are lost"
+            ))
         }
         Obstacle::LastVoter { .. } => cli.hint("Add another member first"),
         Obstacle::TooFewFullVoters => {
             cli.hint("To replace a member at its own peer URLs, stop it first")
         }
-        Obstacle::SecondWitness { .. } => cli.hint("Use member replace with --witness"),
+        Obstacle::SecondWitness { .. } => cli.hint("Name it as the old member in member replace"),
         Obstacle::OtherKind { .. } => cli.hint("Check --witness and --standby, or remove it first"),
         Obstacle::NameTaken { .. } => cli.hint("Choose another name for the new member"),
         Obstacle::OtherName { .. } => cli.hint("Check the peer URLs; each member has its own"),

@@ -100,6 +100,7 @@ fn plan_row(plan: &Plan) -> Row<'static> {
         "witness" => plan.witness.as_ref().map(|it| it.place.data_dir.to_string_lossy()),
         "best" => best.map(|best| best.place.data_dir.to_string_lossy()),
         "quorum" => quorum,
+        "replacement" => plan.replacement.clone(),
         "token" => plan.token.clone(),
         "apply" => command,
     ]

@@ -48,6 +48,12 @@ pub(crate) fn plan(plan: &Plan) -> String {
                 backup.\n";
     };
     text += &quorum_line(quorum);
+    if let Some(reason) = &plan.replacement {
+        text += &format!(
+            "The advice below holds only if this cluster is still wanted. It was stopped for \
+             good: {reason}.\n"
+        );
+    }
     let facts = plan.found[best]
         .facts
         .as_ref()

@@ -388,7 +388,7 @@ const fn sites_text(refusal: SitesRefusal) -> &'static str {
     match refusal {
         SitesRefusal::OldFormat => {
             "quorate: this needs format 7 of the cluster, which the leader sets when all members \
-             run this release and are connected"
+             run this release and are connected; first replace or remove a member that is down"
         }
         SitesRefusal::TooFewFullVoters => {
             "quorate: a witness needs two full voters; add one first, or remove the witness"

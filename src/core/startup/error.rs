@@ -208,10 +208,13 @@ pub enum JoinError {
     AddedAsWitness,
     #[error(
         "the cluster has not added this member as a {kind}; run `quorate member add {name} \
-         --{kind} --peer-urls={}` and start with the settings that it prints, or use --join",
-        .peer_urls.join(",")
+         --{kind} --peer-urls={urls}` and start with the settings that it prints, or use --join. \
+         If the cluster lists {id:x}, as after a restore, run `quorate member replace {id:x} \
+         {name} --{kind} --peer-urls={urls}` instead",
+        urls = .peer_urls.join(",")
     )]
     NotAddedAs {
+        id: u64,
         kind: MemberKind,
         name: String,
         peer_urls: Vec<String>,

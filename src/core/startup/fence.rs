@@ -15,7 +15,7 @@ use futures_util::future::join_all;
 use quorate_peer::{Ids, Inbound, Outbox, Transport};
 use quorate_proto::peer::ClusterAnswer;
 use quorate_runtime::clock::Clock;
-use quorate_server::{CHECK_INTERVAL, join::rules::leaderless::is_raised};
+use quorate_server::{CHECK_INTERVAL, join::rules::lineage::Lineage};
 use quorate_state::membership::{has_several_sites, successor_id};
 use quorate_storage::data_dir::notes;
 use tokio::sync::watch;
@@ -72,10 +72,7 @@ impl Fence {
         let is_successor = |other: &ClusterAnswer| {
             let own = self.inbound.cluster(0);
             let is_direct = ids().any(|id| successor_id(own.cluster_id, id) == other.cluster_id);
-            let is_related = own.origin != 0 && own.origin == other.origin;
-            let is_later =
-                own.cluster_id != other.cluster_id && is_raised(own.revision, other.revision);
-            is_direct || (is_related && is_later)
+            is_direct || Lineage::from(other).is_recovered_from(Lineage::from(&own))
         };
         let (url, cluster_id) = urls
             .iter()
@@ -85,7 +82,8 @@ impl Fence {
             "cluster {cluster_id:x} at {url} has replaced the cluster of this member by a recovery. \
              This member must not serve again. Its data directory may have writes that the new \
              cluster lacks, so keep it. To join the new cluster, move it away. Then start with \
-             that URL in --join, or use `quorate member add`"
+             that URL in --join, or use `quorate member add`. If that recovery was a mistake, \
+             stop its cluster for good, and delete member/replaced in this directory"
         ))
     }
 }

@@ -10,7 +10,7 @@ use quorate_offline::{
     DataPaths,
     recovery::{Rebuild, check_rebuild_in_place, rebuild},
 };
-use quorate_server::join::rules::leaderless::RECOVERY_BUMP;
+use quorate_server::join::rules::lineage::RECOVERY_BUMP;
 use quorate_storage::data_dir::{is_used, recovery_offer, set_aside};
 
 use crate::error::ServeError;

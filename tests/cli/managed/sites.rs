@@ -31,6 +31,20 @@ async fn witness_and_members_return_after_the_loss_of_their_disks() {
     assert!(step(&group.cluster, &count).await.contains("\"Count\" : 3"));
 }
 
+/// The member may replace itself under a new id, for which the command must not wait in vain.
+#[tokio::test]
+async fn repair_of_one_of_two_members_ends() {
+    let mut group = Group::new(3, 3, &[]);
+    group.at(0).add_flags(&["--witness"]);
+    group.start(0..3);
+    group.cluster.all_ready().await.unwrap();
+    wait_for_status(&group, "Healthy: voters 3, quorum 2, healthy 3").await;
+    group.write(1).await;
+    let name = group.at(2).name.clone();
+    step(&group.cluster, &["member", "repair", &name]).await;
+    wait_for_status(&group, "Healthy: voters 3, quorum 2, healthy 3").await;
+}
+
 #[tokio::test]
 async fn standby_joins_and_stays_a_learner() {
     let mut group = Group::new(3, 3, &[]);

@@ -35,7 +35,7 @@ async fn wiped_member_that_founded_a_cluster_gives_way_and_keeps_its_data() {
     group.start(1..3);
     assert_gives_way(&mut group, 0).await;
     group.logs(0, "has more of the listed members").await;
-    group.logs(1, "This member continues to serve").await;
+    group.logs(1, "This cluster has precedence").await;
     group.write(1).await;
 
     // Without `--join`, its data can be read.

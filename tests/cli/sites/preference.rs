@@ -1,7 +1,9 @@
 //! Preferred leaders. `server/members/preference.rs` tests the waits with a simulated clock.
 
+use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
+
 use crate::common::{
-    Cluster,
+    Clients, Cluster,
     remedies::{refused_step, replace, step},
     wait_until,
 };
@@ -30,6 +32,29 @@ async fn leadership_returns_to_the_preferred_member() {
     step(&cluster, &["member", "prefer", "--none"]).await;
     let listed = step(&cluster, &["member", "prefer"]).await;
     assert!(listed.contains("No member is preferred"), "{listed}");
+}
+
+#[tokio::test]
+async fn preferred_member_with_the_alarm_corrupt_is_passed_over() {
+    let flags = ["--election-timeout=500", "--heartbeat-interval=50"];
+    let cluster = Cluster::start(3, &flags).await;
+    cluster.move_leader(0).await;
+    let mut ids = Vec::new();
+    for member in &cluster.members {
+        let status = Clients::to(&member.endpoint()).await.status().await;
+        ids.push(status.unwrap().header.unwrap().member_id);
+    }
+    // Of equally healthy members, the one with the lower id is chosen.
+    let (corrupt, intact) = if ids[1] < ids[2] { (1, 2) } else { (2, 1) };
+    step(&cluster, &["member", "prefer", "m2", "m3"]).await;
+    let alarm = AlarmRequest {
+        action: AlarmAction::Activate.into(),
+        member_id: ids[corrupt],
+        alarm: AlarmType::Corrupt.into(),
+    };
+    let mut clients = cluster.clients().await;
+    clients.maintenance.alarm(alarm).await.unwrap();
+    wait_for_leader(&cluster, intact).await;
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 //! A standby in another region.
 
+use std::fs;
+
 use quorate_proto::etcdserverpb::MemberPromoteRequest;
 
 use super::{keys, offered_recovery, wait_for_metric, write};
@@ -96,6 +98,9 @@ async fn standby_becomes_the_cluster_and_the_old_site_stops() {
     // They remember it, also while the new cluster is out of reach.
     sites.remote.kill();
     assert!(refusal(sites.at(1)).await.contains("has replaced"));
+    let old_dir = sites.at(1).data_dir.display().to_string();
+    let plan = step(&sites.cluster, &["recover", "plan", &old_dir]).await;
+    assert!(plan.contains("has replaced"), "{plan}");
     // The flags of the former standby need no change.
     sites.restart([STANDBY]).await;
     assert_eq!(keys(&sites.remote).await, ["new", "replicated"]);
@@ -116,4 +121,22 @@ async fn standby_can_be_recovered_after_its_site_was_installed_again() {
     sites.launch(STANDBY);
     step(&sites.cluster, &offered_recovery(&sites.remote).await).await;
     assert_eq!(keys(&sites.remote).await, ["old"]);
+}
+
+#[tokio::test]
+async fn old_site_continues_after_a_mistaken_recovery_is_undone() {
+    let mut sites = Sites::start(2, "--standby").await;
+    sites.status_with("Standby m3: at most 0.").await;
+    (0..2).for_each(|at| sites.set_link(at, STANDBY, CUT));
+    write(sites.at(0), "kept").await;
+    step(&sites.cluster, &offered_recovery(&sites.remote).await).await;
+    sites.network.heal();
+    for at in 0..2 {
+        let advice = "delete member/replaced";
+        assert!(fault(sites.at(at)).await.contains(advice));
+        fs::remove_file(sites.at(at).data_dir.join("member/replaced")).unwrap();
+    }
+    sites.remote.kill();
+    sites.restart(0..2).await;
+    assert_eq!(keys(sites.at(1)).await, ["kept"]);
 }

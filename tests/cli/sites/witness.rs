@@ -4,15 +4,16 @@ use std::{fs, net::TcpStream, path::Path};
 
 use quorate_proto::etcdserverpb::{MemberAddRequest, MemberListRequest, MemberRemoveRequest};
 use rand::RngCore;
+use rustix::fs::{CWD, Mode, OFlags, mkfifoat, open};
 
 use super::{keys, offered_recovery, wait_for_metric, write};
 use crate::common::{
-    Clients, Cluster, auth,
+    Clients, Cluster, Member, ServerCommand, auth,
     doctor::{assert_has, examine},
     faults::network::{From, Rule},
     http::get,
     put,
-    remedies::{attempt, fault, refusal, refused_step, step},
+    remedies::{advised, attempt, fault, refusal, refused_step, replace, step},
     sites::{CUT, Sites},
     wait_until,
 };
@@ -105,6 +106,18 @@ async fn stale_member_waits_for_the_one_with_the_last_writes() {
     let recovery = ["recover", "in-place", &data_dir, "--without-silent"];
     sites.status_with(HEALTHY).await;
     refused_step(&sites.cluster, &recovery, "offer").await;
+}
+
+#[tokio::test]
+async fn doctor_names_the_remedies_beside_a_stale_member() {
+    let mut sites = two_and_witness().await;
+    sites.cluster.move_leader(0).await;
+    sites.set_link(0, 1, CUT);
+    write(sites.at(0), "only copy").await;
+    sites.at(0).kill();
+    offered_recovery(sites.at(1)).await;
+    let printed = refused_step(&sites.cluster, &["doctor"], "that led last").await;
+    assert!(printed.contains("The witness runs"), "{printed}");
 }
 
 #[tokio::test]
@@ -267,6 +280,51 @@ async fn witness_is_not_removed_while_commits_need_it() {
 }
 
 #[tokio::test]
+async fn last_full_member_can_do_without_its_witness() {
+    let mut sites = two_and_witness().await;
+    sites.at(1).kill();
+    write(sites.at(0), "with witness").await;
+    step(&sites.cluster, &["member", "remove", "m2"]).await;
+    step(&sites.cluster, &["member", "remove", "m3", "--timeout=30s"]).await;
+    sites.remote.kill();
+    write(sites.at(0), "alone").await;
+}
+
+#[tokio::test]
+async fn witness_with_a_stalled_disk_is_not_ready_and_can_be_stopped() {
+    let mut sites = two_and_witness().await;
+    // The next write of its file goes into a full pipe.
+    let path = sites.cluster.dir().join("pipe");
+    mkfifoat(CWD, &path, Mode::RWXU).unwrap();
+    let pipe = open(&path, OFlags::RDWR | OFlags::NONBLOCK, Mode::empty()).unwrap();
+    while rustix::io::write(&pipe, &[0; 4096]).is_ok() {}
+    let temporary = sites.remote.data_dir.join("member/witness.tmp");
+    let link = async || fs::hard_link(&path, &temporary).is_ok();
+    wait_until("the witness does not write its file", link).await;
+    write(sites.at(0), "new mark").await;
+
+    let is_reported = async || sites.remote.log_text().contains("the disk is stalled");
+    wait_until("the witness reports its disk", is_reported).await;
+    let is_unready = async || get(&sites.remote_metrics, "/readyz").await.0 == 503;
+    wait_until("the witness is not ready", is_unready).await;
+    assert!(sites.remote.terminate().await.success());
+}
+
+/// A snapshot has no members, and `--initial-cluster` names only full ones.
+#[tokio::test]
+async fn witness_that_is_listed_as_a_full_member_names_its_replacement() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
+    cluster.members[..2].iter_mut().for_each(Member::start);
+    for member in &mut cluster.members[..2] {
+        member.ready().await.unwrap();
+    }
+    cluster.members[WITNESS].add_flags(&["--witness"]);
+    let refused = refusal(&mut cluster.members[WITNESS]).await;
+    fs::create_dir_all(&cluster.members[WITNESS].data_dir).unwrap();
+    replace(&mut cluster, WITNESS, &advised(&refused, "member replace")).await;
+}
+
+#[tokio::test]
 async fn witness_is_replaced_by_a_witness_without_a_flag() {
     let sites = two_and_witness().await;
     let replace = ["member", "replace", "m3", "w", "--peer-urls=http://w:1"];
@@ -321,6 +379,11 @@ async fn witness_refuses_a_directory_that_does_not_fit() {
             .await
             .contains("belongs to a witness")
     );
+
+    let data_dir = format!("--data-dir={}", sites.remote.data_dir.display());
+    let saved = sites.cluster.dir().join("saved.db").display().to_string();
+    let salvage = ["recover", "salvage", &data_dir, &saved];
+    refused_step(&sites.cluster, &salvage, "directory of a witness").await;
 
     sites.remote.add_flags(&["--witness"]);
     let file = sites.remote.data_dir.join("member/witness");

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, fs, path::PathBuf};
 use quorate_proto::is_witness;
 use quorate_raft::LogPoint;
 use quorate_state::membership;
-use quorate_storage::data_dir::{StoredIdentity, is_of_witness, read_witness};
+use quorate_storage::data_dir::{StoredIdentity, is_of_witness, notes, read_witness};
 
 use super::{contents::Facts, rebuild::token};
 use crate::{
@@ -73,6 +73,8 @@ pub struct Plan {
     pub quorum: Option<Quorum>,
     /// Default token of a cluster that is recovered from the best directory.
     pub token: Option<String>,
+    /// Why the member of the best directory refuses to start, if a recovery has replaced its cluster.
+    pub replacement: Option<String>,
 }
 
 /// Examines the directories at `places`, one after another. A damaged one is reported, and the
@@ -139,12 +141,17 @@ pub fn plan(places: &[DataPaths]) -> Result<Plan, OfflineError> {
     });
     let token = best.map(|(_, facts)| token(facts));
     let best = best.map(|(at, _)| at);
+    let replacement = match best {
+        Some(at) => notes::replacement(&found[at].place.data_dir)?,
+        None => None,
+    };
     Ok(Plan {
         found,
         witness,
         best,
         quorum,
         token,
+        replacement,
     })
 }
 

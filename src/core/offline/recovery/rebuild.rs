@@ -9,10 +9,13 @@
 use std::path::Path;
 
 use quorate_config::InitialMember;
-use quorate_state::membership::{has_several_sites, successor_id};
-use quorate_storage::data_dir::{
-    DataDir, DataDirError, is_unfinished,
-    unchanged::{ReadOnlyDir, is_vacant},
+use quorate_state::membership::{Membership, has_several_sites, inherited_origin, successor_id};
+use quorate_storage::{
+    backend::{self, Durable, Table, table::meta},
+    data_dir::{
+        DataDir, DataDirError, is_unfinished,
+        unchanged::{ReadOnlyDir, is_vacant},
+    },
 };
 
 use super::contents::Facts;
@@ -145,6 +148,7 @@ pub(super) fn rebuild_in_steps(
 
     let write_data = |path: &Path| {
         let data = NewState::of(survivor.copy_state(path)?, path)?;
+        pass_origin_on(&data, rebuilt.facts.identity.cluster_id)?;
         let revision = add_bump(data.revision()?, wanted.bump_revision)?;
         let first = FirstState {
             data,
@@ -161,6 +165,20 @@ pub(super) fn rebuild_in_steps(
     };
     rebuilt.revision = Some(directory.build(write_data, done)?);
     Ok(rebuilt)
+}
+
+/// Sets the origin by which the old members recognize this cluster, also after further recoveries.
+/// In etcd mode the origin stays, because members that are converted later must have the same one.
+fn pass_origin_on(data: &NewState, old_cluster: u64) -> backend::Result<()> {
+    let members = Membership::load(data.state.read()?.as_ref())?;
+    match members.origin() {
+        Some(origin) if !members.etcd_mode().may_have_etcd_members => {
+            let origin = inherited_origin(origin, old_cluster).to_le_bytes();
+            data.state
+                .commit(&mut |batch| batch.put(Table::Meta, meta::CLUSTER_ORIGIN, &origin))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Estimates the size of the state after the whole log is applied.

@@ -23,11 +23,11 @@ use quorate_startup::open_member;
 use quorate_state::{
     apply::{Command, Proposal},
     key_range::KeyRange,
-    membership::{Member, MemberChange, Operation},
+    membership::{Member, MemberChange, Membership, ORIGIN_IN_ETCD, Operation, inherited_origin},
 };
 use quorate_storage::{
-    backend::Backend,
-    data_dir::{DataDir, LogOwner},
+    backend::{Backend, Durable, Lmdb, Table, table::meta},
+    data_dir::{DataDir, LogOwner, paths::state_file},
     wal::LogSettings,
 };
 use quorate_testing::log_files::{create_log, reopen_log};
@@ -468,6 +468,32 @@ fn the_whole_log_is_kept_and_old_revisions_are_compacted() {
     assert_eq!((revision, compact, leases, alarms), (1016, 1016, 1, 0));
     assert_eq!(members, [rebuilt.member_id]);
     assert_ne!(rebuilt.cluster_id, CLUSTER);
+}
+
+#[test]
+fn converted_cluster_gets_its_own_origin_unless_it_is_in_etcd_mode() {
+    let own = inherited_origin(ORIGIN_IN_ETCD, CLUSTER);
+    for (is_etcd_mode, expected) in [(false, own), (true, ORIGIN_IN_ETCD)] {
+        let (root, places) = survivors(&[Crafted {
+            id: 1,
+            terms: vec![1; 5],
+            commit: 8,
+            applied: 8,
+        }]);
+        let open = |place: &DataPaths| Lmdb::open(&state_file(&place.data_dir)).unwrap();
+        let converted = open(&places[0]).commit(&mut |batch| {
+            if is_etcd_mode {
+                batch.put(Table::Meta, meta::ETCD_MODE, &[1])?;
+            }
+            let origin = ORIGIN_IN_ETCD.to_le_bytes();
+            batch.put(Table::Meta, meta::CLUSTER_ORIGIN, &origin)
+        });
+        converted.unwrap();
+        let wanted = wanted(&places[0], &root.path().join("new"));
+        rebuild(&wanted, false).unwrap();
+        let members = Membership::load(open(&wanted.to).read().unwrap().as_ref()).unwrap();
+        assert_eq!(members.origin(), Some(expected));
+    }
 }
 
 #[test]

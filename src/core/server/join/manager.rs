@@ -270,7 +270,12 @@ impl Manager {
         let listed = listed.saturating_sub(standbys);
         let voters = members.voters().count();
         let is_incomplete = members.origin().is_none() && voters < listed;
-        is_incomplete.then(|| format!("the new cluster has {voters} of {listed} voters"))
+        is_incomplete.then(|| {
+            format!(
+                "the new cluster has {voters} of {listed} voters; start the others with empty \
+                 data directories, or take them off the list"
+            )
+        })
     }
 
     fn has_work(&self) -> bool {
@@ -416,7 +421,7 @@ fn explain_rival(rival: &Rival) -> String {
             "This member serves no clients, because {reason}. If that cluster is gone for good, \
              restart this member"
         ),
-        None => "This member continues to serve, and the other cluster has to give way".to_owned(),
+        None => "This cluster has precedence, and the other one has to give way".to_owned(),
     };
     format!(
         "{found}. {effect}. Both keep their data, and each may have writes that the other lacks. \

@@ -151,9 +151,10 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
         return Err(Refusal::NotEnoughStarted.into());
     }
     let voters: Vec<u64> = members.voters().map(|member| member.id).collect();
+    let has_full_follower = members.full_voters().count() > 1;
     drop(members);
     // A frozen or slow member still has its links, but commits already rely on the witness.
-    if is_witness(id) && server.node.status().has_single_copy {
+    if is_witness(id) && has_full_follower && server.node.status().has_single_copy {
         return Err(ChangeError::Unhealthy);
     }
     if id == server.identity.member_id && !others_have_direct_quorum(server, &voters) {

@@ -68,6 +68,7 @@ fn check_kind(config: &ServerConfig, id: u64) -> Result<(), JoinError> {
         (MemberKind::Full, MemberKind::Standby) => Ok(()),
         (_, MemberKind::Witness) => Err(JoinError::AddedAsWitness),
         (kind, _) => Err(JoinError::NotAddedAs {
+            id,
             kind,
             name: config.name.clone(),
             peer_urls: config.initial_advertise_peer_urls.clone(),

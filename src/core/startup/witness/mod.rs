@@ -99,12 +99,14 @@ pub(crate) fn serve(
     let voting = Voting {
         witness: Witness::new(ids.member_id, config.election_ticks(), state),
         tick: config.heartbeat_interval,
+        sync_time_max: config.election_timeout,
         dir,
         owner,
         handler: Arc::clone(&handler),
         outbox: Arc::clone(&outbox),
+        stop: stop.clone(),
     };
-    let voting = runtimes.peers.spawn(voting.run(inputs, stop.clone()));
+    let voting = runtimes.peers.spawn(voting.run(inputs));
     let fence = Fence {
         asker: Asker::new(config, tls),
         ids,
@@ -209,9 +211,15 @@ async fn outdated(manager: Option<&WitnessManager>) -> String {
             Diagnosis::Outdated(reason) => return reason,
             Diagnosis::NoData => {
                 "no member with data answers; start one. If all are lost, move all data \
-                 directories away, also that of this witness"
+                 directories away, also that of this witness, and restart all members"
             }
-            _ => "this witness has no leader; the logs of the other members have the cause",
+            Diagnosis::OtherCluster(_) => {
+                "another cluster answers at the listed URLs; if it has replaced this one, move \
+                 the data directory of this witness away"
+            }
+            Diagnosis::NoQuorum { .. } => {
+                "this witness has no leader; the logs of the other members have the cause"
+            }
         };
         if repetition.is_due(text, now()) {
             tracing::error!("{text}");

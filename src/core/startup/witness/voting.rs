@@ -1,13 +1,16 @@
 //! Drives the state machine of a witness. Responses leave only after its state is synced.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use quorate_peer::{Outbox, Transport, message_type::HEARTBEAT};
 use quorate_proto::peer as wire;
-use quorate_raft::Witness;
+use quorate_raft::{Witness, WitnessState};
 use quorate_runtime::clock::{now, unix_millis};
 use quorate_storage::data_dir::{DataDir, LogOwner};
-use tokio::{sync::mpsc::Receiver, time::sleep_until};
+use tokio::{
+    sync::mpsc::Receiver,
+    time::{sleep_until, timeout},
+};
 use tokio_util::sync::CancellationToken;
 
 use super::handler::{End, INPUTS_MAX, Input, WitnessHandler};
@@ -21,15 +24,18 @@ pub(super) struct Voting {
     pub witness: Witness,
     /// The heartbeat interval.
     pub tick: Duration,
+    /// While a sync takes longer, the witness is not ready.
+    pub sync_time_max: Duration,
     pub dir: Arc<DataDir>,
     pub owner: LogOwner,
     pub handler: Arc<WitnessHandler>,
     pub outbox: Arc<Outbox>,
+    pub stop: CancellationToken,
 }
 
 impl Voting {
     /// Runs until `stop`, or until a fault, which it reports to the handler.
-    pub(super) async fn run(mut self, mut inputs: Receiver<Input>, stop: CancellationToken) {
+    pub(super) async fn run(mut self, mut inputs: Receiver<Input>) {
         let handler = Arc::clone(&self.handler);
         scopeguard::defer_on_unwind! { handler.end(End::Fault("the witness panicked".into())); }
         let mut last_tick = now();
@@ -38,7 +44,7 @@ impl Voting {
         loop {
             tokio::select! {
                 biased;
-                () = stop.cancelled() => return,
+                () = self.stop.cancelled() => return,
                 _ = inputs.recv_many(&mut batch, INPUTS_MAX) => {}
                 () = sleep_until(next_tick.into()) => {}
             }
@@ -79,13 +85,25 @@ impl Voting {
         }
         let state = self.witness.state();
         if state != saved {
-            let (dir, owner) = (Arc::clone(&self.dir), self.owner);
-            let saving = run_blocking(move || dir.set_witness_state(owner, state));
-            saving.await.map_err(|it| End::Fault(it.to_string()))?;
+            self.save(state, saved).await.map_err(End::Fault)?;
         }
         self.handler.set_position(self.witness.leader(), state);
         self.outbox.send(responses);
         Ok(())
+    }
+
+    /// Replaces the state `saved` on the disk. A stalled disk does not delay a stop.
+    async fn save(&self, state: WitnessState, saved: WitnessState) -> Result<(), String> {
+        let (dir, owner) = (Arc::clone(&self.dir), self.owner);
+        let mut saving = pin!(run_blocking(move || dir.set_witness_state(owner, state)));
+        if let Ok(result) = timeout(self.sync_time_max, &mut saving).await {
+            return result.map_err(|it| it.to_string());
+        }
+        tracing::warn!("the disk is stalled; this witness cannot vote until its file is synced");
+        self.handler.set_position(0, saved);
+        let result = self.stop.run_until_cancelled(saving).await;
+        let result = result.ok_or("the disk is stalled")?;
+        result.map_err(|it| it.to_string())
     }
 }
 

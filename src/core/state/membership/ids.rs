@@ -2,6 +2,8 @@
 
 use sha1::{Digest, Sha1};
 
+use super::ORIGIN_IN_ETCD;
+
 /// Returns the id of an initial member: the first eight bytes of SHA-1 over its sorted peer URLs
 /// and the cluster token.
 ///
@@ -26,6 +28,18 @@ pub fn successor_id(cluster_id: u64, survivor: u64) -> u64 {
         .chain_update("successor")
         .chain_update(cluster_id.to_be_bytes())
         .chain_update(survivor.to_be_bytes());
+    first_eight(hash)
+}
+
+/// Returns the origin that a recovery passes on from the cluster `cluster_id`, outside etcd mode.
+/// It is that cluster's `origin`, unless that is the one which all converted clusters share.
+pub fn inherited_origin(origin: u64, cluster_id: u64) -> u64 {
+    if origin != ORIGIN_IN_ETCD {
+        return origin;
+    }
+    let hash = Sha1::new()
+        .chain_update("origin")
+        .chain_update(cluster_id.to_be_bytes());
     first_eight(hash)
 }
 

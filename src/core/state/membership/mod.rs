@@ -24,7 +24,7 @@ mod version;
 pub use change::{MemberChange, Operation};
 pub use etcd_mode::EtcdMode;
 pub use format::{FORMAT, FormatChange, OLDEST_FORMAT, format_of};
-pub use ids::{added_member_id, cluster_id, member_id, successor_id};
+pub use ids::{added_member_id, cluster_id, inherited_origin, member_id, successor_id};
 pub use members::{Member, Membership, ORIGIN_IN_ETCD};
 pub use quorum::quorum;
 pub use sites::has_several_sites;

@@ -80,10 +80,14 @@ impl DamagedDir {
     /// Locks the directory, and finds its state file and its identity.
     ///
     /// # Errors
-    /// Those of [`lock_unchanged`], and [`DataDirError::Io`] if `member/snap` cannot be listed.
+    /// Those of [`lock_unchanged`], [`DataDirError::Witness`], and [`DataDirError::Io`] if
+    /// `member/snap` cannot be listed.
     pub fn open(root: &Path) -> Result<Self, DataDirError> {
         let held = lock_unchanged(root)?;
-        let stored = stored_state_file(root).ok();
+        let stored = match stored_state_file(root) {
+            Err(error @ DataDirError::Witness { .. }) => return Err(error),
+            stored => stored.ok(),
+        };
         let others = files_with_extension(&state_dir(root), &["mdb"])?.into_iter();
         let largest = others.max_by_key(|path| path.metadata().map_or(0, |file| file.len()));
         Ok(Self {

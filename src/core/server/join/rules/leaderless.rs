@@ -1,17 +1,13 @@
 //! Finds out why a member has no leader.
 
 use quorate_peer::join::{KnownMember, MemberReport};
+use quorate_proto::is_witness;
 use quorate_state::membership::{ORIGIN_IN_ETCD, has_several_sites, quorum};
 
-use super::survey::{Survey, UNRESOLVED, overlap};
-
-/// A recovery raises the revision by this amount, so that clients never see it decrease.
-pub const RECOVERY_BUMP: i64 = 1_000_000_000;
-
-/// Whether the revision `new` shows a recovery since `old`, in two clusters of one origin.
-pub fn is_raised(old: i64, new: i64) -> bool {
-    new > old.saturating_add(RECOVERY_BUMP / 2)
-}
+use super::{
+    lineage::{Lineage, is_raised},
+    survey::{Survey, UNRESOLVED, overlap},
+};
 
 /// Why a member has no leader.
 #[derive(Debug, PartialEq, Eq)]
@@ -42,7 +38,8 @@ pub(crate) fn diagnose(survey: &Survey) -> Option<Diagnosis> {
         return peer.is_caller_removed.then(removed);
     }
     if let Some((report, other)) = survey.members().find(|(_, other)| other.leader != 0) {
-        return Some(if replaces(other, own) {
+        // A witness has no log, but its mark must not be lost.
+        return Some(if !is_witness(survey.own.id) && replaces(other, own) {
             let reason = format!("cluster {:x} has replaced its cluster", other.cluster_id);
             Diagnosis::Outdated(reason)
         } else {
@@ -97,15 +94,21 @@ fn name_or_id(member: &KnownMember) -> String {
 
 /// Returns whether `other` was recovered from the own cluster, or this member has no data to lose.
 fn replaces(other: &MemberReport, own: &MemberReport) -> bool {
-    let has_same_origin = own.origin.is_some() && own.origin == other.origin;
-    let is_raised = is_raised(own.revision, other.revision);
-    // All converted clusters have one origin. A recovery also keeps the survivor's name and URLs.
+    let is_recovered =
+        Lineage::from(other).is_recovered_from(own.into()) || is_recovered_in_etcd_mode(other, own);
+    // With several sites, an operator decides when the old members join (`startup/fence.rs`).
+    let is_fenced = has_several_sites(own.members.iter().map(|it| it.id));
+    (is_recovered && !is_fenced) || own.log_end == (0, 0)
+}
+
+/// In etcd mode, a recovery keeps the origin that all converted clusters have. It also keeps the
+/// survivor's name and URLs.
+fn is_recovered_in_etcd_mode(other: &MemberReport, own: &MemberReport) -> bool {
     let is_kept = |old: &KnownMember| {
         let mut members = other.members.iter();
         members.any(|new| new.name == old.name && overlap(&new.peer_urls, &old.peer_urls))
     };
-    let is_stranger = own.origin == Some(ORIGIN_IN_ETCD) && !own.members.iter().any(is_kept);
-    // With several sites, an operator decides when the old members join (`startup/fence.rs`).
-    let is_fenced = has_several_sites(own.members.iter().map(|it| it.id));
-    (has_same_origin && is_raised && !is_stranger && !is_fenced) || own.log_end == (0, 0)
+    [own.origin, other.origin] == [Some(ORIGIN_IN_ETCD); 2]
+        && is_raised(own.revision, other.revision)
+        && own.members.iter().any(is_kept)
 }

@@ -1,16 +1,18 @@
-//! The decisions of processes with `--join`. Each is a pure function of a [`survey::Survey`].
+//! The decisions of processes with `--join`. Each is a pure function, mostly of a [`survey::Survey`].
 //!
 //! | module | who decides | what |
 //! |---|---|---|
 //! | [`entering`] | a newcomer | to found a cluster, to apply to one, or to wait |
 //! | [`leading`] | the leader | which member to add, promote or remove |
 //! | [`leaderless`] | a member without a leader | whether it is outdated, or the quorum is lost |
+//! | [`lineage`] | a member that meets another cluster | whether that was recovered from its own |
 //! | [`rivals`] | a member that meets another cluster | which of the two serves clients |
 //! | [`stopping`] | a member that was told to stop | whether the others can do without it |
 
 pub mod entering;
 pub mod leaderless;
 pub(crate) mod leading;
+pub mod lineage;
 pub(crate) mod rivals;
 pub(crate) mod stopping;
 pub mod survey;

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use quorate_peer::join::MemberReport;
 use quorate_state::membership::{has_several_sites, quorum, successor_id};
 
-use super::{leaderless::is_raised, survey::Survey};
+use super::{lineage::Lineage, survey::Survey};
 
 /// The revision of a store in which no key was ever written.
 const FIRST_REVISION: i64 = 1;
@@ -139,10 +139,7 @@ fn rank(survey: &Survey, cluster_id: u64, list: &[String]) -> Rank {
 fn succeeds(new: &MemberReport, old: &MemberReport) -> bool {
     let ids = || old.members.iter().map(|it| it.id);
     let is_direct = ids().any(|id| successor_id(old.cluster_id, id) == new.cluster_id);
-    let is_later = new.cluster_id != old.cluster_id
-        && old.origin.is_some()
-        && old.origin == new.origin
-        && is_raised(old.revision, new.revision);
+    let is_later = Lineage::from(new).is_recovered_from(old.into());
     is_direct || (is_later && has_several_sites(ids()))
 }
 

@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 
 use quorate_peer::join::{KnownMember, MemberReport, NewcomerReport, Report, Standing, Stopping};
+use quorate_proto::MemberKind;
 use quorate_state::membership::{ORIGIN_IN_ETCD, successor_id};
 
 use super::{
     entering::{Decision, Entry, decide},
-    leaderless::{Diagnosis, RECOVERY_BUMP, diagnose},
+    leaderless::{Diagnosis, diagnose},
     leading::{Change, Leader},
+    lineage::RECOVERY_BUMP,
     rivals::{find_rival, followed_leaders},
     stopping::{StopEffect, effect_of_stop},
     survey::{Survey, TIMED_OUT},
@@ -235,6 +237,18 @@ fn converted_survivor_yields_only_to_a_cluster_with_one_of_its_members() {
     };
     assert!(yields_to(1));
     assert!(!yields_to(4));
+}
+
+#[test]
+fn witness_keeps_its_directory_beside_another_cluster() {
+    let mut witness = member(2, |it| {
+        it.leader = 0;
+        it.log_end = (0, 0);
+    });
+    witness.id = MemberKind::Witness.id_from(2);
+    let other = member(1, |it| it.cluster_id = 9);
+    let expected = Diagnosis::OtherCluster(vec![url(1)]);
+    assert_eq!(diagnose(&survey(&[witness, other])), Some(expected));
 }
 
 #[test]
