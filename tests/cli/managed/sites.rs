@@ -13,13 +13,18 @@ async fn wait_for_status(group: &Group, text: &str) {
     wait_until(text, shows).await;
 }
 
-/// The witness has the first URL, with which a full member would found the cluster.
-#[tokio::test]
-async fn witness_and_members_return_after_the_loss_of_their_disks() {
+/// The witness or the standby has the first URL, with which a full member would found the cluster.
+async fn two_members_and(kind: &str) -> Group {
     let mut group = Group::new(3, 3, &[]);
-    group.at(0).add_flags(&["--witness"]);
+    group.at(0).add_flags(&[kind]);
     group.start(0..3);
     group.cluster.all_ready().await.unwrap();
+    group
+}
+
+#[tokio::test]
+async fn witness_and_members_return_after_the_loss_of_their_disks() {
+    let mut group = two_members_and("--witness").await;
     for (lost, writer) in [(0, 1), (1, 2), (2, 1)] {
         wait_for_status(&group, "Healthy: voters 3, quorum 2, healthy 3").await;
         group.wipe(lost);
@@ -34,10 +39,7 @@ async fn witness_and_members_return_after_the_loss_of_their_disks() {
 /// The member may replace itself under a new id, for which the command must not wait in vain.
 #[tokio::test]
 async fn repair_of_one_of_two_members_ends() {
-    let mut group = Group::new(3, 3, &[]);
-    group.at(0).add_flags(&["--witness"]);
-    group.start(0..3);
-    group.cluster.all_ready().await.unwrap();
+    let mut group = two_members_and("--witness").await;
     wait_for_status(&group, "Healthy: voters 3, quorum 2, healthy 3").await;
     group.write(1).await;
     let name = group.at(2).name.clone();
@@ -47,10 +49,7 @@ async fn repair_of_one_of_two_members_ends() {
 
 #[tokio::test]
 async fn standby_joins_and_stays_a_learner() {
-    let mut group = Group::new(3, 3, &[]);
-    group.at(0).add_flags(&["--standby"]);
-    group.start(0..3);
-    group.cluster.all_ready().await.unwrap();
+    let mut group = two_members_and("--standby").await;
     wait_for_status(&group, "s behind").await;
     group.wipe(0);
     group.at(0).restart().await;
@@ -61,10 +60,7 @@ async fn standby_joins_and_stays_a_learner() {
 /// As voters, they could take the new cluster down when their site fails again.
 #[tokio::test]
 async fn old_members_stay_out_of_a_recovered_cluster_until_their_data_is_moved() {
-    let mut group = Group::new(3, 3, &[]);
-    group.at(0).add_flags(&["--standby"]);
-    group.start(0..3);
-    group.cluster.all_ready().await.unwrap();
+    let mut group = two_members_and("--standby").await;
     wait_for_status(&group, "s behind").await;
     (1..3).for_each(|at| group.at(at).kill());
     recover(&mut group, 0, "accept the loss").await;
