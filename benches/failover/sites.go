@@ -11,6 +11,7 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"math/rand/v2"
 	"os"
 	"strings"
 	"syscall"
@@ -93,7 +94,10 @@ func mirror(tunnel *os.File) {
 			data := bytes.Clone(buffer[:n])
 			copy(data[12:16], buffer[16:20])
 			copy(data[16:20], buffer[12:16])
-			inFlight <- packet{data, time.Now().Add(roundTrip / 2)}
+			// A fixed delay is a multiple of the load's interval. The distant member would then
+			// always use the cores and the disk at the moment of a later put.
+			delay := roundTrip/2 - interval/2 + rand.N(interval)
+			inFlight <- packet{data, time.Now().Add(delay)}
 		}
 	}
 }
