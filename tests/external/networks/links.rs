@@ -153,6 +153,12 @@ pub fn catching_up_over_a_slow_link(network: &TestNetwork, bytes_per_sec: u32, f
             },
             |_, to| to == 2,
         );
+        // Until the first append is acknowledged, a leader of etcd queues it again for each
+        // heartbeat, also for those of reads (`findings/etcd-probe-repeats-entries.sh`).
+        let etcd_leads = network.mix.is_some() && !scenario.cluster.members[0].runs_quorate();
+        if etcd_leads {
+            scenario.stop_load();
+        }
         scenario.restart(2);
         scenario
             .step("m3 catches up over a slow link", &[0, 1])
@@ -177,10 +183,8 @@ pub fn catching_up_over_a_slow_link(network: &TestNetwork, bytes_per_sec: u32, f
                 .pop()
         })
         .await;
-        // Headers and the writes of the load add about a quarter. A leader of etcd repeats its
-        // appends.
+        // Headers and the writes of the load add about a quarter.
         let sent = network.bytes_sent_to(2);
-        let etcd_leads = network.mix.is_some() && !scenario.cluster.members[0].runs_quorate();
         assert!(
             etcd_leads || sent < 3 * VALUES * value.len(),
             "{sent} bytes were sent, so transfers were repeated"

@@ -48,19 +48,19 @@ fn five_members_are_partly_connected() {
 }
 
 /// A leader of etcd must send each append within five seconds, also to etcd. So it gets a faster
-/// link.
+/// link, and fewer heartbeats, each of which can cost a copy of that append.
 #[test]
 fn member_on_slow_link_catches_up() {
-    let keep_leader = ["--election-timeout=5000"];
+    let keep_leader = "--election-timeout=5000";
     links::catching_up_over_a_slow_link(
         &network(3, ETCD_RELEASES[2], vec![0]),
         100_000,
-        &keep_leader,
+        &[keep_leader],
     );
     links::catching_up_over_a_slow_link(
         &network(3, ETCD_RELEASES[1], vec![2]),
         400_000,
-        &keep_leader,
+        &[keep_leader, "--heartbeat-interval=500"],
     );
 }
 
