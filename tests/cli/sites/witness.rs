@@ -384,6 +384,9 @@ async fn witness_refuses_a_directory_that_does_not_fit() {
     let saved = sites.cluster.dir().join("saved.db").display().to_string();
     let salvage = ["recover", "salvage", &data_dir, &saved];
     refused_step(&sites.cluster, &salvage, "directory of a witness").await;
+    let source = sites.remote.data_dir.display().to_string();
+    let import = ["migrate", "import", &source, "--data-dir", &saved];
+    refused_step(&sites.cluster, &import, "directory of a witness").await;
 
     sites.remote.add_flags(&["--witness"]);
     let file = sites.remote.data_dir.join("member/witness");

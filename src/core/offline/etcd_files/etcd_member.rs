@@ -17,7 +17,9 @@ use quorate_storage::{
     backend::SizeEstimate,
     bbolt::Database,
     data_dir::{
+        DataDirError,
         etcd_files::etcd_log_dir,
+        is_of_witness,
         paths::{log_dir, state_dir, state_file},
     },
     etcd_log::{EtcdLog, read_etcd_log, snapshot},
@@ -90,8 +92,11 @@ impl EtcdMember {
     fn open_dir(root: &Path, wal_dir: Option<&Path>) -> Result<Self, OfflineError> {
         let mut path = state_file(root);
         if !path.exists() {
-            return Err(OfflineError::NoEtcdMember {
-                path: root.display().to_string(),
+            let path = root.display().to_string();
+            return Err(if is_of_witness(root) {
+                DataDirError::Witness { path }.into()
+            } else {
+                OfflineError::NoEtcdMember { path }
             });
         }
         let no_log = || OfflineError::NoEtcdLog {
