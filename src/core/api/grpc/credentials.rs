@@ -90,7 +90,7 @@ impl RequestCredentials {
             Self::default()
         };
         Self {
-            moves_on: header(headers, VERSION_METADATA).is_some(),
+            moves_on: moves_on(headers),
             client_gone: connection.as_ref().and_then(|it| it.input_ended.clone()),
             connection,
             ..credentials
@@ -112,7 +112,7 @@ impl RequestCredentials {
     pub(crate) fn of_stream_body(headers: &HeaderMap, body: &RequestBody) -> Self {
         Self {
             connection: Some(Arc::clone(&body.connection)),
-            moves_on: header(headers, VERSION_METADATA).is_some(),
+            moves_on: moves_on(headers),
             ..Self::read(headers, body.certificate())
         }
     }
@@ -463,6 +463,11 @@ pub(crate) fn check_version(headers: &HeaderMap) -> Result<(), ApiError> {
         }
         _ => Ok(()),
     }
+}
+
+/// Whether the client repeats a refused request at another member, as Go's and ours do.
+pub(super) fn moves_on(headers: &HeaderMap) -> bool {
+    header(headers, VERSION_METADATA).is_some()
 }
 
 /// Whether the client requires the member to have a leader.

@@ -34,7 +34,7 @@ use tonic_prost::ProstCodec;
 use super::{
     audited::audited,
     credentials::requires_leader,
-    leader_loss::LeaderLoss,
+    leader_loss::{LeaderLoss, patience},
     older_versions,
     streaming::respond_with_stream,
     unary::{Decode, serve_unary},
@@ -125,7 +125,8 @@ impl GrpcRouter {
             request = Request::from_parts(head, body);
         }
         let service = service_name(request.uri().path());
-        let loss = requires_leader(request.headers()).then(|| self.leader_loss.clone());
+        let patience = requires_leader(request.headers())
+            .then(|| patience(request.uri().path(), request.headers()));
         let answer = match service {
             "etcdserverpb.KV" => call_kv(self.server.clone(), request),
             "etcdserverpb.Watch" => by_tonic(ready(Ok(self.watch.serve(request)))),
@@ -145,8 +146,11 @@ impl GrpcRouter {
                 refuse(status)
             }
         };
-        let Some(loss) = loss else { return answer };
-        Box::pin(async move { Ok(loss.end_on_loss(answer.await?)) })
+        let Some(patience) = patience else {
+            return answer;
+        };
+        let loss = self.leader_loss.clone();
+        Box::pin(async move { Ok(loss.end_on_loss(answer.await?, patience)) })
     }
 }
 
