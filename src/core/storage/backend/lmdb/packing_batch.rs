@@ -14,9 +14,12 @@ use super::{
 };
 
 /// A commit moves at most this many bytes, and this part of the data. It needs new pages for them.
-/// If the moves fall behind the deletes, each thinned page is written before it is moved.
+///
+/// If the moves fall behind the deletes, each thinned page is written before it is moved. A slice
+/// of a sweep thins out up to 1/32 of the pages. They lie among at most three times as many, or
+/// the sweep would move nothing.
 pub(super) const MOVED_BYTES_MAX: usize = 48 << 20;
-const MOVED_PART: usize = 32;
+const MOVED_PART: usize = 10;
 
 /// A batch in which the delete of a record first moves the records before it to the front tree.
 pub(super) struct PackingBatch<'b, 'a, 't> {
@@ -160,6 +163,23 @@ mod tests {
         lmdb.commit(&mut |batch| delete(batch, &swept[..10]))
             .unwrap();
         assert_eq!(front_records(&lmdb), 9 * 9);
+    }
+
+    /// Regression: the moves fell behind, so the sweep also wrote each thinned page.
+    #[test]
+    fn moves_keep_up_with_a_sparse_sweep() {
+        const STEP: usize = 20;
+        let directory = tempfile::tempdir().unwrap();
+        let lmdb = filled(&directory);
+        let swept: Vec<_> = (0..RECORDS).step_by(STEP).map(record).collect();
+        lmdb.packing.lock().follows_sweep = true;
+        // The largest slice of the server has one record for 32 pages of the file.
+        let pages = lmdb.sizes().unwrap().in_use as usize / 4096;
+        for slice in swept.chunks(pages / 32) {
+            lmdb.commit(&mut |batch| delete(batch, slice)).unwrap();
+        }
+        let passed = (swept.len() - 1) * (STEP - 1);
+        assert_eq!(front_records(&lmdb), passed as u64);
     }
 
     #[test]
