@@ -2,6 +2,7 @@
 
 mod half_open;
 mod handshakes;
+mod leader_calls;
 mod links;
 mod routing;
 mod snapshot_resume;

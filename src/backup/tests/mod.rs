@@ -1,6 +1,9 @@
 //! Tests of the names, of pruning, and of the order of entries. `tests/cli/backup/` uses real
 //! clusters.
 
+mod objects;
+mod pruning;
+
 use std::io::Seek;
 
 use quorate_proto::mvccpb::{Event, KeyValue};
@@ -82,81 +85,6 @@ fn random_backup(random: &mut StdRng) -> Vec<Object> {
         }
     }
     objects
-}
-
-#[test]
-fn prune_keeps_each_kept_point_even_if_its_listing_misses_objects() {
-    let mut deleted = 0;
-    for seed in 0..300 {
-        let mut random = StdRng::seed_from_u64(seed);
-        let objects = random_backup(&mut random);
-        let cutoff = random.random_range(1..130);
-        let listed = catalog(
-            objects
-                .iter()
-                .copied()
-                .filter(|_| seed % 2 == 0 || random.random_ratio(19, 20)),
-        );
-        let unneeded: Vec<_> = listed.unneeded(|_| cutoff).copied().collect();
-        let before = catalog(objects.clone());
-        let after = catalog(
-            objects
-                .into_iter()
-                .filter(|object| !unneeded.contains(object)),
-        );
-        for time in cutoff.min(99)..100 {
-            assert_eq!(
-                is_restorable(&before, time),
-                is_restorable(&after, time),
-                "seed {seed}, time {time}"
-            );
-        }
-        assert!(
-            seed % 2 == 1
-                || after
-                    .snapshots
-                    .iter()
-                    .all(|snapshot| after.missing_segment(snapshot).is_none()),
-            "seed {seed}"
-        );
-        deleted += unneeded.len();
-    }
-    assert!(deleted > 10_000, "{deleted}");
-}
-
-#[test]
-fn prune_keeps_the_last_point_of_each_timeline_that_no_other_continues() {
-    let can_restore_end = |catalog: &Catalog, timeline: &Timeline| {
-        let mut catalog = catalog.clone();
-        catalog.keep_timeline(timeline.id);
-        is_restorable(&catalog, timeline.times[1])
-    };
-    let mut ended = 0;
-    for seed in 0..300 {
-        let mut random = StdRng::seed_from_u64(seed);
-        let objects = random_backup(&mut random);
-        let before = catalog(objects.clone());
-        let cutoff = random.random_range(50..1000);
-        let unneeded: Vec<_> = before.unneeded(|_| cutoff).copied().collect();
-        let after = catalog(
-            objects
-                .into_iter()
-                .filter(|object| !unneeded.contains(object)),
-        );
-        for timeline in before
-            .distinct_timelines()
-            .iter()
-            .filter(|timeline| can_restore_end(&before, timeline))
-        {
-            assert!(
-                can_restore_end(&after, timeline),
-                "seed {seed}, timeline {}",
-                timeline.id
-            );
-            ended += usize::from(timeline.times[1] < 50);
-        }
-    }
-    assert!(ended > 10, "{ended}");
 }
 
 #[test]
@@ -451,36 +379,6 @@ fn newest_point_is_not_that_of_a_process_that_lags() {
 }
 
 #[test]
-fn prune_keeps_the_last_point_that_is_ahead_of_the_newest_snapshot() {
-    let lagging = Run {
-        id: 1,
-        timeline: 1,
-        fork: 1,
-        ..Run::default()
-    };
-    let ahead = Run {
-        id: 2,
-        parent: 1,
-        fork: 2,
-        ..lagging
-    };
-    let mut objects = run(lagging, &[(2, 10), (4, 3000)]);
-    objects.push(Object {
-        is_snapshot: true,
-        ..objects[2]
-    });
-    // This process has died before the upload of its snapshot.
-    objects.push(run(ahead, &[(9, 1000)])[1]);
-
-    let before = catalog(objects.clone());
-    objects.retain(|object| !before.unneeded(|_| 1_000_000).any(|gone| gone == object));
-    let after = catalog(objects);
-    let goal = after.goal(RestorePoint::Newest).unwrap();
-    assert_eq!(goal.revision, 9);
-    assert!(after.plan(&goal).is_some());
-}
-
-#[test]
 fn time_at_which_no_process_followed_is_refused() {
     let catalog = catalog(run(Run::default(), &[(2, 10), (3, 4000), (9, 20_000)]));
     assert!(
@@ -513,56 +411,6 @@ fn timeline_with_times_in_the_future_is_not_continued() {
 }
 
 #[test]
-fn prune_keeps_a_run_whose_end_no_other_run_has_seen() {
-    let first = Run {
-        id: 1,
-        timeline: 1,
-        ..Run::default()
-    };
-    let second = run(
-        Run {
-            id: 2,
-            parent: 1,
-            fork: 1,
-            ..first
-        },
-        &[(3, 20), (4, 30)],
-    );
-    // The first process runs beside the second one, or is paused until the cluster has been
-    // restored.
-    for (continues_at, is_kept) in [(21, false), (9000, true)] {
-        let mut objects = run(
-            first,
-            &[
-                (2, 10),
-                (3, continues_at),
-                (4, continues_at + 10),
-                (5, 20_000),
-            ],
-        );
-        objects.push(Object {
-            is_snapshot: true,
-            ..objects[4]
-        });
-        let catalog = catalog([objects, second.clone()].concat());
-        let deleted = |id| {
-            catalog
-                .unneeded(|_| 30_000)
-                .filter(|object| object.run.id == id)
-                .count()
-        };
-        assert_eq!(
-            catalog.dead_ends(&catalog.timelines()[0]).len(),
-            usize::from(is_kept)
-        );
-        assert_eq!(
-            (deleted(1), deleted(2)),
-            (4, if is_kept { 0 } else { second.len() })
-        );
-    }
-}
-
-#[test]
 fn list_measures_the_pause_before_a_fork_from_its_own_predecessor() {
     let first = Run {
         id: 1,
@@ -590,41 +438,6 @@ fn list_measures_the_pause_before_a_fork_from_its_own_predecessor() {
 }
 
 #[test]
-fn dead_end_with_the_points_before_a_fork_is_released_only_after_their_prune() {
-    let first = Run {
-        id: 1,
-        timeline: 1,
-        ..Run::default()
-    };
-    let mut objects = run(
-        Run {
-            id: 2,
-            parent: 1,
-            fork: 1,
-            ..first
-        },
-        &[(3, 9000), (4, 9010), (5, 20_000)],
-    );
-    objects.push(Object {
-        is_snapshot: true,
-        ..objects[3]
-    });
-    objects.extend(run(first, &[(2, 10), (3, 20), (4, 30)]));
-    let can_release = |catalog: &Catalog| {
-        let timeline = catalog.timelines()[0];
-        catalog.can_release(&timeline, catalog.dead_ends(&timeline)[0])
-    };
-    let before = catalog(objects.clone());
-    assert!(!can_release(&before));
-    let unneeded: Vec<_> = before.unneeded(|_| 30_000).copied().collect();
-    assert!(can_release(&catalog(
-        objects
-            .into_iter()
-            .filter(|object| !unneeded.contains(object))
-    )));
-}
-
-#[test]
 fn segments_that_appear_during_a_listing_leave_no_hole() {
     let objects = run(
         Run::default(),
@@ -633,48 +446,6 @@ fn segments_that_appear_during_a_listing_leave_no_hole() {
     let listing = |places: &[usize]| catalog(places.iter().map(|place| objects[*place]));
     let joined = listing(&[0, 1, 2, 3, 5]).up_to(&listing(&[0, 1, 3]));
     assert_eq!(joined.segments, objects[1..=3]);
-}
-
-/// Regression: a clock that was a month ahead for some seconds made every restore point seem old.
-#[test]
-fn age_of_a_point_is_the_time_that_was_recorded_since() {
-    const MONTH: Millis = 30 * 86_400_000;
-    let run = |id, timeline, times: &[(Millis, Millis)]| -> Vec<_> {
-        let segment = |(&(began, ended), number)| Object {
-            run: Run {
-                id,
-                timeline,
-                ..Run::default()
-            },
-            number,
-            began,
-            ended,
-            ..Object::default()
-        };
-        times.iter().zip(0..).map(segment).collect()
-    };
-    // The last object is that of the process that prunes.
-    let starts = |objects: &[Object], keep| {
-        catalog(objects.to_vec()).start_of_last(keep, objects.last().unwrap())
-    };
-    let first = Timeline::id_after(None, 0);
-    let start = |times: &[(Millis, Millis)], keep| starts(&run(1, first, times), keep)(first);
-    let steady = [(0, 10_000), (10_000, 20_000), (21_000, 30_000)];
-    assert_eq!(start(&steady, 15_000), 15_000);
-    assert_eq!(start(&steady, 31_000), Millis::MIN);
-    let jumped = [&steady[..], &[(MONTH, MONTH + 10_000)]].concat();
-    assert_eq!(start(&jumped, 15_000), 25_000);
-    let jumped_within_segment = [&steady[..], &[(30_000, MONTH)]].concat();
-    assert_eq!(start(&jumped_within_segment, 60_000), 10_000);
-    let beside_a_wrong_clock = [run(2, first, &jumped), run(1, first, &steady)].concat();
-    assert_eq!(starts(&beside_a_wrong_clock, 15_000)(first), 15_000);
-
-    // The clock was set back, which began a second timeline.
-    let second = Timeline::id_after(Some(first), 0);
-    let both = [run(1, first, &jumped), run(2, second, &steady)].concat();
-    let of_both = |keep| [first, second].map(starts(&both, keep));
-    assert_eq!(of_both(15_000), [Millis::MAX, 15_000]);
-    assert_eq!(of_both(35_000), [MONTH + 5_000, Millis::MIN]);
 }
 
 /// Regression: after the clock was set back, `--timeline newest` took the timeline that had ended.
@@ -723,213 +494,4 @@ fn timeline_that_ends_with_a_snapshot_is_continued_by_one_with_a_later_snapshot(
     };
     let both = catalog([ending_at(1, 5, 25), ending_at(2, 6, 26)].concat());
     assert_eq!(both.distinct_timelines().len(), 1);
-}
-
-#[test]
-fn only_exact_names_are_objects() {
-    let name = "backup1_6950000000000001_0000000012_segment_7_9_1000_2000_c1_6950000000000001_0_0_ab_123_ff-c0de.zst.age";
-    let object = Object::parse(name).unwrap();
-    assert_eq!(
-        (
-            object.number,
-            object.first,
-            object.last,
-            object.ended,
-            object.bytes
-        ),
-        (12, 7, 9, 2000, 123)
-    );
-    for other in [
-        format!("{name}#1"),
-        name.replace("_7_", "_07_"),
-        name.replace("_7_", "_-7_"),
-        name.replace("zst", "db"),
-    ] {
-        assert_eq!(Object::parse(&other), None, "{other}");
-    }
-}
-
-fn event(revision: i64) -> Event {
-    Event {
-        kv: Some(KeyValue {
-            key: "k".into(),
-            mod_revision: revision,
-            ..KeyValue::default()
-        }),
-        ..Event::default()
-    }
-}
-
-/// Returns the time and revision of each entry. Those of polls are negative.
-fn entries(
-    Upload {
-        object,
-        mut contents,
-    }: Upload,
-) -> Vec<(Millis, i64)> {
-    contents.rewind().unwrap();
-    let keys = SecretKeys::default();
-    let entries = unpack(object, contents, &keys).unwrap().map(Result::unwrap);
-    let revision = |content| match content {
-        Some(Content::Event(event)) => event.kv.unwrap().mod_revision,
-        Some(Content::Poll(poll)) => -poll.revision,
-        _ => unreachable!(),
-    };
-    entries
-        .map(|entry| (entry.time, revision(entry.content)))
-        .collect()
-}
-
-#[test]
-fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
-    let keys = PublicKeys::default();
-    let poll = |revision| Poll {
-        revision,
-        ..Poll::default()
-    };
-    let mut recorder = Recorder::begin(keys.clone(), 1, 1, 1, 10);
-    recorder.poll(poll(2), 20).unwrap();
-    recorder.poll(poll(3), 30).unwrap();
-    let mut digest = EventDigest::default();
-    for (revision, arrival) in [(2, 50), (3, 51), (4, 52), (5, 5)] {
-        recorder.event(event(revision), arrival).unwrap();
-        recorder.complete(revision).unwrap();
-        digest.add(&event(revision));
-    }
-    // The connection ends within a revision.
-    recorder.event(event(6), 60).unwrap();
-    recorder.event(event(6), 70).unwrap();
-    let sealed = recorder.seal().unwrap().unwrap();
-    assert_eq!(
-        (
-            sealed.object.first,
-            sealed.object.last,
-            sealed.object.digest
-        ),
-        (2, 5, digest.finish(&keys))
-    );
-    assert_eq!(
-        entries(sealed),
-        [
-            (20, 2),
-            (20, -2),
-            (30, 3),
-            (30, -3),
-            (52, 4),
-            (52, 5),
-            (60, 6),
-            (60, 6)
-        ]
-    );
-    assert_eq!(recorder.place().first, 6);
-}
-
-#[test]
-fn segment_under_another_name_is_refused() {
-    let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 1, 10);
-    recorder.event(event(2), 20).unwrap();
-    let Upload {
-        object,
-        mut contents,
-    } = recorder.seal().unwrap().unwrap();
-    contents.rewind().unwrap();
-    let error = unpack(
-        Object {
-            number: 1,
-            ..object
-        },
-        contents,
-        &SecretKeys::default(),
-    )
-    .err()
-    .unwrap();
-    assert!(
-        error
-            .to_string()
-            .ends_with("it has the contents of another object")
-    );
-}
-
-#[tokio::test]
-async fn each_attempt_has_a_new_name_and_a_second_delete_is_no_error() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
-    let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 1, 10);
-    recorder.event(event(2), 20).unwrap();
-    let mut upload = recorder.seal().unwrap().unwrap();
-    for _ in 0..2 {
-        store.upload(&mut upload).await.unwrap();
-    }
-    assert_eq!(Catalog::read(&store).await.unwrap().segments.len(), 2);
-    for _ in 0..2 {
-        store.delete(&upload.object).await.unwrap();
-    }
-    assert_eq!(Catalog::read(&store).await.unwrap().segments.len(), 1);
-}
-
-#[tokio::test]
-async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_difference() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
-    // Each revision has the number of its change in `version`.
-    let record = async |recorder: &mut Recorder, changes: &[(i64, i64)], time| {
-        for &(revision, version) in changes {
-            let kv = event(revision).kv.map(|kv| KeyValue { version, ..kv });
-            recorder
-                .event(
-                    Event {
-                        kv,
-                        ..Event::default()
-                    },
-                    time,
-                )
-                .unwrap();
-            recorder.complete(revision).unwrap();
-        }
-        let mut upload = recorder.seal().unwrap().unwrap();
-        store.upload(&mut upload).await.unwrap();
-        upload.object
-    };
-    let mut old = Recorder::begin(PublicKeys::default(), 1, 1, 1, 10);
-    let common = record(&mut old, &[(2, 1)], 20).await;
-    record(&mut old, &[(3, 1), (4, 1), (5, 1), (6, 1)], 30).await;
-    let mut new = Recorder::resume(PublicKeys::default(), [&common].into_iter(), 9000).unwrap();
-    new.reconnect(9000);
-    for changes in [&[(3, 1)][..], &[(4, 1), (5, 2)], &[(6, 1)]] {
-        record(&mut new, changes, 9000).await;
-    }
-    for revision in 2..=6 {
-        let backup = Backup::open(store.clone(), SecretKeys::default(), &drop, &|_, _| {})
-            .await
-            .unwrap();
-        // There is no snapshot, so a unique revision gets another error.
-        let error = backup
-            .rebuild(RestorePoint::Revision(revision))
-            .await
-            .err()
-            .unwrap();
-        assert_eq!(
-            matches!(error, Error::Ambiguous(_)),
-            revision >= 5,
-            "{revision}: {error}"
-        );
-    }
-}
-
-#[test]
-fn keys_and_buckets_need_their_features() {
-    let lacks_feature = |error| matches!(error, Some(Error::MissingFeature { .. }));
-    let encrypted = Object {
-        is_encrypted: true,
-        ..Object::default()
-    };
-    for error in [
-        PublicKeys::parse(&["age1".into()]).err(),
-        SecretKeys::read(&["missing".into()]).err(),
-        SecretKeys::default().check_encryption(&encrypted).err(),
-    ] {
-        assert_ne!(lacks_feature(error), cfg!(feature = "encryption"));
-    }
-    let error = Store::open("s3://bucket/prefix", true).err();
-    assert_ne!(lacks_feature(error), cfg!(feature = "cloud-stores"));
 }

@@ -1,0 +1,212 @@
+//! Tests of the names of objects, and of the entries in segments.
+
+use super::*;
+
+#[test]
+fn only_exact_names_are_objects() {
+    let name = "backup1_6950000000000001_0000000012_segment_7_9_1000_2000_c1_6950000000000001_0_0_ab_123_ff-c0de.zst.age";
+    let object = Object::parse(name).unwrap();
+    assert_eq!(
+        (
+            object.number,
+            object.first,
+            object.last,
+            object.ended,
+            object.bytes
+        ),
+        (12, 7, 9, 2000, 123)
+    );
+    for other in [
+        format!("{name}#1"),
+        name.replace("_7_", "_07_"),
+        name.replace("_7_", "_-7_"),
+        name.replace("zst", "db"),
+    ] {
+        assert_eq!(Object::parse(&other), None, "{other}");
+    }
+}
+
+fn event(revision: i64) -> Event {
+    Event {
+        kv: Some(KeyValue {
+            key: "k".into(),
+            mod_revision: revision,
+            ..KeyValue::default()
+        }),
+        ..Event::default()
+    }
+}
+
+/// Returns the time and revision of each entry. Those of polls are negative.
+fn entries(
+    Upload {
+        object,
+        mut contents,
+    }: Upload,
+) -> Vec<(Millis, i64)> {
+    contents.rewind().unwrap();
+    let keys = SecretKeys::default();
+    let entries = unpack(object, contents, &keys).unwrap().map(Result::unwrap);
+    let revision = |content| match content {
+        Some(Content::Event(event)) => event.kv.unwrap().mod_revision,
+        Some(Content::Poll(poll)) => -poll.revision,
+        _ => unreachable!(),
+    };
+    entries
+        .map(|entry| (entry.time, revision(entry.content)))
+        .collect()
+}
+
+#[test]
+fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
+    let keys = PublicKeys::default();
+    let poll = |revision| Poll {
+        revision,
+        ..Poll::default()
+    };
+    let mut recorder = Recorder::begin(keys.clone(), 1, 1, 1, 10);
+    recorder.poll(poll(2), 20).unwrap();
+    recorder.poll(poll(3), 30).unwrap();
+    let mut digest = EventDigest::default();
+    for (revision, arrival) in [(2, 50), (3, 51), (4, 52), (5, 5)] {
+        recorder.event(event(revision), arrival).unwrap();
+        recorder.complete(revision).unwrap();
+        digest.add(&event(revision));
+    }
+    // The connection ends within a revision.
+    recorder.event(event(6), 60).unwrap();
+    recorder.event(event(6), 70).unwrap();
+    let sealed = recorder.seal().unwrap().unwrap();
+    assert_eq!(
+        (
+            sealed.object.first,
+            sealed.object.last,
+            sealed.object.digest
+        ),
+        (2, 5, digest.finish(&keys))
+    );
+    assert_eq!(
+        entries(sealed),
+        [
+            (20, 2),
+            (20, -2),
+            (30, 3),
+            (30, -3),
+            (52, 4),
+            (52, 5),
+            (60, 6),
+            (60, 6)
+        ]
+    );
+    assert_eq!(recorder.place().first, 6);
+}
+
+#[test]
+fn segment_under_another_name_is_refused() {
+    let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 1, 10);
+    recorder.event(event(2), 20).unwrap();
+    let Upload {
+        object,
+        mut contents,
+    } = recorder.seal().unwrap().unwrap();
+    contents.rewind().unwrap();
+    let error = unpack(
+        Object {
+            number: 1,
+            ..object
+        },
+        contents,
+        &SecretKeys::default(),
+    )
+    .err()
+    .unwrap();
+    assert!(
+        error
+            .to_string()
+            .ends_with("it has the contents of another object")
+    );
+}
+
+#[tokio::test]
+async fn each_attempt_has_a_new_name_and_a_second_delete_is_no_error() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
+    let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 1, 10);
+    recorder.event(event(2), 20).unwrap();
+    let mut upload = recorder.seal().unwrap().unwrap();
+    for _ in 0..2 {
+        store.upload(&mut upload).await.unwrap();
+    }
+    assert_eq!(Catalog::read(&store).await.unwrap().segments.len(), 2);
+    for _ in 0..2 {
+        store.delete(&upload.object).await.unwrap();
+    }
+    assert_eq!(Catalog::read(&store).await.unwrap().segments.len(), 1);
+}
+
+#[tokio::test]
+async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_difference() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
+    // Each revision has the number of its change in `version`.
+    let record = async |recorder: &mut Recorder, changes: &[(i64, i64)], time| {
+        for &(revision, version) in changes {
+            let kv = event(revision).kv.map(|kv| KeyValue { version, ..kv });
+            recorder
+                .event(
+                    Event {
+                        kv,
+                        ..Event::default()
+                    },
+                    time,
+                )
+                .unwrap();
+            recorder.complete(revision).unwrap();
+        }
+        let mut upload = recorder.seal().unwrap().unwrap();
+        store.upload(&mut upload).await.unwrap();
+        upload.object
+    };
+    let mut old = Recorder::begin(PublicKeys::default(), 1, 1, 1, 10);
+    let common = record(&mut old, &[(2, 1)], 20).await;
+    record(&mut old, &[(3, 1), (4, 1), (5, 1), (6, 1)], 30).await;
+    let mut new = Recorder::resume(PublicKeys::default(), [&common].into_iter(), 9000).unwrap();
+    new.reconnect(9000);
+    for changes in [&[(3, 1)][..], &[(4, 1), (5, 2)], &[(6, 1)]] {
+        record(&mut new, changes, 9000).await;
+    }
+    for revision in 2..=6 {
+        let backup = Backup::open(store.clone(), SecretKeys::default(), &drop, &|_, _| {})
+            .await
+            .unwrap();
+        // There is no snapshot, so a unique revision gets another error.
+        let error = backup
+            .rebuild(RestorePoint::Revision(revision))
+            .await
+            .err()
+            .unwrap();
+        assert_eq!(
+            matches!(error, Error::Ambiguous(_)),
+            revision >= 5,
+            "{revision}: {error}"
+        );
+    }
+}
+
+#[test]
+fn keys_and_buckets_need_their_features() {
+    let lacks_feature = |error| matches!(error, Some(Error::MissingFeature { .. }));
+    let encrypted = Object {
+        is_encrypted: true,
+        ..Object::default()
+    };
+    for error in [
+        PublicKeys::parse(&["age1".into()]).err(),
+        SecretKeys::read(&["missing".into()]).err(),
+        SecretKeys::default().check_encryption(&encrypted).err(),
+    ] {
+        assert_ne!(lacks_feature(error), cfg!(feature = "encryption"));
+    }
+    let error = Store::open("s3://bucket/prefix", true).err();
+    assert_ne!(lacks_feature(error), cfg!(feature = "cloud-stores"));
+}
