@@ -22,7 +22,13 @@ use tokio::{
     time::Sleep,
 };
 
-use crate::link_limits::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK};
+use crate::{
+    link_limits::{
+        KEEP_ALIVE_INTERVAL, KEEP_ALIVE_INTERVAL_REPLICATE, KEEP_ALIVE_TIMEOUT,
+        KEEP_ALIVE_TIMEOUT_BULK,
+    },
+    message_type::Route,
+};
 
 /// Timeout of HTTP/2 for its own pings. It is so long that [`IdleTimeout`] always expires first.
 pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
@@ -30,28 +36,41 @@ pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// How the caller of a connection notices that it is dead.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeepAlive {
+    /// How often a sign of life is due. Each costs about as much CPU time as a heartbeat.
+    pub interval: Duration,
     /// How long nothing may arrive after a sign of life was due.
     pub timeout: Duration,
-    /// Whether HTTP/2 must ask for signs of life. Each such timer wakes the thread every second.
+    /// Whether HTTP/2 must ask for signs of life.
     pub needs_pings: bool,
 }
 
 impl KeepAlive {
-    /// For the stream of control messages, on which the peer sends an empty batch every second.
+    /// For the stream of control messages, on which the peer sends an empty batch in each interval.
     pub(crate) const CONTROL: Self = Self {
+        interval: KEEP_ALIVE_INTERVAL,
         timeout: KEEP_ALIVE_TIMEOUT,
         needs_pings: false,
     };
     /// For the stream of entries, likewise.
-    pub(crate) const REPLICATE: Self = Self {
-        timeout: KEEP_ALIVE_TIMEOUT_BULK,
-        needs_pings: false,
+    const REPLICATE: Self = Self {
+        interval: KEEP_ALIVE_INTERVAL_REPLICATE,
+        ..Self::CONTROL
     };
     /// For a snapshot or a relayed call.
     pub(crate) const BULK_CALL: Self = Self {
+        interval: KEEP_ALIVE_INTERVAL,
         timeout: KEEP_ALIVE_TIMEOUT_BULK,
         needs_pings: true,
     };
+
+    /// Returns the rule for a stream of Raft messages.
+    pub(crate) fn of(stream: Route) -> Self {
+        if stream == Route::Replicate {
+            Self::REPLICATE
+        } else {
+            Self::CONTROL
+        }
+    }
 }
 
 /// Counts the requests of a connection during which its caller sends nothing, as in etcd's streams.

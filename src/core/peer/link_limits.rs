@@ -97,14 +97,18 @@ pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Longest pause while the peer cannot be reached, as in etcd. A member that starts without its
 /// data waits for such a call before it begins a new cluster.
 pub const RETRY_PAUSE_UNREACHABLE: Duration = Duration::from_millis(100);
-/// Interval at which the caller of a connection gets a sign of life.
-pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
-/// Idle time after which the called side sends a ping. It is longer, since this side only has to
-/// remove dead connections.
-pub(crate) const KEEP_ALIVE_INTERVAL_SERVER: Duration = Duration::from_secs(5);
-/// How long nothing may arrive after a ping, on connections with small messages only.
+/// Interval at which the caller of a connection gets a sign of life. With [`KEEP_ALIVE_TIMEOUT`] it
+/// allows 5 s of silence. Source: etcd 3.7, `ConnReadTimeout` in
+/// `server/etcdserver/api/rafthttp/peer.go`.
+pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
+/// The same for the stream of entries. It also ends when the stream of control messages does.
+pub(crate) const KEEP_ALIVE_INTERVAL_REPLICATE: Duration = Duration::from_secs(4);
+/// Idle time after which the called side sends a ping. This side only has to remove dead
+/// connections. One that measures round trips is never idle for so long.
+pub(crate) const KEEP_ALIVE_INTERVAL_SERVER: Duration = Duration::from_secs(6);
+/// How late a sign of life may be.
 pub(crate) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long nothing may arrive after a ping, on connections with appends and snapshots.
+/// How late it may be if it is the response to a ping, which may wait behind appends or a snapshot.
 pub(crate) const KEEP_ALIVE_TIMEOUT_BULK: Duration = Duration::from_secs(6);
 /// Timeout of a call to the leader. It equals the default request timeout. Source: etcd 3.7,
 /// `server/config/config.go`.

@@ -22,7 +22,7 @@ use super::{
     compression::{checked_messages, compress},
     inbound::{Inbound, LinkEvent},
     introduction::Ids,
-    link_limits::KEEP_ALIVE_INTERVAL,
+    keep_alive::KeepAlive,
     links::{dial::Removal, outbox::Outbox, queue::Outgoing, remote::Peer},
     message_type::Route,
 };
@@ -76,7 +76,7 @@ impl MessageStream {
             compressor: BatchCompressor::default(),
             inbound,
             stopping,
-            keep_alive: Box::pin(sleep_until(next_keep_alive())),
+            keep_alive: Box::pin(sleep_until(next_keep_alive(expected))),
         }
     }
 
@@ -125,7 +125,8 @@ impl Stream for MessageStream {
             return Poll::Ready(None);
         }
         if self.keep_alive.as_mut().poll(context).is_ready() {
-            self.keep_alive.as_mut().reset(next_keep_alive());
+            let next = next_keep_alive(self.expected);
+            self.keep_alive.as_mut().reset(next);
             if self.inbound.is_removed(self.from) {
                 return Poll::Ready(Some(Err(removed_status(&*self.inbound))));
             }
@@ -172,8 +173,8 @@ impl Stream for MessageStream {
     }
 }
 
-fn next_keep_alive() -> Instant {
-    clock::next_multiple(KEEP_ALIVE_INTERVAL, clock::now()).into()
+fn next_keep_alive(stream: Route) -> Instant {
+    clock::next_multiple(KeepAlive::of(stream).interval, clock::now()).into()
 }
 
 /// Returns the error for a caller that was removed from the cluster.

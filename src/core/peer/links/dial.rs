@@ -34,7 +34,7 @@ use crate::{
     directories::{CompareError, Directories, DirectoryMismatch},
     introduction::{Ids, Introduction, check_format},
     keep_alive::{IdleTimeout, KeepAlive, PING_TIMEOUT},
-    link_limits::{KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX},
+    link_limits::RECEIVE_BYTES_MAX,
 };
 
 /// A client for one peer. It adds the ids of this member to each call. Cheap to clone.
@@ -240,8 +240,7 @@ pub(crate) struct Dialled {
 
 /// Connects to member `to` and verifies its ids.
 ///
-/// The connection fails if nothing arrives for [`KEEP_ALIVE_INTERVAL`] and then for the
-/// timeout of `keep_alive`.
+/// The connection fails if nothing arrives for the interval and the timeout of `keep_alive`.
 ///
 /// # Errors
 /// That of one of the URLs: see [`DialError::or_next`].
@@ -295,14 +294,14 @@ async fn dial_one(
     let mut endpoint = http_limits::endpoint(connector.uri(), Windows::PEER);
     if keep_alive.needs_pings {
         endpoint = endpoint
-            .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
+            .http2_keep_alive_interval(keep_alive.interval)
             .keep_alive_timeout(PING_TIMEOUT)
             .keep_alive_while_idle(true);
     }
     let channel = endpoint
         .connect_with_connector(IdleTimeoutConnector {
             connector,
-            idle_max: KEEP_ALIVE_INTERVAL + keep_alive.timeout,
+            idle_max: keep_alive.interval + keep_alive.timeout,
         })
         .await
         .map_err(|error| DialError::unreached(url.to_owned(), &error))?;

@@ -52,15 +52,9 @@ pub(super) async fn open(
 
 /// Makes the connection for a link to a member of Quorate.
 pub(super) async fn connect(peer: &Peer, stream: Route) -> Result<Dialled, DialError> {
-    let is_bulk = stream == Route::Replicate;
-    let keep_alive = if is_bulk {
-        KeepAlive::REPLICATE
-    } else {
-        KeepAlive::CONTROL
-    };
-    let mut dialled = dial_quorate(peer, keep_alive).await?;
+    let mut dialled = dial_quorate(peer, KeepAlive::of(stream)).await?;
     peer.version.store(Some(Arc::new(dialled.version.clone())));
-    if !is_bulk {
+    if stream != Route::Replicate {
         let own = wire::Dialer {
             peer_urls: peer.own_urls.to_vec(),
         };

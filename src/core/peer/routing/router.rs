@@ -42,7 +42,7 @@ impl Router {
                 .as_nanos()
                 .div_ceil(heartbeat_interval.as_nanos().max(1)),
             keep_alive: KeepAlive {
-                needs_pings: heartbeat_interval * CALM_PING_TICKS as u32 > 2 * KEEP_ALIVE_INTERVAL,
+                needs_pings: heartbeat_interval * CALM_PING_TICKS as u32 > KEEP_ALIVE_INTERVAL,
                 ..KeepAlive::CONTROL
             },
             ping: watch::Sender::default(),

@@ -58,9 +58,11 @@ impl Timer {
         loop {
             let mut ready = self.0.readable().await?;
             let mut count = [0; 8];
-            match ready.try_io(|timer| Ok(rustix::io::read(timer, &mut count)?)) {
-                Ok(read) => return read.map(|_| ()),
-                Err(_would_block) => {}
+            let read = rustix::io::read(&self.0, &mut count);
+            // One read takes all that there is, so a second one need not find that out.
+            ready.clear_ready();
+            if read != Err(rustix::io::Errno::AGAIN) {
+                return Ok(read.map(drop)?);
             }
         }
     }
