@@ -3,7 +3,7 @@
 //! [`hash_kv`] covers the history of keys. It equals etcd's hash of the same data. [`hash_state`]
 //! also covers all other replicated state.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, iter::Peekable, vec};
 
 use bytes::Bytes;
 use quorate_storage::{
@@ -12,7 +12,7 @@ use quorate_storage::{
 };
 
 use super::{
-    store::{MvccStore, RevisionRefusal},
+    store::{MvccStore, RevisionRefusal, StoredRevisions},
     view::View,
     window::Window,
 };
@@ -21,7 +21,7 @@ use crate::key_range::KeyRange;
 /// The name of etcd's bucket, with which every hash begins.
 const BUCKET: &[u8] = b"key";
 
-/// Bytes of changes that are hashed with one view. An open view keeps the disk from reusing pages.
+/// Bytes of records that are hashed with one view. An open view keeps the disk from reusing pages.
 const BYTES_PER_VIEW: usize = 4 << 20;
 
 /// Versions below the compact revision that are looked up in one pass over the index. Each takes 16
@@ -65,11 +65,19 @@ pub fn hash_kv(
     let hashed = store.read_at(revision, |view| {
         // The read transaction is opened first. Then it lacks only records that are unreadable at
         // the compact revision, which is read next.
-        view.disk()?;
+        let mut step = view.reopened()?;
         let compact_revision = store.compact_revision();
-        let hash = hash_view(view, compact_revision)?;
+        let mut hash = HistoryHash::of(&step, compact_revision)?;
+        while hash.add_records(&step, BYTES_PER_VIEW)? {
+            // A sweep begins only when the disk has its compaction. After a later one, a new
+            // transaction could lack records, so the old one must stay open.
+            let next = view.reopened()?;
+            if StoredRevisions::read(next.disk()?)?.compact <= compact_revision {
+                step = next;
+            }
+        }
         Ok(KvHash {
-            hash,
+            hash: hash.value,
             compact_revision,
             revision: view.upper().main,
             current_revision: 0,
@@ -92,12 +100,7 @@ pub fn hash_kv(
 /// # Errors
 /// If the state file cannot be read, or a record or the index in it is damaged.
 pub fn hash_view(view: &View, compact: i64) -> Result<u32> {
-    let visible_at = if view.has_keys()? {
-        view.upper().main
-    } else {
-        compact
-    };
-    hash_records(view, compact, visible_at)
+    HistoryHash::of(view, compact)?.finish(view)
 }
 
 /// Like [`hash_view`], as etcd hashes for a compaction at the view's revision: it has no rule for a
@@ -106,33 +109,82 @@ pub fn hash_view(view: &View, compact: i64) -> Result<u32> {
 /// # Errors
 /// If the state file cannot be read, or a record or the index in it is damaged.
 pub fn hash_compaction_as_etcd(view: &View, compact: i64) -> Result<u32> {
-    hash_records(view, compact, view.upper().main)
+    HistoryHash::new(compact, view.upper().main).finish(view)
 }
 
 /// Hashes all records above `compact`, and of the others those that are visible at `visible_at`.
 ///
 /// Records up to `compact` may not be swept yet, so the index decides which of them count. To limit
 /// the memory, their revisions are loaded in windows, and matched with the records in order.
-fn hash_records(view: &View, compact: i64, visible_at: i64) -> Result<u32> {
-    // The rest of the present window, and the main revision at which it ends.
-    let mut visible = Vec::new().into_iter().peekable();
-    let mut loaded_to = -1;
-    let mut hash = crc32c::crc32c(BUCKET);
-    view.stored_records(Revision::default(), |at, tombstone, record| {
-        if at.main <= compact && at.main > loaded_to {
-            let window = versions_between(view, visible_at, at.main, compact)?;
-            visible = window.items.into_iter().peekable();
-            loaded_to = window.to;
+struct HistoryHash {
+    value: u32,
+    compact: i64,
+    visible_at: i64,
+    /// The first revision that is not hashed yet.
+    next: Revision,
+    /// The rest of the present window, and the main revision at which it ends.
+    visible: Peekable<vec::IntoIter<(i64, u32)>>,
+    loaded_to: i64,
+}
+
+impl HistoryHash {
+    fn new(compact: i64, visible_at: i64) -> Self {
+        Self {
+            value: crc32c::crc32c(BUCKET),
+            compact,
+            visible_at,
+            next: Revision::default(),
+            visible: Vec::new().into_iter().peekable(),
+            loaded_to: -1,
+        }
+    }
+
+    /// Begins the hash that [`hash_view`] describes.
+    fn of(view: &View, compact: i64) -> Result<Self> {
+        let visible_at = if view.has_keys()? {
+            view.upper().main
+        } else {
+            compact
+        };
+        Ok(Self::new(compact, visible_at))
+    }
+
+    fn finish(mut self, view: &View) -> Result<u32> {
+        self.add_records(view, usize::MAX)?;
+        Ok(self.value)
+    }
+
+    /// Continues with records of about `bytes_max` stored bytes. Returns whether there are more.
+    fn add_records(&mut self, view: &View, bytes_max: usize) -> Result<bool> {
+        let mut bytes = 0;
+        let mut has_more = false;
+        view.stored_records(self.next, |at, tombstone, record| {
+            if bytes > bytes_max {
+                self.next = at;
+                has_more = true;
+                return Ok(false);
+            }
+            bytes += record.len();
+            if at.main > self.compact || self.is_visible(view, at)? {
+                self.value = add_record(self.value, view, at, tombstone, record)?;
+            }
+            Ok(true)
+        })?;
+        Ok(has_more)
+    }
+
+    /// Whether a record at or below the compact revision counts. They must be asked for in order.
+    fn is_visible(&mut self, view: &View, at: Revision) -> Result<bool> {
+        if at.main > self.loaded_to {
+            let window = versions_between(view, self.visible_at, at.main, self.compact)?;
+            self.visible = window.items.into_iter().peekable();
+            self.loaded_to = window.to;
         }
         // A version whose record is lost must not hide the following ones.
         let revision = (at.main, at.sub);
-        while visible.next_if(|next| *next < revision).is_some() {}
-        if at.main > compact || visible.next_if_eq(&revision).is_some() {
-            hash = add_record(hash, view, at, tombstone, record)?;
-        }
-        Ok(true)
-    })?;
-    Ok(hash)
+        while self.visible.next_if(|next| *next < revision).is_some() {}
+        Ok(self.visible.next_if_eq(&revision).is_some())
+    }
 }
 
 /// Returns the main and sub revisions of the first versions in `[from, to]` that are visible at

@@ -71,6 +71,13 @@ impl View {
         }
     }
 
+    /// Returns a view of the same revision and generations, with a new, open read transaction.
+    pub(super) fn reopened(&self) -> Result<Self> {
+        let view = Self::new(Arc::clone(&self.state), self.upper.main);
+        view.disk()?;
+        Ok(view)
+    }
+
     /// The newest visible revision.
     pub fn upper(&self) -> Revision {
         self.upper
