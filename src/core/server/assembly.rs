@@ -260,6 +260,7 @@ impl Assembly {
         };
         let flusher = Flusher {
             records_per_plan: records_per_plan(shares.unflushed_changes),
+            space_quota: server.config.space_quota(),
             applier,
             backend,
             node,

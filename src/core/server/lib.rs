@@ -53,6 +53,7 @@ mod handle;
 mod interleavings;
 pub mod join;
 pub mod leases;
+mod linearizable;
 pub mod login;
 pub mod members;
 pub mod metrics;
@@ -110,7 +111,7 @@ pub use self::{
         flusher::{Flushing, OnDisk},
         snapshot_source::BackendSnapshotSource,
         state_files::BackendFiles,
-        sweep_progress::SweepProgress,
+        sweep_progress::{HeldRecords, SweepProgress},
     },
     handle::{Identity, ServerHandle},
     members::publishing::publish,

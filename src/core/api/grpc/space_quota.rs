@@ -135,7 +135,7 @@ async fn check_short_space(
                 // Slow readers must not fill the quota with compacted history. If the sweep takes
                 // too long, the next check decides with what it has freed.
                 let compacted = server.state.store.compact_revision();
-                server.disk.sweep.end_pins_below(compacted);
+                server.disk.sweep.need_space_of(compacted);
                 server.disk.end_rest_of_sweep();
                 let limit = server.config.request_timeout() / 2;
                 let _ = server

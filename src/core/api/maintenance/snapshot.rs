@@ -1,13 +1,13 @@
 //! The method `Snapshot`: sends a backup of this member's state, in etcd's file format.
 //!
 //! 1. Everything that is applied is flushed to the disk.
-//! 2. A background thread opens one read transaction. It reads the state twice: first to compute
-//!    the size of the file, then to send it.
+//! 2. A background thread reads the state twice: first to compute the size of the file, then to
+//!    send it ([`BackupFile`]).
 //! 3. The last message has the SHA-256 of all bytes before it.
 //!
-//! Writes continue meanwhile. But the disk cannot reuse pages while the transaction is open. So the
-//! client gets an error if it reads nothing for [`STALL_TIMEOUT`], or if the state file nears the
-//! space quota.
+//! Writes continue meanwhile. But the disk cannot reuse pages while the thread waits for the client
+//! in a read transaction. So the client gets an error if it reads nothing for [`STALL_TIMEOUT`], or
+//! if the state file nears the space quota.
 
 use std::{
     io::{self, Write},
@@ -23,15 +23,12 @@ use quorate_listener::counter::Counter;
 use quorate_peer::SnapshotSource;
 use quorate_proto::etcdserverpb::SnapshotResponse;
 use quorate_runtime::{background, clock::now};
-use quorate_server::{BackendSnapshotSource, ServerHandle, api_error::read_fault};
-use quorate_state::{
-    apply::read_applied,
-    etcd::{EtcdFileError, export},
+use quorate_server::{
+    BackendSnapshotSource, HeldRecords, ServerHandle, api_error::read_fault,
+    disk::backup::BackupFile,
 };
-use quorate_storage::{
-    backend::DurableRead,
-    bbolt::{BboltError, digest::DigestWriter, measure, write},
-};
+use quorate_state::etcd::EtcdFileError;
+use quorate_storage::bbolt::{BboltError, digest::DigestWriter};
 use tokio::{
     runtime::{Builder, Runtime},
     sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot},
@@ -54,8 +51,6 @@ const STALL_TIMEOUT: Duration = Duration::from_mins(10);
 const STALL_TIMEOUT_WHILE_AWAITED: Duration = Duration::from_mins(1);
 /// How often the size of the disk file is checked.
 const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How often to check whether the flush is complete.
-const FLUSH_POLL: Duration = Duration::from_millis(10);
 
 /// Limits the backups that a member sends at a time.
 #[derive(Clone)]
@@ -98,7 +93,7 @@ pub(crate) async fn send_snapshot(
     slots: &SnapshotSlots,
 ) -> Result<Messages, Status> {
     let slot = slots.acquire().await?;
-    let disk = flushed_state(server).await?;
+    let held = flushed_records(server).await?;
     let (messages, stream) = mpsc::channel(BLOBS_AHEAD);
     let (fail, failed) = oneshot::channel();
     let on_thread = server.clone();
@@ -108,7 +103,7 @@ pub(crate) async fn send_snapshot(
         let _timer = on_thread.metrics.backend_snapshot_duration.start_timer();
         let sent = Blobs::new(&on_thread, messages, waiting)
             .map_err(EtcdFileError::from)
-            .and_then(|blobs| send_file(disk.as_ref(), blobs));
+            .and_then(|blobs| send_file(held, blobs));
         if let Err(error) = sent {
             // Fails if the client has disconnected.
             let _ = fail.send(status_of(&on_thread, error));
@@ -124,34 +119,26 @@ pub(crate) async fn send_snapshot(
     Ok(Box::pin(ReceiverStream::new(stream).map(Ok).chain(end)))
 }
 
-/// Flushes what is applied now, and opens the state on disk.
-async fn flushed_state(server: &ServerHandle) -> Result<Box<dyn DurableRead>, Status> {
-    let applied = server.progress.index();
-    let deadline = now() + server.config.request_timeout();
-    server.disk.flush.request_flush();
-    loop {
-        let opened = server.state.store.backend().state().durable.read();
-        let disk = opened.map_err(|error| read_fault(server, error))?;
-        let flushed = read_applied(disk.as_ref()).map_err(|error| read_fault(server, error))?;
-        if flushed.index >= applied {
-            return Ok(disk);
-        }
-        drop(disk);
-        if now() >= deadline {
-            return Err(Status::deadline_exceeded(
-                "quorate: the disk is too slow: recent writes could not be flushed in time",
-            ));
-        }
-        tokio::time::sleep(FLUSH_POLL).await;
-    }
+/// Flushes what is applied now, and keeps the records of the state file.
+async fn flushed_records(server: &ServerHandle) -> Result<HeldRecords, Status> {
+    let too_slow = || {
+        Status::deadline_exceeded(
+            "quorate: the disk is too slow: recent writes could not be flushed in time",
+        )
+    };
+    server.flush_applied().await.map_err(|_| too_slow())?;
+    let durable = Arc::clone(&server.state.store.backend().state().durable);
+    let holding = server.disk.sweep.hold(durable);
+    let held = tokio::time::timeout(server.config.request_timeout(), holding).await;
+    held.map_err(|_| too_slow())
 }
 
 /// Sends the state as a file of etcd, and then its digest.
-fn send_file(disk: &dyn DurableRead, mut blobs: Blobs) -> Result<(), EtcdFileError> {
-    let bytes = measure(|file| export(disk, file))?;
-    blobs.remaining = bytes;
+fn send_file(held: HeldRecords, mut blobs: Blobs) -> Result<(), EtcdFileError> {
+    let backup = BackupFile::measure(held)?;
+    blobs.remaining = backup.bytes;
     let mut file = DigestWriter::new(blobs);
-    write(&mut file, bytes, |file| export(disk, file))?;
+    backup.write(&mut file)?;
     file.flush()?;
     let digest = file.digest();
     file.get_mut().send(Bytes::copy_from_slice(&digest))?;

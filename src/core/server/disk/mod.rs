@@ -6,9 +6,11 @@
 //! - [`auto_compaction`] proposes compactions on a schedule.
 //! - [`space`] warns when the space quota or the disk is nearly full, and ends the NOSPACE alarm.
 //! - [`snapshot_source`] reads the state for another member, and [`received_snapshots`] stores it.
+//! - [`backup`] writes the state as a file of etcd.
 //! - [`state_files`] creates new files for snapshots and defragmentations, and puts them in use.
 
 pub(crate) mod auto_compaction;
+pub mod backup;
 pub(crate) mod defragmentation;
 pub(crate) mod flush_policy;
 pub(crate) mod flush_signal;

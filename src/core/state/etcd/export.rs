@@ -57,6 +57,15 @@ pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
     export_with(disk, file, &Rows::new(), Checkpoints::Clear)
 }
 
+/// Like [`export`], without the bucket that [`RecordExport`] writes.
+///
+/// # Errors
+/// The same as for [`export`].
+pub fn export_without_records(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
+    write_before_records(disk, file, &Rows::new())?;
+    write_after_records(disk, file, Checkpoints::Clear)
+}
+
 /// Like [`export`], with the cluster version and the checkpoints of leases. It is for a member that
 /// continues as an etcd.
 ///
@@ -92,7 +101,16 @@ fn export_with(
     cluster: &Rows,
     checkpoints: Checkpoints,
 ) -> Result<()> {
-    let membership = Membership::load(disk)?;
+    write_before_records(disk, file, cluster)?;
+    RecordExport::begin(file)?.add_rest(disk, file)?;
+    write_after_records(disk, file, checkpoints)
+}
+
+fn write_before_records(
+    disk: &dyn DurableRead,
+    file: &mut dyn Buckets,
+    cluster: &Rows,
+) -> Result<()> {
     write_rows(file, ALARM, &alarms(disk)?)?;
     write_rows(file, AUTH, &auth(disk)?)?;
     let roles = named(disk, Table::Role, |value| {
@@ -103,9 +121,15 @@ fn export_with(
         Some(authpb::User::decode(value).ok()?.name.into())
     })?;
     write_rows(file, AUTH_USERS, &users)?;
-    write_rows(file, CLUSTER, cluster)?;
-    file.bucket(KEY)?;
-    write_records(disk, file)?;
+    write_rows(file, CLUSTER, cluster)
+}
+
+fn write_after_records(
+    disk: &dyn DurableRead,
+    file: &mut dyn Buckets,
+    checkpoints: Checkpoints,
+) -> Result<()> {
+    let membership = Membership::load(disk)?;
     file.bucket(LEASE)?;
     for row in disk.scan(Table::Lease, &[])? {
         let (key, value) = row?;
@@ -140,19 +164,69 @@ fn export_with(
     Ok(())
 }
 
-fn write_records(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
-    let mut record = Vec::new();
-    for row in disk.scan(Table::Record, &[])? {
-        let (key, stored) = row?;
-        if file.only_measures() {
-            record.resize(unpacked_len(stored), 0);
-        } else {
-            record.clear();
-            unpack_record_to(disk, key, stored, &mut record)?;
-        }
-        file.row(key, &record)?;
+/// Writes the bucket of the records. Its steps may read different commits of one state file.
+#[derive(Default)]
+pub struct RecordExport {
+    /// The key of the last record that was added; empty before the first one.
+    pub last_key: Vec<u8>,
+    pub rows: u64,
+}
+
+impl RecordExport {
+    /// Begins the bucket.
+    ///
+    /// # Errors
+    /// `EtcdFileError::File` if `file` cannot be written.
+    pub fn begin(file: &mut dyn Buckets) -> Result<Self> {
+        file.bucket(KEY)?;
+        Ok(Self::default())
     }
-    Ok(())
+
+    /// Adds all further records.
+    ///
+    /// # Errors
+    /// The same as for [`export`].
+    pub fn add_rest(&mut self, disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
+        // The key of a record begins with a positive number in big-endian order.
+        self.add_step(disk, &[u8::MAX], usize::MAX, file).map(drop)
+    }
+
+    /// Adds the next records up to the key `until`, of about `bytes_max` stored bytes. Returns
+    /// whether there are more.
+    ///
+    /// # Errors
+    /// The same as for [`export`].
+    pub fn add_step(
+        &mut self,
+        disk: &dyn DurableRead,
+        until: &[u8],
+        bytes_max: usize,
+        file: &mut dyn Buckets,
+    ) -> Result<bool> {
+        let after = self.last_key.clone();
+        let mut bytes = 0;
+        let mut record = Vec::new();
+        for row in disk.scan(Table::Record, &after)? {
+            let (key, stored) = row?;
+            if key == after {
+                continue;
+            }
+            if key > until || bytes > bytes_max {
+                return Ok(key <= until);
+            }
+            if file.only_measures() {
+                record.resize(unpacked_len(stored), 0);
+            } else {
+                record.clear();
+                unpack_record_to(disk, key, stored, &mut record)?;
+            }
+            file.row(key, &record)?;
+            key.clone_into(&mut self.last_key);
+            self.rows += 1;
+            bytes += key.len() + stored.len();
+        }
+        Ok(false)
+    }
 }
 
 /// Copies all buckets of another file.

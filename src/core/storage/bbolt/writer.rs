@@ -9,7 +9,10 @@
 //!
 //! A page is written when it is full, so children come before their parents.
 
-use std::io::{self, Write};
+use std::{
+    collections::BTreeMap,
+    io::{self, Write},
+};
 
 use super::{
     layout::{
@@ -22,14 +25,14 @@ use super::{
 /// Pages before the first bucket.
 const META_PAGES: u64 = 2;
 
-/// Receives the contents of a file: the buckets in the order of their names, and after each bucket
+/// Receives the contents of a file: the buckets in any order, and after each bucket
 /// its rows in the order of their keys. A wrong order is an error of the kind `InvalidInput`.
 pub trait Buckets {
     /// Begins the next bucket.
     ///
     /// # Errors
     /// If the output cannot be written. [`io::ErrorKind::InvalidInput`] if the name of the previous
-    /// bucket, which this call completes, is empty or out of order.
+    /// bucket, which this call completes, is repeated.
     fn bucket(&mut self, name: &[u8]) -> io::Result<()>;
 
     /// Adds a row to the current bucket.
@@ -89,7 +92,8 @@ pub fn write<E: From<io::Error>>(
 
 struct FileWriter<'a> {
     pages: Pages<'a>,
-    root: Leaf,
+    /// The root page of each complete bucket.
+    roots: BTreeMap<Vec<u8>, u64>,
     /// The name and tree of the bucket that is being written.
     open: Option<(Vec<u8>, BucketBuilder)>,
 }
@@ -101,16 +105,20 @@ impl<'a> FileWriter<'a> {
                 out,
                 next: META_PAGES,
             },
-            root: Leaf::new(IS_BUCKET),
+            roots: BTreeMap::new(),
             open: None,
         }
     }
 
     fn close_bucket(&mut self) -> io::Result<()> {
         if let Some((name, tree)) = self.open.take() {
-            let mut value = [0; BUCKET_BYTES];
-            value[..8].copy_from_slice(&tree.finish(&mut self.pages)?.to_le_bytes());
-            self.root.push(&name, &value, true)?;
+            let page = tree.finish(&mut self.pages)?;
+            if self.roots.insert(name, page).is_some() {
+                return Err(io::Error::new(
+                    io::ErrorKind::InvalidInput,
+                    "two buckets have the same name",
+                ));
+            }
         }
         Ok(())
     }
@@ -118,13 +126,19 @@ impl<'a> FileWriter<'a> {
     /// Writes the root page. Returns the number of pages.
     fn finish(mut self) -> io::Result<u64> {
         self.close_bucket()?;
-        if self.root.size.bytes() > PAGE_BYTES {
+        let mut root = Leaf::new(IS_BUCKET);
+        for (name, page) in &self.roots {
+            let mut value = [0; BUCKET_BYTES];
+            value[..8].copy_from_slice(&page.to_le_bytes());
+            root.push(name, &value, true)?;
+        }
+        if root.size.bytes() > PAGE_BYTES {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidInput,
                 "the names of the buckets do not fit one page",
             ));
         }
-        self.root.write(&mut self.pages)?;
+        root.write(&mut self.pages)?;
         Ok(self.pages.next)
     }
 }

@@ -13,6 +13,7 @@
 //! no read transaction needs them. While an old one is open, for example to send a snapshot, each
 //! commit makes the file larger and sweeping frees nothing. When the file has grown by an eighth in
 //! this way, the sweep pauses until the read transaction ends, and flushes become less frequent.
+//! The sweep also waits for a [backup](super::backup), which then needs no long transaction.
 
 mod defragmenting;
 mod measurements;
@@ -85,6 +86,8 @@ pub struct Flusher {
     pub sweep: Arc<SweepProgress>,
     /// Records in one plan of a sweep; see [`records_per_plan`].
     pub records_per_plan: usize,
+    /// In bytes.
+    pub space_quota: u64,
     pub files: Arc<dyn BackendFiles>,
     pub metrics: Arc<Metrics>,
     pub clock: Clock,
@@ -199,7 +202,7 @@ impl Flusher {
             let request = self.woken.recv_timeout(CHECK_INTERVAL).ok();
             // A compaction that is not on the disk yet needs a flush before its sweep.
             let may_sweep = self.sweep.slice(i64::MAX).is_some()
-                && !self.is_growing()
+                && !self.must_sweep_wait()
                 && !self.sweep.may_rest();
             if request.is_some() || may_sweep {
                 return Ok(request);
@@ -419,10 +422,18 @@ impl Flusher {
         Ok(self.slice(on_disk).is_some())
     }
 
-    /// The next slice to sweep. `None` while a long read transaction makes the file grow.
+    /// The next slice to sweep. `None` while the sweep must wait.
     fn slice(&self, on_disk: &OnDisk) -> Option<Slice> {
         let slice = self.sweep.slice(on_disk.compact_revision)?;
-        if self.is_growing() { None } else { Some(slice) }
+        (!self.must_sweep_wait()).then_some(slice)
+    }
+
+    /// Whether the sweep waits for readers. The history that it leaves counts for the space quota,
+    /// so it waits for a backup only below half of that, and for nothing while writes need the space.
+    fn must_sweep_wait(&self) -> bool {
+        let has_space = self.signal.disk_sizes().charged < self.space_quota / 2;
+        let waits_for_backup = has_space && self.sweep.is_held();
+        (waits_for_backup || self.is_growing()) && !self.sweep.is_space_needed()
     }
 
     /// Returns the size of a slice that is nearest to `wanted` rows.

@@ -1,8 +1,10 @@
 //! The flusher's steps with a failing disk, and with snapshots installed at the worst moment.
 //! Threads are used only where a thread is under test.
 
+mod backups;
 mod defragmentation;
 mod flushes;
+mod hashes;
 mod sweeps;
 
 use std::{
@@ -178,6 +180,7 @@ impl World {
         let (signal, woken) = FlushSignal::new(Duration::from_secs(1));
         let flusher = Flusher {
             records_per_plan: super::records_per_plan(0),
+            space_quota: u64::MAX,
             applier: Arc::clone(&self.applier),
             backend: Arc::clone(&self.backend),
             node: NodeHandle::disconnected(),
@@ -266,16 +269,16 @@ fn keys(backend: &Arc<Backend>) -> Vec<String> {
     found
 }
 
+/// Returns a key that is far from those of the next numbers.
+fn scattered(number: u64) -> String {
+    let mixed = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    format!("a key of some length {mixed:016x}")
+}
+
 /// Writes two versions of each key and compacts the first ones. Returns the flusher and what is on
 /// disk.
 fn overwritten(world: &World, keys: u64) -> (Flusher, OnDisk) {
-    let scattered = |index: u64| {
-        format!(
-            "a key of some length {:016x}",
-            (index % keys).wrapping_mul(0x9e37_79b9_7f4a_7c15)
-        )
-    };
-    world.apply((1..=2 * keys).map(|index| put(index, &scattered(index))));
+    world.apply((1..=2 * keys).map(|index| put(index, &scattered(index % keys))));
     let (flusher, _) = world.flusher();
     let mut on_disk = flusher.on_disk().unwrap();
     flusher.flush(&mut on_disk).unwrap();

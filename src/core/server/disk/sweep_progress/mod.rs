@@ -1,5 +1,7 @@
 //! Progress of the sweep, which deletes compacted history from the disk.
 
+mod holds;
+
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
@@ -8,12 +10,16 @@ use quorate_state::mvcc::{SweepPlan, SweepSlice};
 use quorate_storage::backend::{Result, State};
 use tokio::sync::Notify;
 
+pub use self::holds::HeldRecords;
+use self::holds::Holds;
+
 /// Shared by the apply thread, which compacts, the flusher, which sweeps, and requests that wait
 /// for a physical compaction.
 pub struct SweepProgress {
     sweep: Mutex<Sweep>,
     /// The rest of the last plan, with [`Sweep::replaced`] at the time it was made.
     plan: Mutex<Option<(u64, SweepPlan)>>,
+    holds: Mutex<Holds>,
     moved: Notify,
 }
 
@@ -40,8 +46,10 @@ struct Sweep {
     pinned: BTreeMap<i64, usize>,
     /// The pins below this main revision have ended.
     pins_from: i64,
-    /// The highest compaction for whose sweep a request has waited.
+    /// The highest compaction for whose sweep a request has waited, or which a backup has delayed.
     awaited: i64,
+    /// The highest compaction whose space a write has needed at a full space quota.
+    needed: i64,
     /// Whether a sweep has ended recently.
     is_resting: bool,
 }
@@ -65,6 +73,7 @@ impl Sweep {
             pinned: BTreeMap::new(),
             pins_from: i64::MIN,
             awaited: i64::MIN,
+            needed: i64::MIN,
             is_resting: false,
         }
     }
@@ -112,6 +121,7 @@ impl SweepProgress {
         Self {
             sweep: Mutex::new(Sweep::new(compact_revision, swept)),
             plan: Mutex::default(),
+            holds: Mutex::default(),
             moved: Notify::new(),
         }
     }
@@ -145,9 +155,23 @@ impl SweepProgress {
     }
 
     /// Ends the pins that delay the sweep of the compaction at `revision`.
-    pub fn end_pins_below(&self, revision: i64) {
+    pub(crate) fn end_pins_below(&self, revision: i64) {
         let mut sweep = self.sweep.lock();
         sweep.pins_from = sweep.pins_from.max(revision);
+    }
+
+    /// Lets no reader delay the sweep of the compaction at `revision`, because a write needs its
+    /// space.
+    pub fn need_space_of(&self, revision: i64) {
+        self.end_pins_below(revision);
+        let mut sweep = self.sweep.lock();
+        sweep.needed = sweep.needed.max(revision);
+    }
+
+    /// Whether a write needs space that the sweep has yet to free.
+    pub(crate) fn is_space_needed(&self) -> bool {
+        let sweep = self.sweep.lock();
+        sweep.needed > sweep.swept
     }
 
     /// Ends all pins, also those that begin before [`Self::reset`]. Must be called before a
@@ -188,7 +212,8 @@ impl SweepProgress {
     }
 
     /// Returns the rows to delete for a slice of `state`, in about `pages_max` pages at most.
-    /// Without a remaining plan, it plans up to `records_max` records ahead.
+    /// Without a remaining plan, it plans up to `records_max` records ahead. [`Self::advance`] must
+    /// follow their commit.
     ///
     /// # Errors
     /// When the disk cannot be read.
@@ -199,6 +224,7 @@ impl SweepProgress {
         records_max: usize,
         pages_max: usize,
     ) -> Result<SweepSlice> {
+        self.holds.lock().begin_deleting()?;
         let disk = state.durable.read()?;
         let unfinished = self.plan.lock().take();
         let mut plan = match unfinished {
@@ -220,6 +246,7 @@ impl SweepProgress {
     /// Records that rows were deleted from the disk. `end` is the revision up to which the sweep is
     /// complete, if it has finished a plan. It is ignored if the state was replaced meanwhile.
     pub fn advance(&self, slice: Slice, end: Option<i64>) {
+        self.holds.lock().end_deleting();
         let mut sweep = self.sweep.lock();
         if let Some(end) = end
             && sweep.replaced == slice.replaced
