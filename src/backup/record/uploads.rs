@@ -9,7 +9,11 @@ use std::{
 };
 
 use quorate_client::gotext::human_bytes;
-use tokio::{sync::mpsc, task::JoinSet, time::sleep};
+use tokio::{
+    sync::mpsc,
+    task::{JoinSet, spawn_blocking},
+    time::sleep,
+};
 
 use super::metrics::Metrics;
 use crate::{
@@ -136,6 +140,9 @@ async fn upload_all(
             metrics.log(&format!("saved the changes up to revision {}", object.last));
         }
         metrics.uploaded(object);
+        // The file system may need many seconds to free a large temporary file, and the changes must
+        // be recorded meanwhile. Dropping a file does not panic.
+        let _ = spawn_blocking(|| drop(upload)).await;
         unfinished.fetch_sub(1, Relaxed);
     }
 }
