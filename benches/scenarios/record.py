@@ -48,13 +48,18 @@ class Run:
         common = ["--endpoints", self.member.url, "--timeout=60s", "-o", "json"]
         return [self.args.quorate, "bench", *load.split(), *common]
 
-    def sample(self, stop):
+    def sample(self, stop, failures):
         """Adds to the curves until `stop` is set."""
-        put = {"key": lab.encoded("probe"), "value": ""}
+        def put():
+            try:
+                self.member.call("kv/put", {"key": lab.encoded("probe"), "value": ""}, lab.TIMEOUT)
+            except OSError as error:
+                failures.append(error)
+
         while not stop.is_set():
             times = []
             for _ in range(10 * SAMPLE_SECONDS):
-                times.append(lab.seconds(lambda: self.member.call("kv/put", put, lab.TIMEOUT)))
+                times.append(lab.seconds(put))
                 stop.wait(0.1)
             figures = [self.member.heap_bytes() / 1e6, self.member.file_bytes() / 1e9, 1000 * max(times)]
             for curve, figure in zip(self.curves.values(), figures):
@@ -77,7 +82,7 @@ class Run:
                 f"--rate {self.args.rate} --duration 24h --seed {len(self.marks) + 1} "
                 f"--compact-interval {interval}s --compact-index-delta {interval * self.args.rate}")
         stop, failures = threading.Event(), []
-        threads = [threading.Thread(target=self.sample, args=[stop]),
+        threads = [threading.Thread(target=self.sample, args=[stop, failures]),
                    threading.Thread(target=self.list_folders, args=[stop, failures])]
         with subprocess.Popen(self.bench_command(load), stdout=subprocess.PIPE) as writes:
             try:
@@ -104,7 +109,7 @@ class Run:
             yield "steady: CPU of the load per write in µs", report["generator_cpu_us_per_request"]
 
     def steady(self):
-        with lab.scratch() as store, contextlib.ExitStack() as stack:
+        with lab.scratch(self.args.backup_store) as store, contextlib.ExitStack() as stack:
             if self.args.backup:
                 command = [self.args.quorate, "--endpoints", self.member.url, "backup", "run", store]
                 backup = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL))
@@ -200,6 +205,7 @@ def main():
     parser.add_argument("--rate", type=int, default=8000, help="writes per second")
     parser.add_argument("--minutes", type=float, default=30, help="length of the steady load")
     parser.add_argument("--compact-seconds", type=int, default=300, help="interval and age of compactions")
+    parser.add_argument("--backup-store", default=".", help="a folder for the backup, best on another disk")
     parser.add_argument("--no-backup", dest="backup", action="store_false")
     parser.add_argument("--steps", nargs="+", choices=STEPS, default=STEPS)
     args = parser.parse_args()
