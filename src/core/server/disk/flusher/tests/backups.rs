@@ -166,12 +166,21 @@ fn awaited_sweep_and_defragmentation_take_nothing_from_a_backup() {
     let received = receive(BackupFile::measure(hold(&world)).unwrap(), || {
         parts += 1;
         match parts {
-            2 => await_sweep(&world),
+            1 => {
+                assert_eq!(flusher.slice(&on_disk), None);
+                await_sweep(&world);
+                assert!(flusher.slice(&on_disk).is_some());
+            }
+            2 => {
+                // The sweep overtakes the backup.
+                world.sweep.need_space_of(on_disk.compact_revision);
+                while flusher.flush(&mut on_disk).unwrap() {}
+            }
             5 => defragment(&flusher).unwrap(),
-            _ => drop(flusher.flush(&mut on_disk).unwrap()),
+            _ => {}
         }
     });
-    assert!(parts > 5 && records(&world) < 2 * KEYS);
+    assert!(parts > 5 && records(&world) == KEYS);
     assert!(received == expected);
 }
 
