@@ -248,6 +248,7 @@ pub fn copy(from: &Database<impl ReadAt>, file: &mut dyn Buckets) -> Result<()> 
 /// Filters the rows that are written to the database of a new etcd cluster. It replaces the members
 /// and the position in the log, and leaves out the versions, which etcd adds at its first start.
 /// It also leaves out the alarms, which belong to the old members.
+/// Unlike a file, it needs the buckets in the order of their names.
 pub struct ForNewCluster<'a> {
     file: &'a mut dyn Buckets,
     members: &'a [Member],
