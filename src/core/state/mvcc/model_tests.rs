@@ -7,14 +7,18 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use quorate_proto::storage::PrefixUsage;
 use quorate_storage::backend::{
-    Backend, Durable,
+    Backend, Durable, Table,
     index::{self, AllVersions, IndexTree},
+    table::meta,
 };
 use quorate_testing::MemoryStore;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use super::*;
-use crate::key_range::{Grouping, KeyRange, parent_path, prefix_end};
+use crate::{
+    key_range::{Grouping, KeyRange, parent_path, prefix_end},
+    membership::FORMAT,
+};
 
 /// Each key with the revisions of its changes, and the size of each value or `None` for a delete.
 type Model = BTreeMap<Bytes, Vec<(Revision, Option<usize>)>>;
@@ -67,6 +71,8 @@ fn keys(shape: u64) -> Vec<Bytes> {
 impl World {
     fn new(seed: u64) -> Self {
         let disk = Arc::new(MemoryStore::default());
+        disk.commit(&mut |batch| batch.put(Table::Meta, meta::FORMAT, &FORMAT.to_le_bytes()))
+            .unwrap();
         let store =
             MvccStore::open(Arc::new(Backend::open(Arc::clone(&disk) as _).unwrap())).unwrap();
         Self {
@@ -115,7 +121,7 @@ impl World {
 
     fn write(&mut self) {
         let range = self.range();
-        let count = *[1, 30, 2000].choose(&mut self.random).unwrap();
+        let count = *[1, 5, 30, 2000].choose(&mut self.random).unwrap();
         let start = self.random.random_range(0..self.keys.len());
         let stride = *[1, 1, 37].choose(&mut self.random).unwrap();
         let kind = self.random.random_range(0..6);

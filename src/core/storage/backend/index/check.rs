@@ -2,9 +2,10 @@
 
 use super::{
     super::{BackendError, DurableRead, Result, Table, table::meta},
-    entry::{IndexTree, Summary},
+    entry::{ChildValue, IndexTree, Summary},
     node::{HEADER_ID, damaged},
-    read::{Node, header, root},
+    position::Node,
+    read::{header, root},
 };
 use crate::revision::Revision;
 
@@ -85,9 +86,9 @@ pub fn check_from(
 
 /// Checks a node whose keys must be in `[low, high)`, and its children that have keys from `from`
 /// on.
-fn check_node(
-    disk: &dyn DurableRead,
-    mut node: Node<'_>,
+fn check_node<'a>(
+    disk: &'a dyn DurableRead,
+    mut node: Node<'a>,
     low: &[u8],
     high: Option<&[u8]>,
     from: &[u8],
@@ -98,7 +99,7 @@ fn check_node(
     *nodes_left = nodes_left.saturating_sub(1);
     while let Some(value) = node.reader.value {
         key.clone_from(&node.reader.key);
-        node.reader.advance().ok_or_else(|| damaged(id))?;
+        node.advance()?;
         let next = if node.reader.value.is_some() {
             Some(&node.reader.key[..])
         } else {
@@ -113,12 +114,12 @@ fn check_node(
         if *nodes_left == 0 && *key > *from {
             return Ok(Some(key));
         }
-        let (child, stored) = Summary::decode_child(value).ok_or_else(|| damaged(id))?;
-        let found = node.child(disk, child)?.reader.summarize();
-        if !found.is_some_and(|found| stored.describes(&found)) {
-            return Err(damaged(child));
+        let child = ChildValue::decode(value).ok_or_else(|| damaged(id))?;
+        let found = node.child(disk, &key, &child, &[])?.summarize()?;
+        if !child.summary.describes(&found) {
+            return Err(damaged(child.id));
         }
-        let child = node.child(disk, child)?;
+        let child = node.child(disk, &key, &child, &[])?;
         if let Some(stop) = check_node(disk, child, &key, next, from, nodes_left)? {
             return Ok(Some(stop));
         }

@@ -3,6 +3,7 @@
 //! ```text
 //! entry     flags(1) main [sub] [until - main] [main - create, version] size [lease(8)]
 //! summary   the fields of `Summary`, in their order
+//! child     id summary patch                  the patch may be empty; see `patch`
 //! ```
 //!
 //! Numbers are varints. The flags say which parts follow. A tombstone ends after `until`.
@@ -315,34 +316,46 @@ impl Summary {
         });
         joined == *self
     }
+}
 
-    /// Returns the value of a branch's entry: the id of the child, and this summary.
-    pub(super) fn encode_child(&self, id: u64) -> Vec<u8> {
+/// The value of a pair in a branch.
+#[derive(Clone, Copy)]
+pub(super) struct ChildValue<'a> {
+    pub id: u64,
+    pub summary: Summary,
+    /// Empty unless the child is a leaf.
+    pub patch: &'a [u8],
+}
+
+impl<'a> ChildValue<'a> {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let summary = &self.summary;
         // The distance to the maximum is 0 in the whole tree of current versions.
         let revisions = [
-            self.oldest,
-            self.newest,
-            self.settled,
-            i64::MAX - self.until,
+            summary.oldest,
+            summary.newest,
+            summary.settled,
+            i64::MAX - summary.until,
         ]
         .map(i64::cast_unsigned);
-        let mut out = Vec::with_capacity(48);
+        let mut out = Vec::with_capacity(48 + self.patch.len());
         let counts = [
-            id,
-            self.entries,
-            self.key_bytes,
-            self.value_bytes,
-            self.slashes,
+            self.id,
+            summary.entries,
+            summary.key_bytes,
+            summary.value_bytes,
+            summary.slashes,
         ];
         for number in counts.into_iter().chain(revisions) {
             push_varint(number, &mut out);
         }
+        out.extend_from_slice(self.patch);
         out
     }
 
-    /// Decodes the result of [`Self::encode_child`].
+    /// Decodes a value. Returns `None` if the bytes are invalid.
     #[inline]
-    pub(super) fn decode_child(mut bytes: &[u8]) -> Option<(u64, Self)> {
+    pub(super) fn decode(mut bytes: &'a [u8]) -> Option<Self> {
         let mut take = || take_varint(&mut bytes);
         let id = take()?;
         let entries = take()?;
@@ -350,23 +363,21 @@ impl Summary {
         let value_bytes = take()?;
         let slashes = take()?;
         let mut take = || i64::try_from(take()?).ok();
-        let oldest = take()?;
-        let newest = take()?;
-        let settled = take()?;
-        let until = i64::MAX - take()?;
-        Some((
+        let summary = Summary {
+            entries,
+            key_bytes,
+            value_bytes,
+            slashes,
+            oldest: take()?,
+            newest: take()?,
+            settled: take()?,
+            until: i64::MAX - take()?,
+        };
+        Some(Self {
             id,
-            Self {
-                entries,
-                key_bytes,
-                value_bytes,
-                slashes,
-                oldest,
-                newest,
-                settled,
-                until,
-            },
-        ))
+            summary,
+            patch: bytes,
+        })
     }
 }
 

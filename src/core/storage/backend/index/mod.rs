@@ -17,6 +17,8 @@
 //! [`Entry`] knows until when it was the newest version, so it can be judged without its
 //! neighbours.
 //!
+//! A few changes of a leaf wait in its branch, as a patch. Reads merge it with the leaf.
+//!
 //! A node fills about one page, and its keys share their prefixes. Keys may have any length. LMDB
 //! supplies the transactions: a changed node is written again under the same id.
 //!
@@ -24,6 +26,8 @@
 //! |---|---|
 //! | `entry` | entries and summaries, and their bytes |
 //! | `node` | the bytes of a node |
+//! | `patch` | the newest entries of a leaf, which wait in its branch |
+//! | `position` | a position in a node and its patch |
 //! | `read` | lookups and cursors |
 //! | `all_versions` | both trees as one list |
 //! | `check` | the check of all nodes and summaries |
@@ -34,6 +38,8 @@ mod all_versions;
 mod check;
 mod entry;
 mod node;
+mod patch;
+mod position;
 mod read;
 mod rebuild;
 #[cfg(test)]
@@ -45,6 +51,7 @@ pub use all_versions::AllVersions;
 pub(super) use check::check_header;
 pub use check::{check_all, check_from, check_last_record};
 pub use entry::{Entry, IndexTree, Summary, Version};
+pub use patch::FORMAT_OF_PATCHES;
 pub use read::{Cursor, Item, Subtree, Visit, current_entry, newest_revision, request_leaf};
 pub use rebuild::{VersionList, replace_trees};
 pub use write::{KeyVersion, add_versions, remove_history};

@@ -16,7 +16,7 @@ use bytes::Buf;
 
 use super::{
     super::{BackendError, Result, Table, node_cache::SplitNode},
-    entry::{Entry, HISTORY_SUFFIX_BYTES, IndexTree, REVISION_BYTES, Summary, count},
+    entry::{ChildValue, Entry, HISTORY_SUFFIX_BYTES, IndexTree, REVISION_BYTES, Summary, count},
     varint::{push_varint, take_varint},
 };
 use crate::revision::Revision;
@@ -84,7 +84,7 @@ pub(super) struct Passed<'a> {
     /// All but the first, as they are stored.
     bytes: &'a [u8],
     /// The number of bytes that the last one's key shares with the wanted key.
-    shared: usize,
+    pub shared: usize,
     /// The value of the last one.
     pub value: &'a [u8],
 }
@@ -106,6 +106,18 @@ impl<'a> Reader<'a> {
         };
         reader.advance()?;
         Some(reader)
+    }
+
+    /// Returns the position before the first pair of a patch, whose leaf has `key` in its branch.
+    pub(super) fn before_patch(tree: IndexTree, key: &[u8], patch: &'a [u8]) -> Self {
+        Self {
+            tree,
+            level: 0,
+            key: key.to_vec(),
+            value: Some(&[]),
+            repeats_key: false,
+            rest: patch,
+        }
     }
 
     /// Moves to the next pair.
@@ -169,7 +181,7 @@ impl<'a> Reader<'a> {
                     ..Summary::of(&[], &Entry::decode(value)?)
                 },
                 0 => summarize_entry(self.tree, &self.key, value)?,
-                _ => Summary::decode_child(value)?.1,
+                _ => ChildValue::decode(value)?.summary,
             };
             sum.add(&last);
             self.advance()?;
@@ -215,22 +227,31 @@ impl<'a> Reader<'a> {
 pub(super) enum Floor<'a> {
     /// The value of the key itself.
     Exact(&'a [u8]),
-    /// The value of the greatest key before it.
-    Before(&'a [u8]),
+    /// The value of the greatest key before it, and the number of bytes that both keys share.
+    Before(&'a [u8], usize),
     /// The key is before all pairs.
     None,
 }
 
 /// Searches a node for `key`. Returns `None` if the node is invalid.
 pub(super) fn find<'a>(node: &'a [u8], key: &[u8]) -> Option<Floor<'a>> {
-    let mut pairs = node
+    let pairs = node
         .get(HEAD_BYTES..)
         .filter(|pairs| pairs.first().is_none_or(|shared| *shared == 0))?;
-    let (passed, next) = pass(&mut pairs, key, 0, &[])?;
+    find_in_pairs(pairs, key, 0)
+}
+
+/// Like [`find`], for pairs that follow a key which shares `matched` bytes with `key`.
+pub(super) fn find_in_pairs<'a>(
+    mut pairs: &'a [u8],
+    key: &[u8],
+    matched: usize,
+) -> Option<Floor<'a>> {
+    let (passed, next) = pass(&mut pairs, key, matched, &[])?;
     Some(match next {
         Some((shared, suffix, value)) if key[shared..] == *suffix => Floor::Exact(value),
         _ if passed.bytes.is_empty() => Floor::None,
-        _ => Floor::Before(passed.value),
+        _ => Floor::Before(passed.value, passed.shared),
     })
 }
 

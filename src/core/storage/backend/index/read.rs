@@ -3,9 +3,11 @@
 use super::{
     super::{DurableRead, Result, Table, node_cache::SplitNode},
     entry::{
-        Entry, IndexTree, REVISION_BYTES, Summary, escape, history_key, unescape, with_revision,
+        ChildValue, Entry, IndexTree, REVISION_BYTES, Summary, escape, history_key, unescape,
+        with_revision,
     },
-    node::{Floor, HEADER_ID, Header, Reader, common_prefix, damaged, find},
+    node::{Floor, HEADER_ID, Header, Reader, common_prefix, damaged, find, find_in_pairs},
+    position::Node,
     varint::take_varint,
 };
 use crate::revision::Revision;
@@ -39,16 +41,20 @@ pub fn current_entry(disk: &dyn DurableRead, key: &[u8]) -> Result<Option<Entry>
         {
             return Err(damaged(id));
         }
-        match find(node, key).ok_or_else(|| damaged(id))? {
-            Floor::Exact(mut child) | Floor::Before(mut child) if level > 0 => {
-                id = take_varint(&mut child).ok_or_else(|| damaged(id))?;
-                expected_level = Some(level - 1);
-            }
-            Floor::Exact(entry) => {
-                return Entry::decode(entry).map(Some).ok_or_else(|| damaged(id));
-            }
-            Floor::Before(_) | Floor::None => return Ok(None),
+        let decode = |entry| Entry::decode(entry).map(Some).ok_or_else(|| damaged(id));
+        let (child, shared) = match find(node, key).ok_or_else(|| damaged(id))? {
+            Floor::Exact(entry) if level == 0 => return decode(entry),
+            Floor::Exact(child) => (child, key.len()),
+            Floor::Before(child, shared) if level > 0 => (child, shared),
+            Floor::Before(..) | Floor::None => return Ok(None),
+        };
+        let child = ChildValue::decode(child).ok_or_else(|| damaged(id))?;
+        let in_patch = find_in_pairs(child.patch, key, shared).ok_or_else(|| damaged(id))?;
+        if let Floor::Exact(entry) = in_patch {
+            return decode(entry);
         }
+        id = child.id;
+        expected_level = Some(level - 1);
     }
 }
 
@@ -61,7 +67,7 @@ pub fn request_leaf(disk: &dyn DurableRead, key: &[u8]) -> Result<()> {
     let mut level_above = u8::MAX;
     while let Some(branch @ &[_, level, ..]) = node_to_search(disk, id, key)?
         && (1..level_above).contains(&level)
-        && let Some(Floor::Exact(mut child) | Floor::Before(mut child)) = find(branch, key)
+        && let Some(Floor::Exact(mut child) | Floor::Before(mut child, _)) = find(branch, key)
     {
         id = take_varint(&mut child).ok_or_else(|| damaged(id))?;
         if level == 1 {
@@ -89,9 +95,7 @@ impl Summary {
     /// # Errors
     /// If the root of the tree cannot be read, or is damaged or lost.
     pub fn of_tree(disk: &dyn DurableRead, tree: IndexTree) -> Result<Self> {
-        root(disk, tree)?.map_or(Ok(Self::EMPTY), |root| {
-            root.reader.summarize().ok_or_else(|| damaged(root.id))
-        })
+        root(disk, tree)?.map_or(Ok(Self::EMPTY), Node::summarize)
     }
 }
 
@@ -148,7 +152,8 @@ pub struct Cursor<'a> {
     is_before_end: bool,
     /// The child of the last branch in which the range begins, until it is offered.
     first_child: Option<&'a [u8]>,
-    /// At most the keys of the last child that was offered to the caller.
+    /// The key of the last child that was offered to the caller. If the range begins inside that
+    /// child, it is only the part that it shares with `start`.
     low: Vec<u8>,
     /// The key of the last item, unless a leaf of [`IndexTree::Current`] has it.
     key: Vec<u8>,
@@ -258,7 +263,7 @@ impl<'a> Cursor<'a> {
         let may_be_visible =
             |summary: &Summary| summary.oldest <= main && (is_current || main < summary.newest);
         while let Some(entry) = self.next_entry(may_be_visible)? {
-            let Some(Node { id, reader }) = self
+            let Some(leaf) = self
                 .path
                 .last_mut()
                 .filter(|leaf| leaf.reader.repeats_key && !entry.is_visible_at(main))
@@ -271,12 +276,10 @@ impl<'a> Cursor<'a> {
             } else {
                 Revision::default()
             };
-            let wanted = with_revision(
-                reader.key[..reader.key.len() - REVISION_BYTES].to_vec(),
-                wanted,
-            );
-            if reader.is_before(&wanted) {
-                reader.seek(&wanted).ok_or_else(|| damaged(*id))?;
+            let key = &leaf.reader.key;
+            let wanted = with_revision(key[..key.len() - REVISION_BYTES].to_vec(), wanted);
+            if leaf.reader.is_before(&wanted) {
+                leaf.seek(&wanted)?;
                 self.has_returned = false;
             }
         }
@@ -289,15 +292,16 @@ impl<'a> Cursor<'a> {
     /// If a node of the index cannot be read, or is damaged or missing.
     #[inline]
     pub fn next(&mut self, mut choose: impl FnMut(&Subtree<'_>) -> Visit) -> Result<Option<Item>> {
-        while let Some(Node { id, reader }) = self.path.last_mut() {
+        while let Some(node) = self.path.last_mut() {
             if let Some(child) = self.first_child.take() {
                 self.visit_child(child, &mut choose)?;
                 continue;
             }
             // The leaf has stayed at its entry, so that the caller could borrow the key.
             if std::mem::take(&mut self.has_returned) {
-                reader.advance().ok_or_else(|| damaged(*id))?;
+                node.advance()?;
             }
+            let Node { id, reader, .. } = node;
             let Some(value) = reader.value else {
                 // This node is used up. Its parent may reach beyond the end of the range.
                 self.path.pop();
@@ -330,7 +334,7 @@ impl<'a> Cursor<'a> {
     /// it.
     fn visit_child(
         &mut self,
-        child: &[u8],
+        child: &'a [u8],
         choose: &mut dyn FnMut(&Subtree<'_>) -> Visit,
     ) -> Result<Option<Summary>> {
         let id = self.path[self.path.len() - 1].id;
@@ -341,14 +345,14 @@ impl<'a> Cursor<'a> {
             .rev()
             .find(|node| node.reader.value.is_some())
             .map(|node| &node.reader.key[..]);
-        let (child, summary) = Summary::decode_child(child).ok_or_else(|| damaged(id))?;
+        let child = ChildValue::decode(child).ok_or_else(|| damaged(id))?;
         let is_before_end = self
             .end
             .as_ref()
             .is_none_or(|end| high.is_some_and(|high| *high <= **end));
         let is_inside = is_before_end && self.low >= self.start;
         match choose(&Subtree {
-            summary,
+            summary: child.summary,
             is_inside,
             tree: self.tree,
             low: &self.low,
@@ -356,7 +360,8 @@ impl<'a> Cursor<'a> {
         }) {
             Visit::Skip => {}
             Visit::Enter => {
-                self.enter(self.path[self.path.len() - 1].child(self.disk, child)?)?;
+                let branch = &self.path[self.path.len() - 1];
+                self.enter(branch.child(self.disk, &self.low, &child, &self.start)?)?;
                 self.is_before_end = is_before_end;
             }
             Visit::Take => {
@@ -364,7 +369,7 @@ impl<'a> Cursor<'a> {
                     IndexTree::Current => self.key.clone_from(&self.low),
                     IndexTree::History => unescape(&self.low, &mut self.key),
                 }
-                return Ok(Some(summary));
+                return Ok(Some(child.summary));
             }
         }
         Ok(None)
@@ -372,41 +377,19 @@ impl<'a> Cursor<'a> {
 
     /// Adds a node to the path, at the first pair of the range.
     fn enter(&mut self, mut node: Node<'a>) -> Result<()> {
-        if node.reader.is_before(&self.start) {
-            let before = node
+        if node.reader.level == 0 {
+            node.seek(&self.start)?;
+        } else if node.reader.is_before(&self.start) {
+            let passed = node
                 .reader
                 .seek(&self.start)
-                .ok_or_else(|| damaged(node.id))?
-                .value;
-            let begins_inside_child =
-                node.reader.level > 0 && node.reader.value_of(&self.start).is_none();
-            self.first_child = begins_inside_child.then_some(before);
-            self.low.clear();
+                .ok_or_else(|| damaged(node.id))?;
+            let begins_inside_child = node.reader.value_of(&self.start).is_none();
+            self.first_child = begins_inside_child.then_some(passed.value);
+            self.start[..passed.shared].clone_into(&mut self.low);
         }
         self.path.push(node);
         Ok(())
-    }
-}
-
-/// A position in the node with this id.
-pub(super) struct Node<'a> {
-    pub id: u64,
-    pub reader: Reader<'a>,
-}
-
-impl Node<'_> {
-    /// Reads a child of this branch, which must be in the same tree and one level lower.
-    pub(super) fn child<'a>(&self, disk: &'a dyn DurableRead, id: u64) -> Result<Node<'a>> {
-        let reader = disk
-            .get(Table::Node, &id.to_be_bytes())?
-            .and_then(Reader::new);
-        let is_child = |child: &Reader<'_>| {
-            child.tree == self.reader.tree && child.level == self.reader.level - 1
-        };
-        Ok(Node {
-            id,
-            reader: reader.filter(is_child).ok_or_else(|| damaged(id))?,
-        })
     }
 }
 
@@ -417,7 +400,7 @@ pub(super) fn root(disk: &dyn DurableRead, tree: IndexTree) -> Result<Option<Nod
         return Ok(None);
     };
     match Reader::new(row) {
-        Some(reader) if reader.tree == tree => Ok(Some(Node { id, reader })),
+        Some(reader) if reader.tree == tree => Ok(Some(Node::new(id, reader))),
         _ => Err(damaged(id)),
     }
 }

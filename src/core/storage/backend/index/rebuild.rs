@@ -1,7 +1,7 @@
 //! Builds a damaged index again, for a salvage.
 //!
-//! 1. A [`VersionList`] collects the entries of the remaining leaves. The caller adds the versions
-//!    that only the records still show.
+//! 1. A [`VersionList`] collects the entries of the remaining leaves and patches. The caller adds
+//!    the versions that only the records still show.
 //! 2. [`replace_trees`] adds them to empty trees, in the order in which they were written.
 //!
 //! The list is a temporary store, because it may not fit into memory. The key of a row is a
@@ -15,8 +15,9 @@ use super::{
         BackendError, Batch, DurableRead, Result, Table,
         table::{meta, revision_key},
     },
-    entry::{Entry, IndexTree, Version, unescape},
+    entry::{ChildValue, Entry, IndexTree, Version, unescape},
     node::{HEADER_ID, Reader},
+    patch::Patch,
     varint::{push_varint, take_varint},
     write::{KeyVersion, add_versions},
 };
@@ -31,34 +32,61 @@ const VERSIONS_SORTED: usize = 1_000_000;
 pub struct VersionList<'a>(pub &'a mut dyn Batch);
 
 impl VersionList<'_> {
-    /// Adds the entries of all leaves of `disk`, whether or not a branch leads to them.
+    /// Adds the entries of all leaves and patches of `disk`, whether or not a branch leads to them.
+    ///
+    /// An entry that a patch has replaced is added too. It is an older version of its key, which
+    /// the next sweep removes if its record is gone.
     ///
     /// # Errors
     /// If `disk` cannot be read, or the list cannot be written. [`BackendError::Damaged`] if a row
-    /// has a wrong checksum, or the step to the next entry of a leaf fails.
+    /// has a wrong checksum, or the step to the next pair of a node fails.
     pub fn add_leaves(&mut self, disk: &dyn DurableRead) -> Result<()> {
         let compact = meta::revision(disk, meta::COMPACT_REVISION)?.unwrap_or(-1);
-        let mut key = Vec::new();
         for row in disk.scan(Table::Node, &(HEADER_ID + 1).to_be_bytes())? {
             let (id, node) = row?;
-            let Some(mut leaf) = Reader::new(node).filter(|node| node.level == 0) else {
+            let damaged = || BackendError::damaged(Table::Node, id);
+            let Some(mut node) = Reader::new(node) else {
                 continue;
             };
-            while let Some(entry) = leaf.value.and_then(Entry::decode) {
-                match leaf.tree {
-                    IndexTree::Current => key.clone_from(&leaf.key),
-                    IndexTree::History => unescape(&leaf.key, &mut key),
+            while let Some(value) = node.value {
+                if node.level == 0 {
+                    self.add_pair(disk, compact, node.tree, &node.key, value)?;
+                } else {
+                    let patch = ChildValue::decode(value)
+                        .and_then(|child| Patch::decode(node.tree, &node.key, child.patch))
+                        .ok_or_else(damaged)?;
+                    for (key, entry) in patch.entries() {
+                        self.add_pair(disk, compact, node.tree, key, entry)?;
+                    }
                 }
-                // A swept value is left out: without its successor it would look like the current
-                // one. A tombstone stays, because its record may be lost rather than swept.
-                if entry.version.tombstone || !entry.is_swept(disk, compact)? {
-                    self.add(&key, entry.revision, entry.version)?;
-                }
-                leaf.advance()
-                    .ok_or_else(|| BackendError::damaged(Table::Node, id))?;
+                node.advance().ok_or_else(damaged)?;
             }
         }
         Ok(())
+    }
+
+    /// Adds a pair of a leaf or patch, unless its entry is invalid.
+    fn add_pair(
+        &mut self,
+        disk: &dyn DurableRead,
+        compact: i64,
+        tree: IndexTree,
+        key: &[u8],
+        entry: &[u8],
+    ) -> Result<()> {
+        let Some(entry) = Entry::decode(entry) else {
+            return Ok(());
+        };
+        // A swept value is left out: without its successor it would look like the current one. A
+        // tombstone stays, because its record may be lost rather than swept.
+        if !entry.version.tombstone && entry.is_swept(disk, compact)? {
+            return Ok(());
+        }
+        let mut client_key = key.to_vec();
+        if tree == IndexTree::History {
+            unescape(key, &mut client_key);
+        }
+        self.add(&client_key, entry.revision, entry.version)
     }
 
     /// Adds a version, or replaces the one with this revision.

@@ -1,16 +1,19 @@
 //! Changes the trees, many keys at a time.
 //!
-//! Changes are sorted, so each node is read and written once. A node that has become too large or
-//! too small is packed again together with its neighbours. That keeps nodes about four fifths
-//! full, in whatever order keys arrive.
+//! Changes are sorted, so each node is read and written once. A leaf with few changes is not
+//! written at all, but gets a [patch](super::patch).
+//!
+//! A node that has become too large or too small is packed again together with its neighbours.
+//! That keeps nodes about four fifths full, in whatever order keys arrive.
 
 use super::{
     super::{Batch, Result, Table},
-    entry::{Entry, IndexTree, Summary, Version, history_key, write_history_key},
+    entry::{ChildValue, Entry, IndexTree, Summary, Version, history_key, write_history_key},
     node::{
         Builder, Change, HEADER_ID, Header, NODE_BYTES, Reader, common_prefix, damaged, first_key,
         is_empty, summarize_entry,
     },
+    patch::{Patch, are_patches_allowed},
 };
 use crate::revision::Revision;
 
@@ -141,12 +144,21 @@ struct Child {
     key: Vec<u8>,
     id: u64,
     summary: Summary,
+    /// Encoded for `key`.
+    patch: Vec<u8>,
+}
+
+impl Child {
+    fn patch(&self, tree: IndexTree) -> Result<Patch> {
+        Patch::decode(tree, &self.key, &self.patch).ok_or_else(|| damaged(self.id))
+    }
 }
 
 /// Changes the index within one commit.
 struct Writer<'a> {
     batch: &'a mut dyn Batch,
     header: Header,
+    may_patch: bool,
     /// For each change so far, the entry that it has replaced or removed.
     replaced: Vec<Option<Entry>>,
 }
@@ -163,6 +175,7 @@ impl<'a> Writer<'a> {
             newest: Revision::default(),
         };
         let mut writer = Self {
+            may_patch: are_patches_allowed(batch)?,
             batch,
             header: stored.unwrap_or(empty),
             replaced: Vec::new(),
@@ -209,7 +222,7 @@ impl<'a> Writer<'a> {
             let is_too_narrow_to_split = level > 0 && children.len() < 2 * CHILDREN_MIN;
             root = match &children[..] {
                 [] if level > 0 => Builder::new(tree, 0).bytes,
-                [only] => self.take(only.id)?,
+                [only] => self.take(tree, only)?,
                 _ if fits(&root) || is_too_narrow_to_split => break,
                 _ => branch(tree, level + 1, &self.pack(id, Vec::new(), &[root])?).0,
             };
@@ -240,6 +253,7 @@ impl<'a> Writer<'a> {
         if let (Some(first), Some((key, _))) = (old.first_mut(), changes.first())
             && **key < *first.key
         {
+            first.patch = first.patch(tree)?.encode(key);
             first.key = key.to_vec();
         }
         let mut old = old.into_iter().peekable();
@@ -261,14 +275,30 @@ impl<'a> Writer<'a> {
                 new.push(child);
                 continue;
             }
-            let before = self.read(child.id)?;
+            let patch = child.patch(tree)?;
+            let before = self.read_patched(child.id, &patch)?;
             let (node, summary) = self.changed(child.id, &before, Some(child.summary), changes)?;
+            if level == 1
+                && self.may_patch
+                && let Some(patch) = patch.encode_with(&child.key, changes)
+            {
+                new.push(Child {
+                    summary,
+                    patch,
+                    ..child
+                });
+                continue;
+            }
             let has_become_sparse = node.len() < before.len().min(NODE_BYTES / 2);
             if is_empty(&node) {
                 self.delete(child.id)?;
             } else if fits(&node) && !has_become_sparse {
                 self.write(child.id, &node)?;
-                new.push(Child { summary, ..child });
+                new.push(Child {
+                    summary,
+                    patch: Vec::new(),
+                    ..child
+                });
             } else {
                 self.delete(child.id)?;
                 let neighbours = if tree == IndexTree::History && !fits(&node) {
@@ -279,11 +309,11 @@ impl<'a> Writer<'a> {
                 let left = new.split_off(new.len().saturating_sub(neighbours));
                 let mut nodes = left
                     .iter()
-                    .map(|left| self.take(left.id))
+                    .map(|left| self.take(tree, left))
                     .collect::<Result<Vec<_>>>()?;
                 nodes.push(node);
                 for (right, changes) in std::iter::from_fn(&mut next_child).take(neighbours) {
-                    let before = self.take(right.id)?;
+                    let before = self.take(tree, &right)?;
                     let (node, _) =
                         self.changed(right.id, &before, Some(right.summary), changes)?;
                     nodes.push(node);
@@ -296,8 +326,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Like [`Self::changed`], for a leaf. It updates the old summary if it can, and otherwise
-    /// computes
-    /// a new one. `None` if the leaf is invalid.
+    /// computes a new one. `None` if the leaf is invalid.
     fn changed_leaf(
         &mut self,
         leaf: Reader<'_>,
@@ -341,6 +370,7 @@ impl<'a> Writer<'a> {
                 key,
                 id: self.header.next_id,
                 summary,
+                patch: Vec::new(),
             });
             self.write(self.header.next_id, &node)?;
             self.header.next_id += 1;
@@ -355,10 +385,18 @@ impl<'a> Writer<'a> {
             .ok_or_else(|| damaged(id))
     }
 
-    /// Reads a node and deletes it.
-    fn take(&mut self, id: u64) -> Result<Vec<u8>> {
-        let node = self.read(id)?;
-        self.delete(id)?;
+    /// Reads a node, and applies its patch.
+    fn read_patched(&mut self, id: u64, patch: &Patch) -> Result<Vec<u8>> {
+        self.batch
+            .get(Table::Node, &id.to_be_bytes())?
+            .and_then(|node| patch.apply(node))
+            .ok_or_else(|| damaged(id))
+    }
+
+    /// Reads a child with its patch, and deletes it.
+    fn take(&mut self, tree: IndexTree, child: &Child) -> Result<Vec<u8>> {
+        let node = self.read_patched(child.id, &child.patch(tree)?)?;
+        self.delete(child.id)?;
         Ok(node)
     }
 
@@ -431,11 +469,12 @@ fn split(mut key: Vec<u8>, nodes: &[Vec<u8>]) -> Option<Vec<(Vec<u8>, Vec<u8>)>>
 fn children_of(mut branch: Reader<'_>) -> Option<Vec<Child>> {
     let mut children = Vec::new();
     while let Some(value) = branch.value {
-        let (id, summary) = Summary::decode_child(value)?;
+        let ChildValue { id, summary, patch } = ChildValue::decode(value)?;
         children.push(Child {
             key: branch.key.clone(),
             id,
             summary,
+            patch: patch.to_vec(),
         });
         branch.advance()?;
     }
@@ -446,9 +485,14 @@ fn children_of(mut branch: Reader<'_>) -> Option<Vec<Child>> {
 fn branch(tree: IndexTree, level: u8, children: &[Child]) -> (Vec<u8>, Summary) {
     let mut branch = Builder::new(tree, level);
     let mut sum = Summary::EMPTY;
-    for Child { key, id, summary } in children {
-        branch.push(key, &summary.encode_child(*id));
-        sum.add(summary);
+    for child in children {
+        let value = ChildValue {
+            id: child.id,
+            summary: child.summary,
+            patch: &child.patch,
+        };
+        branch.push(&child.key, &value.encode());
+        sum.add(&child.summary);
     }
     (branch.bytes, sum)
 }

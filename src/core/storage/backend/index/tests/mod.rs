@@ -1,7 +1,10 @@
 //! Tests of the trees themselves. `quorate-state` compares reads of a large index with a model.
 
+mod patches;
+
 use super::{
-    super::{Durable, DurableRead, Result, Table},
+    super::{Durable, DurableRead, Result, Table, table::meta},
+    entry::ChildValue,
     node::{Builder, NODE_BYTES, Reader},
     *,
 };
@@ -14,6 +17,15 @@ fn put(main: i64) -> Version {
         value_bytes: 50,
         ..Version::default()
     }
+}
+
+/// Returns an empty store of a cluster with this format.
+fn store_of_format(format: u32) -> MemoryStore {
+    let store = MemoryStore::default();
+    store
+        .commit(&mut |batch| batch.put(Table::Meta, meta::FORMAT, &format.to_le_bytes()))
+        .unwrap();
+    store
 }
 
 /// Adds the keys with these numbers in commits of `step` keys, or deletes them.
@@ -94,7 +106,7 @@ fn leaves_are_well_filled_in_any_order_of_keys() {
         (&scattered, 20, 80),
     ] {
         for numbers in [order.clone(), order.iter().rev().copied().collect()] {
-            let store = MemoryStore::default();
+            let store = store_of_format(FORMAT_OF_PATCHES);
             write(&store, &[99_999_999], 1, false);
             write(&store, &numbers, step, false);
             assert!(
@@ -216,15 +228,9 @@ fn check_finds_a_wrong_count_in_each_node() {
         let mut old = Reader::new(&node).unwrap();
         let mut new = Builder::new(old.tree, old.level);
         if old.level > 0 {
-            let (child, summary) = Summary::decode_child(old.value.unwrap()).unwrap();
-            new.push(
-                &old.key,
-                &Summary {
-                    entries: summary.entries + 1,
-                    ..summary
-                }
-                .encode_child(child),
-            );
+            let mut child = ChildValue::decode(old.value.unwrap()).unwrap();
+            child.summary.entries += 1;
+            new.push(&old.key, &child.encode());
         }
         while let Some(value) = old.advance().and(old.value) {
             new.push(&old.key, value);

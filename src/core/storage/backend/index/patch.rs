@@ -1,0 +1,90 @@
+//! Patches: the newest entries of a leaf, which are stored in its branch.
+//!
+//! In a large store, a flush changes only one or two entries of most leaves that it touches.
+//! Writing a page for each of them would cost a hundred times their size. The branch is written
+//! anyway, because it has the summary of the leaf. So these entries wait there, and the leaf is
+//! written when they have become too many.
+//!
+//! An entry of a patch replaces the entry with the same key in the leaf, or adds to the leaf. The
+//! summary describes the result. A patch never removes an entry, so a leaf whose branch is lost
+//! cannot bring a deleted key back.
+//!
+//! A patch consists of pairs, as a node does. Its first pair shares bytes with the key that the
+//! leaf has in the branch.
+
+use std::collections::BTreeMap;
+
+use super::{
+    super::{Batch, Result, Table, table::meta},
+    entry::IndexTree,
+    node::{Builder, Change, Reader},
+};
+
+/// The first format of the cluster whose members all read patches. Snapshots carry them.
+pub const FORMAT_OF_PATCHES: u32 = 8;
+/// The largest patch. Larger ones would save leaves, but each flush would write more branches.
+const PATCH_BYTES_MAX: usize = 384;
+/// This many changes are worth writing their leaf at once.
+const CHANGES_FOR_A_PAGE: usize = 8;
+
+/// The encoded entries of a patch, by their keys.
+pub(super) struct Patch(BTreeMap<Vec<u8>, Vec<u8>>);
+
+impl Patch {
+    /// Decodes the patch of the leaf that has `key` in its branch. `None` if the bytes are invalid.
+    pub(super) fn decode(tree: IndexTree, key: &[u8], bytes: &[u8]) -> Option<Self> {
+        let mut entries = BTreeMap::new();
+        let mut reader = Reader::before_patch(tree, key, bytes);
+        reader.advance()?;
+        while let Some(entry) = reader.value {
+            entries.insert(reader.key.clone(), entry.to_vec());
+            reader.advance()?;
+        }
+        Some(Self(entries))
+    }
+
+    /// Returns the bytes for a leaf that has `key` in its branch.
+    pub(super) fn encode(&self, key: &[u8]) -> Vec<u8> {
+        let mut pairs = Builder {
+            bytes: Vec::new(),
+            last_key: key.to_vec(),
+        };
+        for (key, entry) in &self.0 {
+            pairs.push(key, entry);
+        }
+        pairs.bytes
+    }
+
+    /// Like [`Self::encode`], after these changes. `None` if they must be written to the leaf.
+    pub(super) fn encode_with(mut self, key: &[u8], changes: &[Change<'_>]) -> Option<Vec<u8>> {
+        if changes.len() >= CHANGES_FOR_A_PAGE {
+            return None;
+        }
+        for &(key, entry) in changes {
+            self.0.insert(key.to_vec(), entry?.to_vec());
+        }
+        Some(self.encode(key)).filter(|bytes| bytes.len() <= PATCH_BYTES_MAX)
+    }
+
+    /// Returns the leaf with the entries of this patch. `None` if the leaf is invalid.
+    pub(super) fn apply(&self, leaf: &[u8]) -> Option<Vec<u8>> {
+        if self.0.is_empty() {
+            return Some(leaf.to_vec());
+        }
+        let changes: Vec<_> = self.entries().map(|(key, new)| (key, Some(new))).collect();
+        Reader::new(leaf)?.change(&changes, |_, _| {})
+    }
+
+    /// Returns the keys with their encoded entries.
+    pub(super) fn entries(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        self.0.iter().map(|(key, entry)| (&key[..], &entry[..]))
+    }
+}
+
+/// Returns whether the cluster of this store has reached [`FORMAT_OF_PATCHES`].
+pub(super) fn are_patches_allowed(batch: &mut dyn Batch) -> Result<bool> {
+    let format = batch
+        .get(Table::Meta, meta::FORMAT)?
+        .and_then(|row| row.try_into().ok());
+    Ok(format.map(u32::from_le_bytes) >= Some(FORMAT_OF_PATCHES))
+}
