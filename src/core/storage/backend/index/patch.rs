@@ -6,8 +6,8 @@
 //! written when they have become too many.
 //!
 //! An entry of a patch replaces the entry with the same key in the leaf, or adds to the leaf. The
-//! summary describes the result. A patch never removes an entry, so a leaf whose branch is lost
-//! cannot bring a deleted key back.
+//! summary describes the result. A patch never removes an entry, or replaces it by a key that was
+//! created again. So a leaf whose branch is lost cannot bring a deleted key back.
 //!
 //! A patch consists of pairs, as a node does. Its first pair shares bytes with the key that the
 //! leaf has in the branch.
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 use super::{
     super::{Batch, Result, Table, table::meta},
-    entry::IndexTree,
+    entry::{Entry, IndexTree},
     node::{Builder, Change, Reader},
 };
 
@@ -56,12 +56,24 @@ impl Patch {
     }
 
     /// Like [`Self::encode`], after these changes. `None` if they must be written to the leaf.
-    pub(super) fn encode_with(mut self, key: &[u8], changes: &[Change<'_>]) -> Option<Vec<u8>> {
+    /// `replaced` has the entry that each change replaces, if there is one.
+    pub(super) fn encode_with(
+        mut self,
+        key: &[u8],
+        changes: &[Change<'_>],
+        replaced: &[Option<Entry>],
+    ) -> Option<Vec<u8>> {
         if changes.len() >= CHANGES_FOR_A_PAGE {
             return None;
         }
-        for &(key, entry) in changes {
-            self.0.insert(key.to_vec(), entry?.to_vec());
+        for (&(key, entry), replaced) in changes.iter().zip(replaced) {
+            let entry = entry?;
+            let create = Entry::decode(entry)?.version.create;
+            let is_created_again = replaced.is_some_and(|old| old.version.create != create);
+            if is_created_again {
+                return None;
+            }
+            self.0.insert(key.to_vec(), entry.to_vec());
         }
         Some(self.encode(key)).filter(|bytes| bytes.len() <= PATCH_BYTES_MAX)
     }

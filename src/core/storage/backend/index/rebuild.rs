@@ -7,6 +7,8 @@
 //! The list is a temporary store, because it may not fit into memory. The key of a row is a
 //! revision. Its value is the length of the client's key as a varint, that key, and the entry.
 
+use std::collections::HashSet;
+
 use prost::Message;
 use quorate_proto::mvccpb::KeyValue;
 
@@ -16,7 +18,7 @@ use super::{
         table::{meta, revision_key},
     },
     entry::{ChildValue, Entry, IndexTree, Version, unescape},
-    node::{HEADER_ID, Reader},
+    node::{Floor, HEADER_ID, Reader, find},
     patch::Patch,
     varint::{push_varint, take_varint},
     write::{KeyVersion, add_versions},
@@ -34,51 +36,49 @@ pub struct VersionList<'a>(pub &'a mut dyn Batch);
 impl VersionList<'_> {
     /// Adds the entries of all leaves and patches of `disk`, whether or not a branch leads to them.
     ///
-    /// An entry that a patch has replaced is added too. It is an older version of its key, which
-    /// the next sweep removes if its record is gone.
-    ///
     /// # Errors
     /// If `disk` cannot be read, or the list cannot be written. [`BackendError::Damaged`] if a row
     /// has a wrong checksum, or the step to the next pair of a node fails.
     pub fn add_leaves(&mut self, disk: &dyn DurableRead) -> Result<()> {
         let compact = meta::revision(disk, meta::COMPACT_REVISION)?.unwrap_or(-1);
-        for row in disk.scan(Table::Node, &(HEADER_ID + 1).to_be_bytes())? {
-            let (id, node) = row?;
-            let damaged = || BackendError::damaged(Table::Node, id);
-            let Some(mut node) = Reader::new(node) else {
-                continue;
+        // The history has these versions, unless they were swept. They must not return then.
+        let mut replaced = HashSet::new();
+        each_pair(disk, 1, |tree, child_key, value| {
+            let Some(child) = ChildValue::decode(value) else {
+                return Ok(());
             };
-            while let Some(value) = node.value {
-                if node.level == 0 {
-                    self.add_pair(disk, compact, node.tree, &node.key, value)?;
-                } else {
-                    let patch = ChildValue::decode(value)
-                        .and_then(|child| Patch::decode(node.tree, &node.key, child.patch))
-                        .ok_or_else(damaged)?;
-                    for (key, entry) in patch.entries() {
-                        self.add_pair(disk, compact, node.tree, key, entry)?;
-                    }
-                }
-                node.advance().ok_or_else(damaged)?;
+            let Some(patch) = Patch::decode(tree, child_key, child.patch) else {
+                return Ok(());
+            };
+            for (key, entry) in patch.entries() {
+                let Some(entry) = Entry::decode(entry) else {
+                    continue;
+                };
+                let in_leaf = revision_in_leaf(disk, child.id, key)?;
+                replaced.extend(in_leaf.filter(|in_leaf| *in_leaf < entry.revision));
+                self.add_unless_swept(disk, compact, tree, key, entry)?;
             }
-        }
-        Ok(())
+            Ok(())
+        })?;
+        each_pair(disk, 0, |tree, key, value| match Entry::decode(value) {
+            Some(entry) if tree == IndexTree::History || !replaced.contains(&entry.revision) => {
+                self.add_unless_swept(disk, compact, tree, key, entry)
+            }
+            _ => Ok(()),
+        })
     }
 
-    /// Adds a pair of a leaf or patch, unless its entry is invalid.
-    fn add_pair(
+    /// Adds an entry with its key in `tree`. A swept value is left out: without its successor it
+    /// would look like the current one. A tombstone stays, because its record may be lost rather
+    /// than swept.
+    fn add_unless_swept(
         &mut self,
         disk: &dyn DurableRead,
         compact: i64,
         tree: IndexTree,
         key: &[u8],
-        entry: &[u8],
+        entry: Entry,
     ) -> Result<()> {
-        let Some(entry) = Entry::decode(entry) else {
-            return Ok(());
-        };
-        // A swept value is left out: without its successor it would look like the current one. A
-        // tombstone stays, because its record may be lost rather than swept.
         if !entry.version.tombstone && entry.is_swept(disk, compact)? {
             return Ok(());
         }
@@ -158,6 +158,36 @@ impl Entry {
         let record = self.revision.record_key(self.version.tombstone);
         Ok(is_compacted && disk.get(Table::Record, record.as_ref())?.is_none())
     }
+}
+
+/// Calls `each` with the tree, the key and the value of each pair in the nodes of this level.
+fn each_pair(
+    disk: &dyn DurableRead,
+    level: u8,
+    mut each: impl FnMut(IndexTree, &[u8], &[u8]) -> Result<()>,
+) -> Result<()> {
+    for row in disk.scan(Table::Node, &(HEADER_ID + 1).to_be_bytes())? {
+        let (id, node) = row?;
+        let Some(mut node) = Reader::new(node).filter(|node| node.level == level) else {
+            continue;
+        };
+        while let Some(value) = node.value {
+            each(node.tree, &node.key, value)?;
+            node.advance()
+                .ok_or_else(|| BackendError::damaged(Table::Node, id))?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the revision that the leaf with this id has for `key`, without its patch. `None` if the
+/// leaf lacks the key, or is lost.
+fn revision_in_leaf(disk: &dyn DurableRead, id: u64, key: &[u8]) -> Result<Option<Revision>> {
+    let leaf = disk.get(Table::Node, &id.to_be_bytes())?;
+    Ok(match leaf.and_then(|leaf| find(leaf, key)) {
+        Some(Floor::Exact(entry)) => Entry::decode(entry).map(|entry| entry.revision),
+        _ => None,
+    })
 }
 
 fn decode_row(mut row: &[u8]) -> Option<KeyVersion<&[u8]>> {

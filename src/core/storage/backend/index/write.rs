@@ -277,10 +277,12 @@ impl<'a> Writer<'a> {
             }
             let patch = child.patch(tree)?;
             let before = self.read_patched(child.id, &patch)?;
+            let earlier_changes = self.replaced.len();
             let (node, summary) = self.changed(child.id, &before, Some(child.summary), changes)?;
+            let replaced = &self.replaced[earlier_changes..];
             if level == 1
                 && self.may_patch
-                && let Some(patch) = patch.encode_with(&child.key, changes)
+                && let Some(patch) = patch.encode_with(&child.key, changes, replaced)
             {
                 new.push(Child {
                     summary,

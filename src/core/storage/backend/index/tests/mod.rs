@@ -19,6 +19,14 @@ fn put(main: i64) -> Version {
     }
 }
 
+/// Returns a version of a key that the first revision has created.
+fn update(main: i64) -> Version {
+    Version {
+        version: main,
+        ..put(1)
+    }
+}
+
 /// Returns an empty store of a cluster with this format.
 fn store_of_format(format: u32) -> MemoryStore {
     let store = MemoryStore::default();
@@ -45,7 +53,7 @@ fn write(store: &MemoryStore, numbers: &[u32], step: usize, is_delete: bool) {
                 if is_delete {
                     Version::TOMBSTONE
                 } else {
-                    put(main)
+                    update(main)
                 },
             ));
         }
@@ -280,16 +288,7 @@ fn index_without_its_branches_is_rebuilt() {
     let store = MemoryStore::default();
     // The versions of this key fill many leaves.
     let hot: Vec<_> = (1..12_000)
-        .map(|main| {
-            (
-                b"a\0",
-                Revision::new(main, 0),
-                Version {
-                    version: main,
-                    ..put(1)
-                },
-            )
-        })
+        .map(|main| (b"a\0", Revision::new(main, 0), update(main)))
         .collect();
     store
         .commit(&mut |batch| add_versions(batch, &hot))

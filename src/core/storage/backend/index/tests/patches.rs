@@ -59,7 +59,7 @@ impl Pair {
             } else {
                 Version {
                     value_bytes: self.random.random_range(0..1000),
-                    ..put(self.main)
+                    ..update(self.main)
                 }
             };
             changes.push((self.key(), Revision::new(self.main, 0), version));
@@ -159,7 +159,7 @@ fn key_before_all_others_keeps_the_patch_of_the_first_leaf() {
     let add = |main: i64, keys: &[String]| {
         let versions: Vec<_> = (0..)
             .zip(keys)
-            .map(|(sub, key)| (key, Revision::new(main, sub), put(main)))
+            .map(|(sub, key)| (key, Revision::new(main, sub), update(main)))
             .collect();
         store
             .commit(&mut |batch| add_versions(batch, &versions))
@@ -194,6 +194,38 @@ fn rebuilt_index_has_the_entries_of_patches() {
     let expected = versions(&store);
     rebuild_from_leaves(&store);
     assert!(versions(&store) == expected);
+}
+
+/// Regression: a salvage took such an entry as proof that a swept record on a free page existed.
+#[test]
+fn rebuilt_index_lacks_a_swept_version_that_is_still_in_its_leaf() {
+    let store = store_of_format(FORMAT_OF_PATCHES);
+    write(&store, &(0..1000).collect::<Vec<_>>(), 1000, false);
+    write(&store, &[7], 1, false);
+    let (key, replaced) = versions(&store).remove(8);
+    store
+        .commit(&mut |batch| remove_history(batch, &[(&key, replaced.revision)]))
+        .unwrap();
+    assert_eq!(patched_leaves(&store), 1);
+    let expected = versions(&store);
+    rebuild_from_leaves(&store);
+    assert!(versions(&store) == expected);
+}
+
+/// Regression: the leaf kept the deleted version, and a salvage reported its value as lost.
+#[test]
+fn key_that_is_created_again_is_written_to_its_leaf() {
+    let store = store_of_format(FORMAT_OF_PATCHES);
+    write(&store, &(0..1000).collect::<Vec<_>>(), 1000, false);
+    let (key, _) = versions(&store).remove(7);
+    let changes = [
+        (&key, Revision::new(1001, 0), Version::TOMBSTONE),
+        (&key, Revision::new(1002, 0), put(1002)),
+    ];
+    store
+        .commit(&mut |batch| add_versions(batch, &changes))
+        .unwrap();
+    assert_eq!(patched_leaves(&store), 0);
 }
 
 #[test]
