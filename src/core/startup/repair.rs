@@ -23,7 +23,7 @@ use quorate_proto::is_witness;
 use quorate_raft::{LogFault, OLDER_COPY, start_after_repair};
 use quorate_runtime::clock::now;
 use quorate_server::NewStateFile;
-use quorate_state::apply::read_applied;
+use quorate_state::{apply::read_applied, membership::Membership};
 use quorate_storage::{
     backend::{DAMAGE_REMEDY, Durable, Table},
     data_dir::{
@@ -227,6 +227,8 @@ pub fn replace_state_and_log(
     state: &dyn Durable,
     owner: LogOwner,
 ) -> Result<u64, ServeError> {
+    // This refuses a newer format, whose index would look damaged.
+    Membership::load(&*state.read()?)?;
     quorate_storage::backend::index::check_all(&*state.read()?)?;
     let applied = read_applied(&*state.read()?)?;
     file.install()?;

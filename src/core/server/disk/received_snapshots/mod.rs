@@ -16,9 +16,10 @@ use quorate_raft::AppliedState;
 use quorate_state::{
     apply::read_applied,
     etcd::{EtcdFileError, applied_index, check_version, import_member, read_cluster},
+    membership::Membership,
 };
 use quorate_storage::{
-    backend::{Batch, Durable, Table, index},
+    backend::{BackendError, Batch, Durable, DurableRead, Table, index},
     bbolt::Database,
     etcd_log::EtcdLog,
 };
@@ -220,7 +221,7 @@ impl SnapshotSink for IncomingSnapshot {
         self.write()?;
         let disk = self.disk.take().expect("open until finished");
         disk.read()
-            .and_then(|received| index::check_all(&*received))
+            .and_then(|received| check_index(&*received))
             .map_err(|error| error.to_string())?;
         let disk = self
             .snapshots
@@ -262,6 +263,15 @@ impl Drop for IncomingSnapshot {
         self.snapshots.files.remove(&self.path);
         self.disk = None;
         *self.snapshots.slot.lock() = Slot::Empty;
+    }
+}
+
+/// Checks the index of a received state. That of a newer format would look damaged, and be sent
+/// again without end. So it passes, and the member stops for its format when it installs the state.
+fn check_index(received: &dyn DurableRead) -> Result<(), BackendError> {
+    match Membership::load(received) {
+        Err(BackendError::NewerFormat { .. }) => Ok(()),
+        _ => index::check_all(received),
     }
 }
 

@@ -2,7 +2,9 @@
 
 use prost::Message;
 use quorate_peer::Block;
+use quorate_state::membership::FORMAT;
 use quorate_storage::{backend::table::meta, data_dir::DataDir};
+use quorate_testing::MemoryStore;
 
 use super::*;
 
@@ -65,4 +67,20 @@ fn snapshot_with_an_incomplete_index_is_refused() {
         .unwrap();
     assert!(sink.finish().unwrap_err().contains("table node"));
     assert_eq!(receive(&snapshots, 7), Some(7));
+}
+
+/// Regression: the index of a newer format counted as damage, so the leader sent it without end.
+#[test]
+fn index_of_a_newer_format_is_not_checked() {
+    let received = MemoryStore::default();
+    let with_format = |format: u32| {
+        let written = received.commit(&mut |batch| {
+            batch.put(Table::Meta, meta::FORMAT, &format.to_le_bytes())?;
+            batch.put(Table::Node, &1_u64.to_be_bytes(), b"unknown")
+        });
+        written.unwrap();
+        check_index(&*received.read().unwrap())
+    };
+    assert!(with_format(FORMAT).unwrap_err().is_damage());
+    with_format(FORMAT + 1).unwrap();
 }
