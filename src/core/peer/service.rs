@@ -204,9 +204,7 @@ impl PeerService {
         let outbox = self.outbox.clone();
         // Responses to this member's requests may have been lost on the caller's old route.
         if let Some(peer) = outbox.as_ref().and_then(|outbox| outbox.peer(from))
-            && peer
-                .connectivity
-                .set_route(expected, Side::Peer, relay_of(request.metadata()))
+            && peer.stream_opened(expected, Side::Peer, relay_of(request.metadata()))
         {
             self.inbound.unreachable(from);
         }

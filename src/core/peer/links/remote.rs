@@ -228,6 +228,14 @@ impl Peer {
         self.etcd_streams.close();
     }
 
+    /// Records a new stream. Returns whether messages on an earlier one may be lost, because that
+    /// had another route or may be dead.
+    pub(crate) fn stream_opened(&self, stream: Route, made_by: Side, via: Option<u64>) -> bool {
+        let has_new_route = self.connectivity.set_route(stream, made_by, via);
+        let has_doubt = self.queue(stream).take_doubt();
+        has_new_route || has_doubt
+    }
+
     /// Creates a return stream: it takes this peer's messages over a connection that the peer made.
     pub(crate) fn attach_return_path(&self, stream: Route) -> Outgoing {
         if self.connectivity.link_up(stream, Side::Peer) {

@@ -10,6 +10,8 @@
 //! - A large backlog waits for the link's next attempt to connect, which usually succeeds. On the
 //!   return stream it would be overtaken by later appends on the link. The follower would reject
 //!   those, and the leader would send the backlog again.
+//! - A return stream that is older than the link's last failure may be dead too. So what it has
+//!   taken counts as lost when a new stream is open.
 
 use std::{
     collections::VecDeque,
@@ -49,6 +51,8 @@ struct State {
     /// Whether the link has its own stream.
     is_linked: bool,
     return_stream: ReturnStream,
+    /// Whether a return stream has taken messages after the link had failed.
+    has_doubtful_messages: bool,
     /// A closed queue accepts and returns no messages.
     is_closed: bool,
     waker: Option<Waker>,
@@ -197,6 +201,11 @@ impl Queue {
         lost
     }
 
+    /// Returns whether a return stream that may be dead has taken messages since the last call.
+    pub(crate) fn take_doubt(&self) -> bool {
+        std::mem::take(&mut self.state.lock().has_doubtful_messages)
+    }
+
     /// Ends the current stream and all later ones.
     pub(crate) fn close(&self) {
         {
@@ -250,6 +259,7 @@ impl Stream for Outgoing {
         }
         if self.is_return {
             state.return_stream.taken = true;
+            state.has_doubtful_messages |= state.return_stream.link_has_failed;
         } else {
             state.taken = true;
         }

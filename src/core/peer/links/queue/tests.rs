@@ -124,6 +124,23 @@ fn return_stream_takes_messages_while_the_link_is_down() {
     assert!(queue.state.lock().waiting.is_empty());
 }
 
+/// Regression: after an outage, a leader's probe went into a dead return stream. No loss was
+/// reported, so the follower waited a further election timeout for its entries.
+#[test]
+fn messages_on_a_return_stream_from_before_a_failure_are_in_doubt() {
+    let queue = Arc::new(Queue::new(100, 1000));
+    let mut dead = queue.attach_return();
+    queue.detach();
+    assert!(!queue.take_doubt(), "it has taken nothing");
+    queue.push(message(1, 1)).unwrap();
+    assert_eq!(take(&mut dead), Poll::Ready(Some(vec![1])));
+    let mut new = queue.attach_return();
+    assert!(queue.take_doubt());
+    queue.push(message(2, 1)).unwrap();
+    assert_eq!(take(&mut new), Poll::Ready(Some(vec![2])));
+    assert!(!queue.take_doubt(), "this stream is newer than the failure");
+}
+
 #[test]
 fn large_backlog_waits_for_the_next_attempt_to_connect() {
     let queue = Arc::new(Queue::new(100, 1 << 20));
