@@ -119,6 +119,11 @@ impl Directories {
             .unwrap_or_default()
     }
 
+    /// Returns the origin of the cluster. A member has it before it first serves clients.
+    pub fn origin(&self) -> Option<u64> {
+        self.known.lock().get(&CLUSTER).copied()
+    }
+
     /// Saves the origin of the cluster.
     ///
     /// # Errors

@@ -55,6 +55,19 @@ impl Fence {
         fault
     }
 
+    /// Describes the cluster of this member.
+    ///
+    /// After a crash, the entry with the origin may wait in the log for a quorum that never returns.
+    /// The saved origin then takes its place. That does not apply to a witness or to a new member
+    /// without a state: they know no revision, so even a predecessor would count as a successor.
+    fn own_cluster(&self) -> ClusterAnswer {
+        let mut own = self.inbound.cluster(0);
+        if own.origin == 0 && !own.members.is_empty() {
+            own.origin = self.outbox.directories().origin().unwrap_or_default();
+        }
+        own
+    }
+
     async fn check(&self, peers: &[(u64, Vec<String>)]) -> Option<String> {
         let ids = || peers.iter().map(|(id, _)| *id);
         if !has_several_sites(ids().chain([self.ids.member_id])) {
@@ -70,7 +83,7 @@ impl Fence {
         }
         let answers = join_all(urls.iter().map(|url| self.asker.ask(url))).await;
         let is_successor = |other: &ClusterAnswer| {
-            let own = self.inbound.cluster(0);
+            let own = self.own_cluster();
             let is_direct = ids().any(|id| successor_id(own.cluster_id, id) == other.cluster_id);
             is_direct || Lineage::from(other).is_recovered_from(Lineage::from(&own))
         };

@@ -2,8 +2,14 @@
 
 use std::fs;
 
+use quorate_storage::{
+    backend::{Durable, Table, table::meta},
+    data_dir::DataDir,
+};
+
 use super::group::Group;
 use crate::common::{
+    Member,
     remedies::{advised, attempt, fault, step},
     wait_until,
 };
@@ -82,14 +88,28 @@ async fn recover(group: &mut Group, at: usize, offer: &str) {
     step(&group.cluster, &advised(newest, "recover in-place")).await;
 }
 
+/// Gives a stopped member the state that it has if it was killed just after its first start. It has
+/// then served clients, but does not know that the entry with the origin is committed.
+fn remove_origin_from_state(member: &Member) {
+    let directory = DataDir::open(&member.data_dir, None).unwrap();
+    let state = directory.open_state().unwrap();
+    let removed = state.commit(&mut |batch| batch.delete(Table::Meta, meta::CLUSTER_ORIGIN));
+    removed.unwrap();
+}
+
 #[tokio::test]
 async fn old_members_stop_also_after_a_second_recovery() {
     let mut group = Group::new(4, 3, &[]);
     group.at(0).add_flags(&["--standby"]);
     (0..4).for_each(|at| group.join(at, 0..3));
     group.start(0..3);
+    for at in 0..3 {
+        group.at(at).ready().await.unwrap();
+    }
     wait_for_status(&group, "s behind").await;
-    (1..3).for_each(|at| group.at(at).kill());
+    group.at(1).kill();
+    group.at(2).terminate().await;
+    remove_origin_from_state(group.at(2));
     recover(&mut group, 0, "accept the loss").await;
 
     group.at(3).restart().await;
