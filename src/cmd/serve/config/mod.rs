@@ -402,7 +402,7 @@ fn listen(settings: &Settings, flag: &TypedFlag<List>) -> Result<Vec<ListenUrl>,
 }
 
 /// Parses `a=http://1:1,a=http://1:2,b=http://2:1`. Members are in the order of their first
-/// mention.
+/// mention. As in etcd, a name may be empty: `member add` prints that for an unstarted member.
 pub(in crate::cmd) fn initial_cluster(text: &str) -> Result<Vec<InitialMember>, ConfigError> {
     const FLAG: &str = flags::INITIAL_CLUSTER.0.name;
     let mut members: Vec<InitialMember> = Vec::new();
@@ -412,7 +412,7 @@ pub(in crate::cmd) fn initial_cluster(text: &str) -> Result<Vec<InitialMember>, 
         .filter(|part| !part.is_empty())
     {
         let (name, url) = part.split_once('=').unwrap_or((part, ""));
-        if name.is_empty() || url.is_empty() {
+        if url.is_empty() {
             return Err(ConfigError::InitialMember(part.to_owned()));
         }
         urls::parse(url).map_err(|error| ConfigError::Url {

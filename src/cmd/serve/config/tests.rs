@@ -200,6 +200,18 @@ fn a_new_cluster_must_list_this_member_with_its_advertised_urls() {
 }
 
 #[test]
+fn an_unstarted_member_is_listed_without_a_name() {
+    let server = plan_of(&[
+        "--initial-cluster==http://h:2,default=http://h:1",
+        "--initial-advertise-peer-urls=http://h:1",
+        "--initial-cluster-state=existing",
+    ]);
+    let unstarted = &server.unwrap().server.initial_cluster[0];
+    assert_eq!(unstarted.name, "");
+    assert_eq!(unstarted.peer_urls, ["http://h:2"]);
+}
+
+#[test]
 fn a_member_may_have_several_urls() {
     let server = plan_of(&[
         "--initial-cluster=b=http://h:3,default=http://h:2,default=http://h:1",
