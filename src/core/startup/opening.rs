@@ -154,6 +154,8 @@ fn adopt_restored_log(
         let path = config.data_dir.display().to_string();
         return Err(DataDirError::OtherState { path }.into());
     }
+    // The restored cluster gets a new origin, and the other members may have new directories.
+    dir.forget_directories()?;
     dir.set_identity(owner, &stored.name)?;
     Ok(Some(scan))
 }

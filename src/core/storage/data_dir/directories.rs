@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     error::DataDirError,
-    files::{read_file, replace_file},
+    files::{read_file, remove_file, replace_file, sync_dir},
     locked::DataDir,
     paths::{DIRECTORIES, member_dir},
 };
@@ -62,6 +62,16 @@ impl DataDir {
     /// Those of [`read_directories`].
     pub fn directories(&self) -> Result<Option<BTreeMap<u64, u64>>, DataDirError> {
         read_directories(&self.root)
+    }
+
+    /// Forgets the saved ids, so that the directory counts as a new one.
+    ///
+    /// # Errors
+    /// [`DataDirError::Io`] if the file cannot be removed durably.
+    pub fn forget_directories(&self) -> Result<(), DataDirError> {
+        let folder = member_dir(&self.root);
+        remove_file(&folder.join(DIRECTORIES))?;
+        sync_dir(&folder)
     }
 
     /// Replaces the saved ids atomically.

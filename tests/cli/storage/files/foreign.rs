@@ -4,8 +4,8 @@ use std::fs;
 
 use super::{Harm, LOG, contents, first_values, outcome, put_back, remove, save, value};
 use crate::common::{
-    Cluster, ServerCommand,
-    blocking::make_dir,
+    Cluster, Member, ServerCommand,
+    blocking::{make_dir, quorate},
     migration::text,
     put,
     remedies::{attempt, refusal, step},
@@ -57,6 +57,35 @@ async fn restored_state_and_log_are_accepted_beside_the_old_identity() {
         member.start();
         assert_eq!(outcome(member).await, Ok(first_values(1)));
         member.kill();
+    }
+}
+
+/// Regression: the members kept the origin and the directories of the old cluster, and refused the
+/// restored one. The last member gets a whole new directory.
+#[tokio::test]
+async fn three_members_accept_restored_states_and_logs() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
+    cluster.members.iter_mut().for_each(Member::start);
+    cluster.all_ready().await.unwrap();
+    put(&mut cluster.clients().await, "0", value("own", 0)).await;
+    let file = cluster.dir().join("backup.db");
+    let endpoint = format!("--endpoints={}", cluster.members[0].endpoint());
+    quorate(&["snapshot", "save", text(&file), &endpoint]);
+    cluster.members.iter_mut().for_each(Member::kill);
+
+    for (at, member) in cluster.members.iter().enumerate() {
+        let old = member.data_dir.with_extension("old");
+        fs::rename(&member.data_dir, &old).unwrap();
+        make_dir(&["snapshot", "restore", text(&file)], member);
+        if at < 2 {
+            for name in ["member/identity", "member/directories"] {
+                fs::rename(old.join(name), member.data_dir.join(name)).unwrap();
+            }
+        }
+    }
+    cluster.members.iter_mut().for_each(Member::start);
+    for member in &mut cluster.members {
+        assert_eq!(outcome(member).await, Ok(first_values(1)));
     }
 }
 
