@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use futures_util::future::join_all;
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_peer::{Ids, Inbound, Outbox, Transport};
 use quorate_proto::peer::ClusterAnswer;
 use quorate_runtime::clock::Clock;
@@ -81,16 +81,23 @@ impl Fence {
                 urls.extend_from_slice(known_urls);
             }
         }
-        let answers = join_all(urls.iter().map(|url| self.asker.ask(url))).await;
         let is_successor = |other: &ClusterAnswer| {
             let own = self.own_cluster();
             let is_direct = ids().any(|id| successor_id(own.cluster_id, id) == other.cluster_id);
             is_direct || Lineage::from(other).is_recovered_from(Lineage::from(&own))
         };
-        let (url, cluster_id) = urls
-            .iter()
-            .zip(answers)
-            .find_map(|(url, answer)| Some((url, answer.filter(is_successor)?.cluster_id)))?;
+        // The first successor decides. While this member waits for a silent URL, it may give a
+        // quorum to one that does not know the standby.
+        let mut answers = FuturesUnordered::new();
+        for url in &urls {
+            answers.push(async move { (url, self.asker.ask(url).await) });
+        }
+        let (url, cluster_id) = loop {
+            let (url, answer) = answers.next().await?;
+            if let Some(successor) = answer.filter(is_successor) {
+                break (url, successor.cluster_id);
+            }
+        };
         Some(format!(
             "cluster {cluster_id:x} at {url} has replaced the cluster of this member by a recovery. \
              This member must not serve again. Its data directory may have writes that the new \

@@ -1,6 +1,9 @@
 //! A witness and a standby that join by themselves.
 
-use std::fs;
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
 
 use quorate_storage::{
     backend::{Durable, Table, table::meta},
@@ -79,6 +82,24 @@ async fn old_members_stay_out_of_a_recovered_cluster_until_their_data_is_moved()
     }
     group.start(1..3);
     group.check(3).await;
+}
+
+/// Regression: it first waited for the frozen member, and took part in Raft meanwhile. That wait
+/// lasted for one election timeout.
+#[tokio::test]
+async fn old_member_stops_without_waiting_for_a_frozen_one() {
+    let mut group = two_members_and("--standby").await;
+    wait_for_status(&group, "s behind").await;
+    group.at(1).kill();
+    group.at(2).pause();
+    recover(&mut group, 0, "accept the loss").await;
+    group.write(0).await;
+
+    group.at(1).add_flags(&["--election-timeout=50000"]);
+    let started = Instant::now();
+    group.start(1..2);
+    assert!(fault(group.at(1)).await.contains("has replaced"));
+    assert!(started.elapsed() < Duration::from_secs(50));
 }
 
 async fn recover(group: &mut Group, at: usize, offer: &str) {
