@@ -194,11 +194,21 @@ impl<'a> Reader<'a> {
     ///
     /// Pairs between changes are copied without decoding them.
     pub(super) fn change(
+        self,
+        changes: &[Change<'_>],
+        replaced: impl FnMut(usize, &[u8]),
+    ) -> Option<Vec<u8>> {
+        let new = Builder::new(self.tree, self.level);
+        self.change_into(new, changes, replaced)
+    }
+
+    /// Like [`Self::change`], but appends the pairs to `new`.
+    pub(super) fn change_into(
         mut self,
+        mut new: Builder,
         changes: &[Change<'_>],
         mut replaced: impl FnMut(usize, &[u8]),
     ) -> Option<Vec<u8>> {
-        let mut new = Builder::new(self.tree, self.level);
         for (at, &(key, value)) in changes.iter().enumerate() {
             if self.is_before(key) {
                 new.push(&self.key, self.value?);

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 use super::{
     super::{Batch, Result, Table, table::meta},
-    entry::{Entry, IndexTree},
+    entry::IndexTree,
     node::{Builder, Change, Reader},
 };
 
@@ -45,37 +45,11 @@ impl Patch {
 
     /// Returns the bytes for a leaf that has `key` in its branch.
     pub(super) fn encode(&self, key: &[u8]) -> Vec<u8> {
-        let mut pairs = Builder {
-            bytes: Vec::new(),
-            last_key: key.to_vec(),
-        };
+        let mut pairs = builder_after(key);
         for (key, entry) in &self.0 {
             pairs.push(key, entry);
         }
         pairs.bytes
-    }
-
-    /// Like [`Self::encode`], after these changes. `None` if they must be written to the leaf.
-    /// `replaced` has the entry that each change replaces, if there is one.
-    pub(super) fn encode_with(
-        mut self,
-        key: &[u8],
-        changes: &[Change<'_>],
-        replaced: &[Option<Entry>],
-    ) -> Option<Vec<u8>> {
-        if changes.len() >= CHANGES_FOR_A_PAGE {
-            return None;
-        }
-        for (&(key, entry), replaced) in changes.iter().zip(replaced) {
-            let entry = entry?;
-            let create = Entry::decode(entry)?.version.create;
-            let is_created_again = replaced.is_some_and(|old| old.version.create != create);
-            if is_created_again {
-                return None;
-            }
-            self.0.insert(key.to_vec(), entry.to_vec());
-        }
-        Some(self.encode(key)).filter(|bytes| bytes.len() <= PATCH_BYTES_MAX)
     }
 
     /// Returns the leaf with the entries of this patch. `None` if the leaf is invalid.
@@ -90,6 +64,33 @@ impl Patch {
     /// Returns the keys with their encoded entries.
     pub(super) fn entries(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
         self.0.iter().map(|(key, entry)| (&key[..], &entry[..]))
+    }
+}
+
+/// Returns the bytes of a patch after these changes, for a leaf that has `key` in its branch. Calls
+/// `replaced` with the index of each change whose key was in the patch, and its old entry.
+///
+/// `None` if the changes remove an entry, are too many or too large, or if the bytes are invalid.
+pub(super) fn extended_patch(
+    tree: IndexTree,
+    key: &[u8],
+    bytes: &[u8],
+    changes: &[Change<'_>],
+    replaced: impl FnMut(usize, &[u8]),
+) -> Option<Vec<u8>> {
+    if changes.len() >= CHANGES_FOR_A_PAGE || changes.iter().any(|(_, entry)| entry.is_none()) {
+        return None;
+    }
+    let mut reader = Reader::before_patch(tree, key, bytes);
+    reader.advance()?;
+    let extended = reader.change_into(builder_after(key), changes, replaced);
+    extended.filter(|bytes| bytes.len() <= PATCH_BYTES_MAX)
+}
+
+fn builder_after(key: &[u8]) -> Builder {
+    Builder {
+        bytes: Vec::with_capacity(PATCH_BYTES_MAX),
+        last_key: key.to_vec(),
     }
 }
 

@@ -10,10 +10,10 @@ use super::{
     super::{Batch, Result, Table},
     entry::{ChildValue, Entry, IndexTree, Summary, Version, history_key, write_history_key},
     node::{
-        Builder, Change, HEADER_ID, Header, NODE_BYTES, Reader, common_prefix, damaged, first_key,
-        is_empty, summarize_entry,
+        Builder, Change, Floor, HEADER_ID, Header, NODE_BYTES, Reader, common_prefix, damaged,
+        find, first_key, is_empty, summarize_entry,
     },
-    patch::{Patch, are_patches_allowed},
+    patch::{Patch, are_patches_allowed, extended_patch},
 };
 use crate::revision::Revision;
 
@@ -275,14 +275,9 @@ impl<'a> Writer<'a> {
                 new.push(child);
                 continue;
             }
-            let patch = child.patch(tree)?;
-            let before = self.read_patched(child.id, &patch)?;
-            let earlier_changes = self.replaced.len();
-            let (node, summary) = self.changed(child.id, &before, Some(child.summary), changes)?;
-            let replaced = &self.replaced[earlier_changes..];
             if level == 1
                 && self.may_patch
-                && let Some(patch) = patch.encode_with(&child.key, changes, replaced)
+                && let Some((patch, summary)) = self.patched(tree, &child, changes)?
             {
                 new.push(Child {
                     summary,
@@ -291,6 +286,8 @@ impl<'a> Writer<'a> {
                 });
                 continue;
             }
+            let before = self.read_patched(child.id, &child.patch(tree)?)?;
+            let (node, summary) = self.changed(child.id, &before, Some(child.summary), changes)?;
             let has_become_sparse = node.len() < before.len().min(NODE_BYTES / 2);
             if is_empty(&node) {
                 self.delete(child.id)?;
@@ -325,6 +322,64 @@ impl<'a> Writer<'a> {
             }
         }
         Ok(branch(tree, level, &new))
+    }
+
+    /// Returns the patch and the summary of a leaf after these changes. `None` if they must be
+    /// written to the leaf itself.
+    fn patched(
+        &mut self,
+        tree: IndexTree,
+        leaf: &Child,
+        changes: &[Change<'_>],
+    ) -> Result<Option<(Vec<u8>, Summary)>> {
+        let mut replaced = vec![None; changes.len()];
+        let in_patch = |at: usize, old: &[u8]| replaced[at] = Entry::decode(old);
+        let Some(patch) = extended_patch(tree, &leaf.key, &leaf.patch, changes, in_patch) else {
+            return Ok(None);
+        };
+        let summarize = |&(key, entry): &Change<'_>| summarize_entry(tree, key, entry?);
+        let added: Option<Vec<_>> = changes.iter().map(summarize).collect();
+        let added = added.ok_or_else(|| damaged(leaf.id))?;
+
+        // A version enters the history only once, unless a salvage repeats it. So an entry that is
+        // newer than the whole leaf replaces nothing, and the leaf need not be read.
+        let is_newer = |entry: &Summary| entry.newest > leaf.summary.newest;
+        if tree == IndexTree::Current || !added.iter().all(is_newer) {
+            self.find_replaced(leaf.id, changes, &mut replaced)?;
+        }
+
+        let mut summary = leaf.summary;
+        for (&(key, new), old) in changes.iter().zip(&replaced) {
+            let Some(old) = old else { continue };
+            let create = new.and_then(Entry::decode).map(|new| new.version.create);
+            let is_update = tree == IndexTree::Current && create == Some(old.version.create);
+            match summary.without(&Summary::of(key, old)) {
+                Some(rest) if is_update => summary = rest,
+                _ => return Ok(None),
+            }
+        }
+        added.iter().for_each(|entry| summary.add(entry));
+        self.replaced.extend(replaced);
+        Ok(Some((patch, summary)))
+    }
+
+    /// Searches a leaf for the entry that each change replaces, unless `replaced` has it already.
+    fn find_replaced(
+        &mut self,
+        id: u64,
+        changes: &[Change<'_>],
+        replaced: &mut [Option<Entry>],
+    ) -> Result<()> {
+        let leaf = self.batch.get(Table::Node, &id.to_be_bytes())?;
+        let leaf = leaf.ok_or_else(|| damaged(id))?;
+        for ((key, _), old) in changes.iter().zip(replaced) {
+            if old.is_none()
+                && let Floor::Exact(entry) = find(leaf, key).ok_or_else(|| damaged(id))?
+            {
+                *old = Some(Entry::decode(entry).ok_or_else(|| damaged(id))?);
+            }
+        }
+        Ok(())
     }
 
     /// Like [`Self::changed`], for a leaf. It updates the old summary if it can, and otherwise

@@ -134,6 +134,32 @@ fn reads_do_not_depend_on_patches() {
     }
 }
 
+/// The first tombstone is in a leaf by then, and the second in a patch.
+#[test]
+fn tombstone_that_is_added_again_counts_once() {
+    let mut pair = Pair::new(0);
+    let tombstone = |main| {
+        (
+            b"000100".to_vec(),
+            Revision::new(main, 0),
+            Version::TOMBSTONE,
+        )
+    };
+    let add = |store: &MemoryStore, main| {
+        let added = store.commit(&mut |batch| add_versions(batch, &[tombstone(main)]));
+        added.unwrap();
+    };
+    pair.main = 1;
+    pair.stores.iter().for_each(|store| add(store, 1));
+    pair.change(4000);
+    for main in [1, 5000, 5000] {
+        pair.stores.iter().for_each(|store| add(store, main));
+        let [patched, plain] = &pair.stores;
+        assert!(versions(patched) == versions(plain));
+        check(&*patched.read().unwrap()).unwrap();
+    }
+}
+
 #[test]
 fn scattered_updates_write_a_fraction_of_their_leaves() {
     let [with_patches, without] = [FORMAT_OF_PATCHES, FORMAT_OF_PATCHES - 1].map(|format| {
