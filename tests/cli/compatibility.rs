@@ -26,6 +26,31 @@ async fn killed_directory_of_each_release_opens() {
         .await;
 }
 
+/// An older program would take the third tree of the records for damage.
+#[tokio::test]
+async fn layout_9_stays_until_the_state_file_is_replaced() {
+    let release = Path::new(RELEASES).join("0.1.0");
+    let mut cluster = unpack(&release);
+    let data_dir = cluster.members[0].data_dir.clone();
+    fs::rename(cluster.dir().join("killed"), &data_dir).unwrap();
+    let layout = || {
+        let identity = fs::read(data_dir.join("member/identity")).unwrap();
+        serde_json::from_slice::<Value>(&identity).unwrap()["layout"].clone()
+    };
+    let has_third_tree = || {
+        let state = fs::read(data_dir.join("member/snap/db")).unwrap();
+        state.windows(7).any(|bytes| bytes == b"record3")
+    };
+
+    cluster.members[0].restart().await;
+    assert_eq!((layout(), has_third_tree()), (json!(9), false));
+    cluster.members[0].terminate().await;
+    quorate(&["defrag", "--data-dir", data_dir.to_str().unwrap()]);
+    assert_eq!((layout(), has_third_tree()), (json!(10), true));
+    cluster.members[0].restart().await;
+    check_answers(&release, &cluster.members[0]);
+}
+
 #[tokio::test]
 async fn snapshot_of_each_release_is_restored() {
     check_releases(|files, member| {
@@ -75,17 +100,23 @@ async fn check_releases(prepare: impl Fn(&Path, &Member)) {
         .unwrap()
         .map(|entry| entry.unwrap().path());
     for release in paths.filter(|path| path.is_dir()) {
-        let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
-        let archive = release.join("files.tar.gz");
-        let folder = cluster.dir().to_str().unwrap();
-        run(
-            Path::new("tar"),
-            &["-xzf", archive.to_str().unwrap(), "-C", folder],
-        );
+        let mut cluster = unpack(&release);
         prepare(cluster.dir(), &cluster.members[0]);
         cluster.members[0].restart().await;
         check_answers(&release, &cluster.members[0]);
     }
+}
+
+/// Prepares a cluster of one member, and unpacks the files of a release into its folder.
+fn unpack(release: &Path) -> Cluster {
+    let cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
+    let archive = release.join("files.tar.gz");
+    let folder = cluster.dir().to_str().unwrap();
+    run(
+        Path::new("tar"),
+        &["-xzf", archive.to_str().unwrap(), "-C", folder],
+    );
+    cluster
 }
 
 fn check_answers(release: &Path, member: &Member) {

@@ -89,7 +89,8 @@ impl Environment {
 pub(super) struct OpenFile {
     /// The tree of each table, in the order of [`Table::ALL`].
     pub trees: Vec<LmdbTree>,
-    pub second_records: LmdbTree,
+    /// The other trees of [`Table::Record`].
+    pub further_records: Vec<LmdbTree>,
     pub etcd_size: LmdbTree,
     /// LMDB's main tree, which has a record of each other tree under its name.
     pub tree_records: LmdbTree,

@@ -14,7 +14,7 @@ use super::{
     super::{
         Table,
         pages::{PageLink, leaves_from},
-        table::SECOND_RECORD_TREE,
+        table::FURTHER_RECORD_TREES,
     },
     environment::OpenFile,
     read_ahead::STEP_BYTES,
@@ -115,10 +115,10 @@ impl OpenFile {
     }
 }
 
-/// Returns the names of the one or two trees of a table.
+/// Returns the names of the trees of a table.
 fn tree_names(table: Table) -> impl Iterator<Item = &'static str> {
-    let second = (table == Table::Record).then_some(SECOND_RECORD_TREE);
-    std::iter::once(table.name()).chain(second)
+    let further = (table == Table::Record).then_some(FURTHER_RECORD_TREES);
+    std::iter::once(table.name()).chain(further.into_iter().flatten())
 }
 
 #[cfg(test)]

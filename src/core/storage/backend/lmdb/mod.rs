@@ -50,7 +50,7 @@ pub use self::{estimate::SizeEstimate, etcd_size::etcd_record_bytes, preload::Pr
 use super::{
     BackendError, Batch, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages,
     pages::page_error,
-    table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE, meta},
+    table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE, THIRD_RECORD_TREE, meta},
 };
 use crate::{directory_lock::DirectoryLock, revision::Revision};
 
@@ -134,9 +134,18 @@ impl Lmdb {
         drop(lock_file);
         extend_file(&env, path)?;
         let mut txn = env.write_txn().map_err(fault(&place, "open"))?;
+        let records: Option<LmdbTree> = env
+            .open_database(&txn, Some(Table::Record.name()))
+            .map_err(fault(&place, "open"))?;
         let lmdb = Self::new(env.clone(), &place, &mut |name| {
-            env.create_database(&mut txn, name)
-                .map_err(fault(&place, "open"))
+            // An existing file is not upgraded. That commit would replace the older one, which a
+            // repair needs if the newest turns out to be damaged.
+            let tree = if records.is_some() && name == Some(THIRD_RECORD_TREE) {
+                env.open_database(&txn, name)
+            } else {
+                env.create_database(&mut txn, name).map(Some)
+            };
+            tree.map_err(fault(&place, "open"))
         })?;
         // This counts the records if their sum is missing or damaged.
         lmdb.environment.file.change_etcd_size(&mut txn, 0)?;
@@ -144,12 +153,21 @@ impl Lmdb {
         Ok(lmdb)
     }
 
-    /// Opens all trees of the file with `open_tree`, which gets their names. The main tree has none.
+    /// Opens all trees of the file with `find_tree`, which gets their names. The main tree has none.
     fn new(
         env: Env<WithoutTls>,
         place: &str,
-        open_tree: &mut dyn FnMut(Option<&str>) -> Result<LmdbTree>,
+        find_tree: &mut dyn FnMut(Option<&str>) -> Result<Option<LmdbTree>>,
     ) -> Result<Self> {
+        let third_records = find_tree(Some(THIRD_RECORD_TREE))?;
+        let mut open_tree = |name: Option<&str>| {
+            find_tree(name)?.ok_or_else(|| BackendError::DamagedFile {
+                path: place.to_owned(),
+                detail: format!("it has no table {}", name.unwrap_or_default()),
+            })
+        };
+        let mut further_records = vec![open_tree(Some(SECOND_RECORD_TREE))?];
+        further_records.extend(third_records);
         let trees = Table::ALL
             .into_iter()
             .map(|table| open_tree(Some(table.name())))
@@ -158,7 +176,7 @@ impl Lmdb {
         let page_bytes = env.stat().page_size as usize;
         let file = OpenFile {
             trees,
-            second_records: open_tree(Some(SECOND_RECORD_TREE))?,
+            further_records,
             etcd_size: open_tree(Some(ETCD_SIZE_TREE))?,
             tree_records: open_tree(None)?,
             page_bytes,
@@ -202,13 +220,7 @@ impl Lmdb {
         let env = open_env(path, &place, flags)?;
         let txn = env.read_txn().map_err(fault(&place, "open"))?;
         let lmdb = Self::new(env.clone(), &place, &mut |name| {
-            let tree = env
-                .open_database(&txn, name)
-                .map_err(fault(&place, "open"))?;
-            tree.ok_or_else(|| BackendError::DamagedFile {
-                path: place.clone(),
-                detail: format!("it has no table {}", name.unwrap_or_default()),
-            })
+            env.open_database(&txn, name).map_err(fault(&place, "open"))
         })?;
         // The tables stay open only if the transaction is committed.
         txn.commit().map_err(fault(&place, "open"))?;
@@ -234,7 +246,7 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
         let mut options = EnvOpenOptions::new().read_txn_without_tls();
         options
             .map_size(map_bytes)
-            .max_dbs(Table::ALL.len() as u32 + 2)
+            .max_dbs(Table::ALL.len() as u32 + 3)
             .max_readers(READERS_MAX);
         #[expect(
             unsafe_code,

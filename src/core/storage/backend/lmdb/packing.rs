@@ -4,16 +4,18 @@
 //! when they are three quarters empty.
 //!
 //! 1. After a tenth of the records were deleted, a scan measures how many pages they need.
-//! 2. If a sixth can be saved, all are moved to the other tree; see [`super::records`].
+//! 2. If a sixth can be saved, all are moved to another tree; see [`super::records`].
 //!
 //! Both happen in small steps, and each step reuses the pages that earlier steps have freed. The
 //! cost is proportional to the number of deleted records.
 //!
 //! A sweep that would thin out many pages moves the records itself; see [`super::packing_batch`].
 
+use heed::DatabaseStat;
+
 use super::{
     super::{DurableRead, Result, Table, pages},
-    environment::{Environment, fault},
+    environment::{Environment, OpenFile, fault},
     packing_batch::MOVED_BYTES_MAX,
     read::LmdbRead,
     rows::CHECKSUM_BYTES,
@@ -77,8 +79,7 @@ impl Packing {
         let disk = LmdbRead::begin(environment)?;
         let file = &environment.file;
         let mut thinned_max = 0;
-        for tree in file.trees_of(Table::Record) {
-            let size = tree.stat(disk.txn()).map_err(fault(&file.place, "read"))?;
+        for size in used_tree_sizes(file, &disk)? {
             // Large records have their own pages. Moving them gains nothing.
             thinned_max += size.leaf_pages / THINNED_PART + size.overflow_pages;
         }
@@ -97,16 +98,12 @@ impl Packing {
         // Steps run only between sweeps.
         self.follows_sweep = false;
         let disk = LmdbRead::begin(environment)?;
-        let trees = environment.file.record_trees(disk.txn())?;
-        let is_moving = !trees
-            .front
-            .is_empty(disk.txn())
-            .map_err(fault(&environment.file.place, "read"))?;
-        if !is_moving {
-            let size = trees
-                .back
-                .stat(disk.txn())
-                .map_err(fault(&environment.file.place, "read"))?;
+        let sizes = used_tree_sizes(&environment.file, &disk)?;
+        if sizes.is_empty() {
+            return Ok(false);
+        }
+        // If several trees have records, an earlier packing continues without a measurement.
+        if let [size] = sizes[..] {
             if self.measuring.is_none() && self.deleted > size.entries / DELETED_PART {
                 self.deleted = 0;
                 self.measuring = Some(Measurement::default());
@@ -161,6 +158,16 @@ impl Measurement {
     }
 }
 
+/// Returns the size of each tree that has records.
+fn used_tree_sizes(file: &OpenFile, disk: &LmdbRead) -> Result<Vec<DatabaseStat>> {
+    let mut sizes = Vec::new();
+    for tree in file.trees_of(Table::Record) {
+        sizes.push(tree.stat(disk.txn()).map_err(fault(&file.place, "read"))?);
+    }
+    sizes.retain(|size| size.entries > 0);
+    Ok(sizes)
+}
+
 /// Estimates the number of pages that have some of these sorted `records`, and others too.
 fn thinned_pages(
     disk: &LmdbRead,
@@ -201,7 +208,7 @@ fn move_records(environment: &Environment, bytes_max: usize) -> Result<bool> {
         let disk = LmdbRead::begin(environment)?;
         let mut batch = LmdbBatch::new(txn, &environment.file)?;
         let mut bytes = 0;
-        for row in disk.scan_tree(Table::Record, batch.records.back, &[])? {
+        for row in disk.scan(Table::Record, &batch.records.first_unmoved())? {
             let (key, value) = row?;
             if value.len() as u64 > free / 2 {
                 return Ok(false);
@@ -256,16 +263,8 @@ mod tests {
             }
             let found = LmdbRead::begin(&lmdb.environment).unwrap();
             let expected = model.read().unwrap();
-            rounds_with_two_trees += usize::from(
-                !lmdb
-                    .environment
-                    .file
-                    .record_trees(found.txn())
-                    .unwrap()
-                    .front
-                    .is_empty(found.txn())
-                    .unwrap(),
-            );
+            let used = used_tree_sizes(&lmdb.environment.file, &found).unwrap();
+            rounds_with_two_trees += usize::from(used.len() == 2);
             assert_eq!(
                 found.last(Table::Record).unwrap(),
                 expected.last(Table::Record).unwrap()

@@ -7,9 +7,9 @@
 use std::{collections::HashSet, iter::Peekable};
 
 use super::{
-    super::{Batch, Result, Table},
+    super::{Batch, DurableRead, Result, Rows, Table},
     environment::Environment,
-    read::{LmdbRead, TreeScan},
+    read::LmdbRead,
     write::LmdbBatch,
 };
 
@@ -24,8 +24,10 @@ const MOVED_PART: usize = 10;
 /// A batch in which the delete of a record first moves the records before it to the front tree.
 pub(super) struct PackingBatch<'b, 'a, 't> {
     batch: &'b mut LmdbBatch<'a, 't>,
-    /// The rest of the back tree, as of the last commit. `None` after a record was replaced.
-    unmoved: Option<Peekable<TreeScan<'b>>>,
+    /// The last commit.
+    disk: &'b LmdbRead,
+    /// Its records after the front tree. `None` before the first delete.
+    unmoved: Option<Peekable<Rows<'b>>>,
     deleted: HashSet<Vec<u8>>,
     /// Bytes that may still move.
     allowance: usize,
@@ -39,10 +41,10 @@ impl PackingBatch<'_, '_, '_> {
         fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>,
     ) -> Result<()> {
         let disk = LmdbRead::begin(environment)?;
-        let back = disk.scan_tree(Table::Record, batch.records.back, &[])?;
         fill(&mut PackingBatch {
             batch,
-            unmoved: Some(back.peekable()),
+            disk: &disk,
+            unmoved: None,
             deleted: HashSet::new(),
             allowance: MOVED_BYTES_MAX.min(environment.bytes_in_use()? as usize / MOVED_PART),
         })
@@ -50,15 +52,20 @@ impl PackingBatch<'_, '_, '_> {
 
     /// Moves the records below `swept`, as far as the allowance goes.
     fn move_below(&mut self, swept: &[u8]) -> Result<()> {
-        // A sweep in the front began before an earlier packing had ended. That must end first.
-        let moves_all = self.batch.is_in_front(swept);
-        let Some(unmoved) = &mut self.unmoved else {
+        if self.allowance == 0 {
             return Ok(());
+        }
+        let unmoved = match &mut self.unmoved {
+            Some(unmoved) => unmoved,
+            None => {
+                self.batch.records.begin_again_for(swept);
+                let from = self.batch.records.first_unmoved();
+                self.unmoved
+                    .insert(self.disk.scan(Table::Record, &from)?.peekable())
+            }
         };
         while let Some(row) = unmoved.next_if(|row| match row {
-            Ok((key, value)) => {
-                (moves_all || *key < swept) && key.len() + value.len() <= self.allowance
-            }
+            Ok((key, value)) => *key < swept && key.len() + value.len() <= self.allowance,
             Err(_) => true,
         }) {
             let (key, value) = row?;
@@ -78,7 +85,8 @@ impl Batch for PackingBatch<'_, '_, '_> {
 
     fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
         if table == Table::Record {
-            self.unmoved = None;
+            // A move would bring back the value of the last commit.
+            self.allowance = 0;
         }
         self.batch.put(table, key, value)
     }
@@ -98,9 +106,9 @@ impl Batch for PackingBatch<'_, '_, '_> {
 
 #[cfg(test)]
 mod tests {
-    use std::ops::Range;
+    use std::{iter::StepBy, ops::Range};
 
-    use super::*;
+    use super::{super::raw::LmdbTree, *};
     use crate::{
         backend::{Durable, Lmdb},
         memory_store::MemoryStore,
@@ -133,10 +141,20 @@ mod tests {
         lmdb
     }
 
-    fn front_records(lmdb: &Lmdb) -> u64 {
+    /// Counts the records of each tree that has some, in the order of the keys.
+    fn records_by_tree(lmdb: &Lmdb) -> Vec<u64> {
         let disk = LmdbRead::begin(&lmdb.environment).unwrap();
-        let trees = lmdb.environment.file.record_trees(disk.txn()).unwrap();
-        trees.front.len(disk.txn()).unwrap()
+        let trees = lmdb.environment.file.ordered_record_trees(disk.txn());
+        let count = |tree: LmdbTree| tree.len(disk.txn()).unwrap();
+        let counts = trees.unwrap().into_iter().map(count);
+        counts.filter(|count| *count > 0).collect()
+    }
+
+    fn front_records(lmdb: &Lmdb) -> u64 {
+        match records_by_tree(lmdb)[..] {
+            [front, _, ..] => front,
+            _ => 0,
+        }
     }
 
     #[test]
@@ -180,6 +198,42 @@ mod tests {
         }
         let passed = (swept.len() - 1) * (STEP - 1);
         assert_eq!(front_records(&lmdb), passed as u64);
+    }
+
+    /// Regression: such a sweep wrote each thinned page, while the newest records were moved.
+    #[test]
+    fn sweep_begins_a_packing_before_the_last_one_has_ended() {
+        let directory = tempfile::tempdir().unwrap();
+        let lmdb = filled(&directory);
+        lmdb.packing.lock().follows_sweep = true;
+        let sweep = |mains: StepBy<Range<i64>>| {
+            let swept: Vec<_> = mains.map(record).collect();
+            for slice in swept.chunks(200) {
+                lmdb.commit(&mut |batch| delete(batch, slice)).unwrap();
+            }
+            records_by_tree(&lmdb)
+        };
+        assert_eq!(sweep((1..10_000).step_by(2)), [5000, 10_000]);
+        assert_eq!(sweep((2..4000).step_by(4)), [1000, 3000, 10_000]);
+        assert_eq!(sweep((4002..12_000).step_by(4)), [3999, 8001]);
+    }
+
+    #[test]
+    fn move_does_not_undo_a_put_of_the_same_commit() {
+        let directory = tempfile::tempdir().unwrap();
+        let lmdb = filled(&directory);
+        lmdb.packing.lock().follows_sweep = true;
+        let key = Revision::new(5, 0).record_key(false);
+        let committed = lmdb.commit(&mut |batch| {
+            batch.put(Table::Record, key.as_ref(), b"new")?;
+            delete(batch, &[record(10)])
+        });
+        committed.unwrap();
+        let disk = lmdb.read().unwrap();
+        assert_eq!(
+            disk.get(Table::Record, key.as_ref()).unwrap().unwrap(),
+            b"new"
+        );
     }
 
     #[test]

@@ -72,12 +72,7 @@ impl LmdbRead {
     }
 
     /// Returns the rows of one tree from `from` on.
-    pub(super) fn scan_tree(
-        &self,
-        table: Table,
-        tree: LmdbTree,
-        from: &[u8],
-    ) -> Result<TreeScan<'_>> {
+    fn scan_tree(&self, table: Table, tree: LmdbTree, from: &[u8]) -> Result<TreeScan<'_>> {
         let rows = self
             .txn()
             .rows_from(tree, from)
@@ -157,10 +152,11 @@ impl DurableRead for LmdbRead {
             let tree = self.file.trees[table as usize];
             return Ok(Box::new(self.scan_tree(table, tree, from)?));
         }
-        let trees = self.file.record_trees(self.txn())?;
-        let front = self.scan_tree(table, trees.front, from)?;
-        let back = self.scan_tree(table, trees.back, from)?;
-        Ok(Box::new(front.chain(back)))
+        let trees = self.file.ordered_record_trees(self.txn())?.into_iter();
+        let scans = trees.map(|tree| self.scan_tree(table, tree, from));
+        Ok(Box::new(
+            scans.collect::<Result<Vec<_>>>()?.into_iter().flatten(),
+        ))
     }
 
     fn row_count(&self, table: Table) -> Result<Option<u64>> {
@@ -183,7 +179,10 @@ impl DurableRead for LmdbRead {
 
     fn last(&self, table: Table) -> Result<Option<Row<'_>>> {
         let tree = match table {
-            Table::Record => self.file.record_trees(self.txn())?.back,
+            Table::Record => {
+                let trees = self.file.ordered_record_trees(self.txn())?;
+                *trees.last().expect("the records have trees")
+            }
             _ => self.file.trees[table as usize],
         };
         let last = self
@@ -199,7 +198,7 @@ impl DurableRead for LmdbRead {
 }
 
 /// Checked rows of one tree.
-pub(super) struct TreeScan<'a> {
+struct TreeScan<'a> {
     file: &'a OpenFile,
     txn: &'a ReadTxn,
     table: Table,

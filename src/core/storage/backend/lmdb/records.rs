@@ -1,11 +1,16 @@
-//! The two trees of [`Table::Record`]. All keys of one are below all keys of the other.
+//! The trees of [`Table::Record`]. Of any two, one has only lower keys than the other.
+//!
+//! Packing moves the records, in their order, to the end of the *front* tree. New records go to the
+//! last tree.
 //!
 //! ```text
-//! front: 3 8 9 14      ◄── packing moves rows ──      back: 15 . . 21 . 30 31 ◄── new records
+//! during a packing   3 8 9 14  ◄──  15 . . 21 . 30 31
+//! during the next    3 9       ◄──  14 . 21             30 31 32 33
 //! ```
 //!
-//! The front is empty unless the records are being packed. When the back is empty, the trees have
-//! changed their roles. So the roles follow from the rows, and a crash needs no recovery.
+//! The third tree lets a packing begin before the last one has moved the newest records, which have
+//! no gaps. At rest, one tree has all records. The order of the trees follows from their rows, so a
+//! crash needs no recovery.
 
 use heed::RoTxn;
 
@@ -15,34 +20,86 @@ use super::{
     raw::{LmdbTree, RawValue},
 };
 
-#[derive(Clone, Copy)]
-pub(crate) struct RecordTrees {
-    pub front: LmdbTree,
-    pub back: LmdbTree,
+/// Finds the tree of each record, for one write transaction.
+pub(super) struct RecordTrees {
+    /// Each tree except the last, with the highest key that belongs to it. Empty trees come first,
+    /// with an empty key.
+    bounded: Vec<(LmdbTree, Vec<u8>)>,
+    last: LmdbTree,
+    /// The position of the front in `bounded`.
+    front: usize,
+}
+
+impl RecordTrees {
+    pub(super) fn new(file: &OpenFile, txn: &RoTxn<'_>) -> Result<Self> {
+        let mut trees = file.ordered_record_trees(txn)?;
+        let last = trees.pop().expect("the records have trees");
+        let mut bounded = Vec::new();
+        for tree in trees {
+            let row = tree.last(txn).map_err(fault(&file.place, "read"))?;
+            bounded.push((tree, row.map_or_else(Vec::new, |(key, _)| key.to_vec())));
+        }
+        // A packing that has begun continues.
+        let front = bounded.iter().position(|(_, end)| !end.is_empty());
+        Ok(Self {
+            front: front.unwrap_or(0),
+            bounded,
+            last,
+        })
+    }
+
+    /// Returns the tree that has the record with this key, or would get it.
+    pub(super) fn tree_of(&self, key: &[u8]) -> LmdbTree {
+        let mut trees = self.bounded.iter();
+        let found = trees.find(|(_, end)| key <= end.as_slice());
+        found.map_or(self.last, |(tree, _)| *tree)
+    }
+
+    /// Returns the lowest key that is above all keys of the front.
+    pub(super) fn first_unmoved(&self) -> Vec<u8> {
+        [&self.bounded[self.front].1[..], &[0]].concat()
+    }
+
+    /// Makes all keys up to this one belong to the front.
+    pub(super) fn extend_front(&mut self, key: &[u8]) {
+        key.clone_into(&mut self.bounded[self.front].1);
+    }
+
+    /// Begins a new packing if `key` is in the front already, and an empty tree is left.
+    pub(super) fn begin_again_for(&mut self, key: &[u8]) {
+        if key <= self.bounded[self.front].1.as_slice() {
+            self.front = self.front.saturating_sub(1);
+        }
+    }
 }
 
 impl OpenFile {
-    /// Returns the one or two trees of a table, in no particular order.
+    /// Returns the trees of a table, in no particular order.
     pub(super) fn trees_of(&self, table: Table) -> impl Iterator<Item = LmdbTree> {
-        let second = (table == Table::Record).then_some(self.second_records);
-        std::iter::once(self.trees[table as usize]).chain(second)
+        let further = match table {
+            Table::Record => &self.further_records[..],
+            _ => &[],
+        };
+        std::iter::once(self.trees[table as usize]).chain(further.iter().copied())
     }
 
-    /// Finds the roles of the two trees from their first rows.
-    pub(super) fn record_trees(&self, txn: &RoTxn<'_>) -> Result<RecordTrees> {
-        let mut front = self.trees[Table::Record as usize];
-        let mut back = self.second_records;
-        let first_row =
-            |tree: LmdbTree| RawValue::first(txn, tree).map_err(fault(&self.place, "read"));
-        let key_of = |(key, value)| self.checked_value(Table::Record, key, value).map(|_| key);
-        let is_ordered = match (first_row(front)?, first_row(back)?) {
-            (Some(of_front), Some(of_back)) => key_of(of_front)? < key_of(of_back)?,
-            (None, Some(_)) => true,
-            (_, None) => false,
-        };
-        if !is_ordered {
-            std::mem::swap(&mut front, &mut back);
+    /// Returns the trees of the records in the order of their keys. Empty ones come first.
+    pub(super) fn ordered_record_trees(&self, txn: &RoTxn<'_>) -> Result<Vec<LmdbTree>> {
+        let mut trees = Vec::new();
+        for tree in self.trees_of(Table::Record) {
+            let first = RawValue::first(txn, tree).map_err(fault(&self.place, "read"))?;
+            trees.push((first, tree));
         }
-        Ok(RecordTrees { front, back })
+        // A damaged key matters only if it is compared with another.
+        let first_rows = || trees.iter().filter_map(|(first, _)| *first);
+        if first_rows().count() > 1 {
+            for (key, value) in first_rows() {
+                self.checked_value(Table::Record, key, value)?;
+            }
+        }
+        // In an empty file, the first tree comes last and gets the records. Reads try it first.
+        trees.reverse();
+        trees.sort_by_key(|(first, _)| first.map(|(key, _)| key));
+        Ok(trees.into_iter().map(|(_, tree)| tree).collect())
     }
 }

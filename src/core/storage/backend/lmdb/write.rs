@@ -28,9 +28,7 @@ const ROW_BYTES: usize = 1024;
 pub(crate) struct LmdbBatch<'a, 't> {
     txn: &'a mut RwTxn<'t>,
     file: &'a OpenFile,
-    pub records: RecordTrees,
-    /// No key of the front is above this one, and each key of the back is. Empty without a front.
-    front_end: Vec<u8>,
+    pub(super) records: RecordTrees,
     pub deleted_records: usize,
     /// By how much the batch changes the size of the records in etcd.
     pub etcd_bytes: i64,
@@ -42,17 +40,10 @@ pub(crate) struct LmdbBatch<'a, 't> {
 
 impl<'a, 't> LmdbBatch<'a, 't> {
     pub(crate) fn new(txn: &'a mut RwTxn<'t>, file: &'a OpenFile) -> Result<Self> {
-        let records = file.record_trees(txn)?;
-        let last = records
-            .front
-            .last(txn)
-            .map_err(fault(&file.place, "read"))?;
-        let front_end = last.map_or_else(Vec::new, |(key, _)| key.to_vec());
         Ok(Self {
+            records: RecordTrees::new(file, txn)?,
             txn,
             file,
-            records,
-            front_end,
             deleted_records: 0,
             etcd_bytes: 0,
             row: Vec::new(),
@@ -60,11 +51,11 @@ impl<'a, 't> LmdbBatch<'a, 't> {
         })
     }
 
-    /// Moves the first record of the back to the front.
+    /// Moves the first record after the front tree to that tree.
     pub(crate) fn move_record(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
         self.etcd_bytes -= etcd_record_bytes(key, value).cast_signed();
         self.remove(Table::Record, key)?;
-        key.clone_into(&mut self.front_end);
+        self.records.extend_front(key);
         self.append(Table::Record, key, value)
     }
 
@@ -98,14 +89,9 @@ impl<'a, 't> LmdbBatch<'a, 't> {
         Ok(())
     }
 
-    pub(super) fn is_in_front(&self, record_key: &[u8]) -> bool {
-        *record_key <= *self.front_end
-    }
-
     fn tree(&self, table: Table, key: &[u8]) -> LmdbTree {
         match table {
-            Table::Record if self.is_in_front(key) => self.records.front,
-            Table::Record => self.records.back,
+            Table::Record => self.records.tree_of(key),
             _ => self.file.trees[table as usize],
         }
     }

@@ -280,7 +280,7 @@ impl Source {
             .flatten()
             .filter(|(name, _)| name != ETCD_SIZE_TREE)
         {
-            // The only other tree is the second one of the records.
+            // All other trees belong to the records.
             let table = Table::from_name(name).unwrap_or(Table::Record);
             recorded[table as usize] = recorded[table as usize].saturating_add(tree.rows);
             open.push((tree.root, table));

@@ -9,7 +9,7 @@ use super::layout::{
 };
 use crate::backend::{
     Table,
-    table::{ETCD_SIZE_TREE, OLD_LAYOUT_TREE, SECOND_RECORD_TREE},
+    table::{ETCD_SIZE_TREE, FURTHER_RECORD_TREES, OLD_LAYOUT_TREE},
 };
 
 /// Maximum number of adjacent pages that are read at once.
@@ -92,7 +92,8 @@ impl Walk<'_> {
             }
             // A table with a damaged name would be created again, empty.
             if Table::from_name(&name).is_none()
-                && ![SECOND_RECORD_TREE, ETCD_SIZE_TREE].contains(&name.as_str())
+                && name != ETCD_SIZE_TREE
+                && !FURTHER_RECORD_TREES.contains(&name.as_str())
             {
                 return damage(format!("it has an unknown table, {name:?}"));
             }
