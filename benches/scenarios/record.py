@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Runs one member with far more data than memory, under steady writes, compactions, three watchers,
-paged lists and a continuous backup. It then saves a snapshot, defragments, adds a member, deletes a
-tenth of the keys and restarts, all under those writes. It prints a Markdown table and plots the run.
+paged lists and a continuous backup. It then copies the file, saves a snapshot, defragments, adds a
+member, deletes a tenth of the keys and restarts, all under those writes. It prints a Markdown table
+and plots the run.
 
 It needs root for the limit of the memory, and free space for the state file and two snapshots."""
 
@@ -26,7 +27,9 @@ OBJECT_BYTES = 3200
 SAMPLE_SECONDS = 5
 # One folder is listed in this time. It has as many objects as the largest known namespace.
 LIST_SECONDS = 30
-STEPS = ["steady", "snapshot", "defragment", "catch-up", "delete", "revoke", "restart"]
+# A new member that has not caught up in this time is given up.
+CATCH_UP_SECONDS_MAX = 900
+STEPS = ["steady", "copy", "snapshot", "defragment", "catch-up", "delete", "revoke", "restart"]
 
 
 class Run:
@@ -125,11 +128,13 @@ class Run:
             yield f"steady: peak of {title}, second third", max(figures[third:2 * third], default=math.nan)
             yield f"steady: peak of {title}, last third", max(figures[2 * third:], default=math.nan)
 
-    def snapshot(self):
+    def copy(self):
         state = self.member.data / "member/snap/db"
         with lab.scratch() as folder:
             copy = ["dd", f"if={state}", f"of={folder}/copy", "bs=1M", "conv=fsync"]
             yield from self.under_load("copy", lambda: lab.run(*copy))
+
+    def snapshot(self):
         with lab.scratch() as folder:
             saved = folder / "snapshot"
             yield from self.under_load("snapshot", lambda: self.member.ctl("snapshot", "save", saved))
@@ -146,18 +151,25 @@ class Run:
             command = self.server + flags + ["--initial-cluster-state=existing"]
             learner = lab.Member(self.args.quorate, command, folder, client)
 
-            def has_caught_up():
-                wanted = self.member.revision() - self.args.rate
+            before = self.member.file_bytes()
+            deadline = time.monotonic() + CATCH_UP_SECONDS_MAX
+            behind = math.inf
+
+            def has_ended():
+                nonlocal behind
                 with contextlib.suppress(OSError):
-                    return int(learner.call("maintenance/status", {})["header"]["revision"]) >= wanted
-                return False
+                    revision = int(learner.call("maintenance/status", {})["header"]["revision"])
+                    behind = self.member.revision() - revision
+                return behind <= self.args.rate or time.monotonic() > deadline
 
             def join():
                 learner.launch()
-                lab.wait_until("the new member has caught up", has_caught_up)
+                lab.wait_until("the new member has caught up", has_ended)
 
             try:
                 yield from self.under_load("catch-up", join)
+                yield "catch-up: revisions behind at the end", behind
+                yield "catch-up: growth of the leader's files in GB", (self.member.file_bytes() - before) / 1e9
             finally:
                 learner.kill()
         self.member.call("cluster/member/remove", {"ID": added["member"]["ID"]})

@@ -18,7 +18,7 @@ pub use quorate_http::json_gateway::object_scanner::ObjectScanner;
 pub use quorate_offline::recovery::force_new_cluster;
 pub use quorate_peer::{
     Detour, EtcdCluster, Inbound, LeaderFuture, LeaderLink, Routes, SnapshotReceiver,
-    SnapshotSender, StreamDecoder, StreamKind, Transport,
+    SnapshotSender, SnapshotSource, StreamDecoder, StreamKind, Transport,
     join::{KnownMember, MemberReport, NewcomerReport, Query, Report, Standing, Stopping},
     message_type,
 };

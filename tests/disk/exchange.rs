@@ -96,7 +96,7 @@ fn start(
         (opened.identity.cluster_id, opened.identity.member_id),
         log,
         entries,
-        digest(&*opened.backend.state().durable),
+        digest(&*opened.state.store.backend().state().durable),
     )
 }
 

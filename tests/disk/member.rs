@@ -198,13 +198,13 @@ impl Member {
         let opened = open_member(&config(root), LOG_SETTINGS).map_err(text)?;
         let OpenedMember {
             dir,
-            backend,
-            state: _,
+            state,
             applier,
             log,
             identity,
             seeds: _,
         } = opened;
+        let backend = Arc::clone(state.store.backend());
         // All members have the same configuration, so they must get the same IDs.
         let ids = (identity.cluster_id, identity.member_id);
         if *IDS.get_or_init(|| ids) != ids {

@@ -71,7 +71,7 @@ fn repair_survives_a_power_cut() {
                 "{event}"
             );
             assert_eq!(
-                digest(&*opened.backend.state().durable),
+                digest(&*opened.state.store.backend().state().durable),
                 source.digest(),
                 "{event}"
             );

@@ -177,7 +177,10 @@ impl Scenario {
             Self::ManyLeaders => &["new leader isolated"],
             Self::Members => &["disk lost", "stops because it was removed"],
             Self::LostQuorum => &["lost member returned"],
-            Self::Snapshots => &["sender compacted and defragmented"],
+            Self::Snapshots => &[
+                "sender compacted and defragmented",
+                "snapshot newer than announced",
+            ],
             Self::Users => &["snapshot with users"],
             Self::Repairs => &["repaired"],
             Self::PrefixQuotas => &["over quota"],

@@ -39,8 +39,9 @@ pub trait Inbound: Send + Sync + 'static {
     /// Called when the connections to and from `member` have closed, and its machine refuses a new
     /// one. Its process has ended, unless a firewall rejects the connections.
     fn stopped(&self, member: u64);
-    /// Called when sending a snapshot to `member` has ended.
-    fn snapshot_sent(&self, member: u64, ok: bool);
+    /// Called when sending a snapshot to `member` has ended. It has got the state of at least
+    /// `delivered_index`, which is `None` after a failure.
+    fn snapshot_sent(&self, member: u64, delivered_index: Option<u64>);
     /// Called when a snapshot transfer to or from `member` begins or ends.
     fn snapshot_transfer(&self, member: u64, event: SnapshotTransferEvent);
     /// Reports an event on the links to `member`.

@@ -71,7 +71,7 @@ pub(crate) const SNAPSHOT_STALL_TIMEOUT: Duration =
 /// How long the receiver may take to make a complete snapshot durable and install it.
 pub(crate) const SNAPSHOT_FINISH_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long an interrupted snapshot can be resumed. Until then the sender keeps its source open,
-/// which pins pages on its disk, and the receiver keeps the rows that have arrived.
+/// which delays its sweep, and the receiver keeps the rows that have arrived.
 pub(crate) const SNAPSHOT_RESUME_TIMEOUT: Duration = if cfg!(test) {
     Duration::from_secs(4)
 } else {

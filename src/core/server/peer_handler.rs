@@ -109,8 +109,8 @@ impl Inbound for PeerHandler {
         }
     }
 
-    fn snapshot_sent(&self, member: u64, ok: bool) {
-        self.server.node.snapshot_sent(member, ok);
+    fn snapshot_sent(&self, member: u64, delivered_index: Option<u64>) {
+        self.server.node.snapshot_sent(member, delivered_index);
     }
 
     fn snapshot_transfer(&self, member: u64, event: SnapshotTransferEvent) {

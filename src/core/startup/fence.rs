@@ -58,8 +58,8 @@ impl Fence {
     /// Describes the cluster of this member.
     ///
     /// After a crash, the entry with the origin may wait in the log for a quorum that never returns.
-    /// The saved origin then takes its place. That does not apply to a witness or to a new member
-    /// without a state: they know no revision, so even a predecessor would count as a successor.
+    /// The saved origin then takes its place. That does not apply to a new member or witness: it
+    /// knows no revision, so even a predecessor would count as a successor.
     fn own_cluster(&self) -> ClusterAnswer {
         let mut own = self.inbound.cluster(0);
         if own.origin == 0 && !own.members.is_empty() {

@@ -39,7 +39,6 @@ type Seeds = Vec<(u64, Vec<String>)>;
 /// An open and complete data directory.
 pub struct OpenedMember {
     pub dir: Arc<DataDir>,
-    pub backend: Arc<Backend>,
     pub state: SharedState,
     pub applier: Applier,
     pub log: Arc<SegmentLog>,
@@ -78,7 +77,7 @@ pub(crate) fn open_or_create(
     } = member.identity;
     // A member that joins has an empty log, so there are no members to remove.
     if config.force_new_cluster && member.log.state()?.last.index > 0 {
-        let durable = Arc::clone(&member.backend.state().durable);
+        let durable = Arc::clone(&member.state.store.backend().state().durable);
         force_new_cluster(durable, member.log.as_ref(), member_id)?;
     }
     tracing::info!(
@@ -108,7 +107,7 @@ fn open_used(
         Err(OfflineError::DataDir(error)) => return Err(error.into()),
         Err(other) => return Err(other.into()),
     };
-    let (backend, state, applier) = load_or_repair(config, &dir, &scan)?;
+    let (state, applier) = load_or_repair(config, &dir, &scan)?;
     check_origin(&paths, &state.members.read())?;
     check_same_member(config, stored, &state.members.read())?;
 
@@ -120,7 +119,6 @@ fn open_used(
     recovered_state(&log, applied)?;
     Ok(OpenedMember {
         dir,
-        backend,
         state,
         applier,
         log: Arc::new(log.writable(settings)?),
@@ -186,18 +184,18 @@ fn load_or_repair(
     Ok(loaded)
 }
 
-type LoadedState = (Arc<Backend>, SharedState, Applier);
+type LoadedState = (SharedState, Applier);
 
 fn load(config: &ServerConfig, file: Arc<Lmdb>) -> Result<LoadedState, BackendError> {
     check_last_record(&*file.read()?)?;
     let backend = Arc::new(Backend::open(file)?);
-    let state = SharedState::load(Arc::clone(&backend))?;
+    let state = SharedState::load(backend)?;
     let mut applier = Applier::open(state.clone())?;
     applier.etcd_settings = EtcdSettings {
         lease_ttl_secs_min: config.lease_ttl_secs_min(),
         learners_max: config.max_learners as u64,
     };
-    Ok((backend, state, applier))
+    Ok((state, applier))
 }
 
 /// Returns why a member without an identity cannot join. If it has data, or its files cannot be
@@ -235,7 +233,7 @@ fn create(
     if dir.has_log()? && !state_file(&config.data_dir).exists() {
         return Err(dir.identity_lost().into());
     }
-    let (backend, state, applier) = load(config, dir.open_state()?)?;
+    let (state, applier) = load(config, dir.open_state()?)?;
     let has_applied = applier.applied().index > 0;
     if dir.has_log()? {
         let scan = LogScan::read(&dir.log(), None)?;
@@ -277,7 +275,6 @@ fn create(
     }
     Ok(OpenedMember {
         dir,
-        backend,
         state,
         applier,
         log: Arc::new(log),

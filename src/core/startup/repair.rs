@@ -108,6 +108,7 @@ pub(crate) async fn repair_if_damaged(
         own_peer_urls,
         mut peers,
         is_etcd_mode,
+        ..
     } = LastRun::read(&config.data_dir);
     peers.retain(|(id, _)| !is_witness(*id));
     if is_etcd_mode {

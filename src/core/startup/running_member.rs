@@ -180,7 +180,6 @@ impl RunningMember {
         };
         let OpenedMember {
             dir,
-            backend,
             state,
             applier,
             log,
@@ -245,10 +244,7 @@ impl RunningMember {
             cluster_id: identity.cluster_id,
             member_id: identity.member_id,
         };
-        let source = Arc::new(BackendSnapshotSource {
-            backend,
-            quota_bytes: server.config.quota_bytes(),
-        });
+        let source = Arc::new(BackendSnapshotSource::new(&server));
         let outbox = new_outbox(config, ids, Arc::clone(&inbound) as _, source, peers);
         let origin = if state.etcd_mode().may_have_etcd_members {
             state.members.read().origin()

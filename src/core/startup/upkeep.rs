@@ -169,6 +169,7 @@ pub(crate) fn last_run(server: &ServerHandle) -> LastRun {
             .map(|member| (member.id, member.peer_urls))
             .collect(),
         is_etcd_mode: server.state.etcd_mode().replaces_damaged_members,
+        ..LastRun::default()
     }
 }
 

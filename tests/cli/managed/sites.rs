@@ -7,7 +7,7 @@ use std::{
 
 use quorate_storage::{
     backend::{Durable, Table, table::meta},
-    data_dir::DataDir,
+    data_dir::{DataDir, notes::LastRun},
 };
 
 use super::group::Group;
@@ -142,6 +142,47 @@ async fn old_members_stop_also_after_a_second_recovery() {
         assert!(fault(group.at(at)).await.contains("has replaced"));
     }
     group.write(0).await;
+}
+
+/// Regression: a witness knew neither the origin nor the revision of its cluster.
+#[tokio::test]
+async fn witnesses_know_their_cluster_after_a_second_recovery() {
+    let [new_witness, old_witness, standby] = [0, 3, 4];
+    let mut group = Group::new(7, 7, &[]);
+    group.at(new_witness).add_flags(&["--witness"]);
+    group.at(old_witness).add_flags(&["--witness"]);
+    group.at(standby).add_flags(&["--standby"]);
+    (1..5).for_each(|at| group.join(at, 1..5));
+    group.start(1..5);
+    for at in [1, 2, standby] {
+        group.at(at).ready().await.unwrap();
+    }
+    wait_for_origin(group.at(old_witness)).await;
+    (1..4).for_each(|at| group.at(at).kill());
+    recover(&mut group, standby, "accept the loss").await;
+    for at in [5, 6, new_witness] {
+        group.join(at, standby..standby + 1);
+    }
+    group.at(5).restart().await;
+    group.at(5).kill();
+    recover(&mut group, standby, "the cluster has no quorum").await;
+    group.write(standby).await;
+
+    group.start(old_witness..old_witness + 1);
+    assert!(fault(group.at(old_witness)).await.contains("has replaced"));
+
+    group.at(6).restart().await;
+    group.start(new_witness..new_witness + 1);
+    wait_for_origin(group.at(new_witness)).await;
+    group.at(standby).kill();
+    group.join(1, 0..3);
+    group.start(1..2);
+    assert!(fault(group.at(1)).await.contains("has replaced"));
+}
+
+async fn wait_for_origin(witness: &Member) {
+    let is_saved = async || LastRun::read(&witness.data_dir).origin != 0;
+    wait_until("the witness saves the origin", is_saved).await;
 }
 
 #[tokio::test]

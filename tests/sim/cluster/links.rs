@@ -2,8 +2,10 @@
 
 use std::{cell::RefCell, rc::Rc, sync::Arc};
 
+use futures_util::FutureExt;
 use quorate_core::internals::{
-    BackendSnapshotSource, Inbound, Routes, SnapshotReceiver, SnapshotSender, message_type,
+    BackendSnapshotSource, Inbound, Routes, SnapshotReceiver, SnapshotSender, SnapshotSource,
+    message_type,
 };
 use quorate_proto::peer::{self as wire, snapshot_chunk::Part};
 
@@ -248,13 +250,12 @@ impl Cluster {
             return;
         };
         let store = &process.assembly.server.state.store;
-        let source = BackendSnapshotSource {
-            backend: Arc::clone(store.backend()),
-            quota_bytes: -1,
-        };
+        let source = BackendSnapshotSource::new(&process.assembly.server);
         let number = self.next_transfer;
-        match SnapshotSender::open(&source, message, number, CHUNK_BYTES) {
-            Ok(sending) => {
+        // A real member would wait for the slice that is being swept. Here Raft asks again.
+        match source.open(message).now_or_never() {
+            Some(Ok(opened)) => {
+                let sending = SnapshotSender::new(opened, number, CHUNK_BYTES);
                 self.next_transfer += 1;
                 let from_incarnation = member.incarnation;
                 let transfer = Transfer {
@@ -271,9 +272,9 @@ impl Cluster {
                 self.transfers.insert(number, transfer);
                 self.schedule_part(number);
             }
-            Err(_) => {
+            Some(Err(_)) | None => {
                 let to = self.members[to].id;
-                process.assembly.inbound.snapshot_sent(to, false);
+                process.assembly.inbound.snapshot_sent(to, None);
             }
         }
     }
@@ -297,7 +298,7 @@ impl Cluster {
             .expect("a transfer ends once");
         transfer.part = None;
         if now - transfer.progressed_at >= RESUME_TIMEOUT {
-            return self.end_transfer(number, false);
+            return self.end_transfer(number, None);
         }
         self.schedule_after(RESUME_PAUSE, Event::Link(LinkEvent::SnapshotPart(number)));
     }
@@ -325,7 +326,7 @@ impl Cluster {
             .as_ref()
             .is_some_and(|process| process.assembly.inbound.is_removed(self.members[from].id));
         if !sends || is_refused {
-            return self.end_transfer(number, false);
+            return self.end_transfer(number, None);
         }
         let receiver = &self.members[to];
         if transfer
@@ -351,7 +352,7 @@ impl Cluster {
                     return self.transfer_interrupted(number);
                 };
                 if receiving.take(&chunk).is_err() {
-                    return self.end_transfer(number, false);
+                    return self.end_transfer(number, None);
                 }
                 // In a real cluster the sender learns this a little later.
                 transfer.sending.confirm(receiving.tally().chunks() - 1);
@@ -364,7 +365,7 @@ impl Cluster {
                 };
                 let finished = receiving.finish(trailer);
                 self.settle(to);
-                self.end_transfer(number, finished.is_ok());
+                self.end_transfer(number, finished.ok());
             }
         }
     }
@@ -400,7 +401,7 @@ impl Cluster {
                 .as_ref()
                 .and_then(|message| process.assembly.inbound.begin_snapshot(message));
             let Some(sink) = sink else {
-                return self.end_transfer(number, false);
+                return self.end_transfer(number, None);
             };
             let sender = self.members[from].id;
             transfer.receiving = Some((
@@ -411,7 +412,7 @@ impl Cluster {
         let (_, receiving) = transfer.receiving.as_ref().expect("just made");
         let stored = receiving.tally();
         if transfer.sending.resume_at(stored.into()).is_err() {
-            return self.end_transfer(number, false);
+            return self.end_transfer(number, None);
         }
         if stored.chunks() > 0 {
             self.trace.record(
@@ -433,14 +434,15 @@ impl Cluster {
                 transfer.part = Some(part);
                 self.schedule_part(number);
             }
-            Err(_) => self.end_transfer(number, false),
+            Err(_) => self.end_transfer(number, None),
         }
     }
 
-    fn end_transfer(&mut self, number: u64, ok: bool) {
+    fn end_transfer(&mut self, number: u64, delivered_index: Option<u64>) {
         let Some(transfer) = self.transfers.remove(&number) else {
             return;
         };
+        let ok = delivered_index.is_some();
         self.trace.record(
             self.now,
             "snapshot sent",
@@ -455,6 +457,13 @@ impl Cluster {
                 self.trace
                     .record(self.now, "two snapshots within a second", &[at]);
             }
+        }
+        let header = transfer.sending.header().message.as_ref();
+        let announced = header.and_then(|message| message.snapshot.as_ref());
+        if delivered_index > announced.map(|snapshot| snapshot.index) {
+            let at = transfer.to as u64;
+            self.trace
+                .record(self.now, "snapshot newer than announced", &[at]);
         }
         let to = self.members[transfer.to].id;
         let sender = &self.members[transfer.from];
@@ -477,7 +486,7 @@ impl Cluster {
                     &[transfer.from as u64, transfer.to as u64],
                 );
             }
-            process.assembly.inbound.snapshot_sent(to, ok);
+            process.assembly.inbound.snapshot_sent(to, delivered_index);
             drop(transfer.receiving);
             self.settle(transfer.from);
         }

@@ -164,7 +164,7 @@ struct Blobs {
     /// A runtime for the time limits, so that sending does not depend on the runtime that serves
     /// clients.
     runtime: Runtime,
-    source: Arc<dyn SnapshotSource>,
+    source: BackendSnapshotSource,
     /// The backups that wait for a slot.
     waiting: Counter,
     next_quota_check: Instant,
@@ -176,17 +176,12 @@ impl Blobs {
         messages: mpsc::Sender<SnapshotResponse>,
         waiting: Counter,
     ) -> io::Result<Self> {
-        let backend = Arc::clone(server.state.store.backend());
-        let source = Arc::new(BackendSnapshotSource {
-            backend,
-            quota_bytes: server.config.quota_bytes(),
-        });
         Ok(Self {
             messages,
             buffer: Vec::with_capacity(BLOB_BYTES),
             remaining: 0,
             runtime: Builder::new_current_thread().enable_time().build()?,
-            source,
+            source: BackendSnapshotSource::new(server),
             waiting,
             next_quota_check: now() + QUOTA_CHECK_INTERVAL,
         })

@@ -163,7 +163,10 @@ async fn read_rows(
     source: &dyn SnapshotSource,
     chunks: &mpsc::Sender<Chunk>,
 ) -> Result<(), String> {
-    let mut sender = SnapshotSender::open(source, wire::Message::default(), NO_NONCE, CHUNK_BYTES)?;
+    let opened = timeout(stall_timeout(0), source.open(wire::Message::default()))
+        .await
+        .map_err(|_| "the state could not be opened in time")??;
+    let mut sender = SnapshotSender::new(opened, NO_NONCE, CHUNK_BYTES);
     let mut chunk_bytes_max = 0;
     loop {
         source.may_stay_open()?;

@@ -64,6 +64,7 @@ pub(crate) async fn send(
 ) {
     let metrics = TransferMetrics::sending(Arc::clone(&report.inbound), peer.id);
     let id = peer.id;
+    let index = message.snapshot.as_ref().map(|snapshot| snapshot.index);
     let (chunks, body) = mpsc::channel(CHUNKS_QUEUED_MAX);
     let (began, beginning) = oneshot::channel();
     let is_sending = Arc::clone(&peer.is_sending_snapshot);
@@ -141,7 +142,7 @@ pub(crate) async fn send(
             );
         }
     }
-    report.end(result.is_ok());
+    report.end(index.filter(|_| result.is_ok()));
 }
 
 /// Writes the body of a request, and reports to `began` before its first byte.

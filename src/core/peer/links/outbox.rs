@@ -270,7 +270,7 @@ impl Outbox {
                 peer = %format_args!("{:x}", peer.id),
                 "a snapshot transfer is already in progress"
             );
-            report.end(false);
+            report.end(None);
             return;
         }
         let task = match peer.etcd.load_full() {

@@ -91,7 +91,7 @@ impl SendError {
 pub(crate) struct Report {
     pub inbound: Arc<dyn Inbound>,
     member: u64,
-    ok: bool,
+    delivered_index: Option<u64>,
 }
 
 impl Report {
@@ -99,18 +99,20 @@ impl Report {
         Self {
             inbound,
             member,
-            ok: false,
+            delivered_index: None,
         }
     }
 
-    pub(crate) fn end(mut self, ok: bool) {
-        self.ok = ok;
+    /// Reports the index of the snapshot that the peer has got, or `None` for a failure.
+    pub(crate) fn end(mut self, delivered_index: Option<u64>) {
+        self.delivered_index = delivered_index;
     }
 }
 
 impl Drop for Report {
     fn drop(&mut self) {
-        self.inbound.snapshot_sent(self.member, self.ok);
+        self.inbound
+            .snapshot_sent(self.member, self.delivered_index);
     }
 }
 
@@ -146,7 +148,7 @@ pub(crate) async fn send(
             info!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer");
         }
     }
-    report.end(result.is_ok());
+    report.end(result.ok());
 }
 
 type Outcome = Result<u64, SendError>;
@@ -165,7 +167,7 @@ fn on_runtime(
         .map_err(SendError::Thread)?;
     let outcome = runtime.block_on(async {
         tokio::select! {
-            outcome = transfer(&peer, Arc::clone(&source), message) => outcome,
+            outcome = transfer(&peer, source.as_ref(), message) => outcome,
             reason = must_close(source.as_ref()) => Err(SendError::Source(reason)),
             () = end.closed() => Err(SendError::Cancelled),
         }
@@ -187,14 +189,19 @@ async fn must_close(source: &dyn SnapshotSource) -> String {
 }
 
 /// Connects, opens the snapshot, and sends it in as many attempts as needed.
-async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::Message) -> Outcome {
+async fn transfer(peer: &Peer, source: &dyn SnapshotSource, message: wire::Message) -> Outcome {
     // Allows the next snapshot to this peer when dropped.
     let busy = scopeguard::guard(Arc::clone(&peer.is_sending_snapshot), |flag| {
         flag.store(false, Ordering::Release);
     });
     let Dialled { mut client, .. } = peer.dial(KeepAlive::BULK_CALL).await?;
-    let mut reading = ReaderThread::start(source, message, busy)?;
-    let header = reading.header().await?;
+    let opened = tokio::time::timeout(SNAPSHOT_STALL_TIMEOUT, source.open(message))
+        .await
+        .map_err(|_| SendError::Stalled(SNAPSHOT_STALL_TIMEOUT))?
+        .map_err(SendError::Source)?;
+    let sending = SnapshotSender::new(opened, nonce(), CHUNK_BYTES);
+    let header = sending.header().clone();
+    let mut reading = ReaderThread::start(sending, busy)?;
     let mut pause = RETRY_PAUSE_MIN;
     loop {
         let error = match reading.attempt(&mut client, &header).await {
@@ -238,7 +245,6 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
 /// The handle of the thread that reads the snapshot.
 struct ReaderThread {
     requests: mpsc::Sender<ReadRequest>,
-    opened: Option<oneshot::Receiver<wire::SnapshotHeader>>,
     failed: oneshot::Receiver<String>,
     shared: Arc<SharedProgress>,
     /// Chunks that the receiver has confirmed.
@@ -279,21 +285,16 @@ impl SharedProgress {
 
 impl ReaderThread {
     /// Starts the thread. It drops `busy` when it has closed the snapshot.
-    fn start(
-        source: Arc<dyn SnapshotSource>,
-        message: wire::Message,
-        busy: impl Send + 'static,
-    ) -> Result<Self, SendError> {
+    fn start(sending: SnapshotSender, busy: impl Send + 'static) -> Result<Self, SendError> {
         // One slot is enough: the next request is sent only after the previous attempt has ended.
         let (requests, queued) = mpsc::channel(1);
-        let (open, opened) = oneshot::channel();
         let (fail, failed) = oneshot::channel();
         let shared = Arc::new(SharedProgress::default());
         let reading = {
             let shared = Arc::clone(&shared);
             move || {
                 let _busy = busy;
-                if let Err(reason) = read(source.as_ref(), message, open, queued, &shared)
+                if let Err(reason) = read(sending, queued, &shared)
                     && let Err(reason) = fail.send(reason)
                 {
                     debug!(
@@ -304,26 +305,15 @@ impl ReaderThread {
             }
         };
         background::spawn_background("state-read", reading).map_err(SendError::Thread)?;
-        let opened = Some(opened);
         let last_progress = clock::now();
         Ok(Self {
             requests,
-            opened,
             failed,
             shared,
             confirmed: 0,
             last_progress,
             has_progressed: false,
         })
-    }
-
-    async fn header(&mut self) -> Result<wire::SnapshotHeader, SendError> {
-        let opened = self.opened.take().ok_or(SendError::Cancelled)?;
-        match tokio::time::timeout(SNAPSHOT_STALL_TIMEOUT, opened).await {
-            Ok(Ok(header)) => Ok(header),
-            Ok(Err(_)) => Err(self.reason_for_end()),
-            Err(_) => Err(SendError::Stalled(SNAPSHOT_STALL_TIMEOUT)),
-        }
     }
 
     /// Returns why reading failed, if it has failed. Does not wait for a source that hangs.
@@ -408,19 +398,12 @@ impl ReaderThread {
     }
 }
 
-/// Opens the source and serves read requests, with blocking calls. Ends when the sender of requests
-/// is dropped.
+/// Serves read requests, with blocking calls. Ends when the sender of requests is dropped.
 fn read(
-    source: &dyn SnapshotSource,
-    message: wire::Message,
-    opened: oneshot::Sender<wire::SnapshotHeader>,
+    mut sending: SnapshotSender,
     mut requests: mpsc::Receiver<ReadRequest>,
     shared: &SharedProgress,
 ) -> Result<(), String> {
-    let mut sending = SnapshotSender::open(source, message, nonce(), CHUNK_BYTES)?;
-    if opened.send(sending.header().clone()).is_err() {
-        return Ok(());
-    }
     while let Some(ReadRequest { stored, chunks }) = requests.blocking_recv() {
         sending.resume_at(stored)?;
         loop {

@@ -11,7 +11,7 @@ use quorate_proto::peer::{self as wire, snapshot_chunk::Part};
 
 use super::{
     rows::{Block, Tally},
-    traits::{OpenSnapshot, RowPosition, SnapshotReader, SnapshotSource},
+    traits::{OpenSnapshot, RowPosition, SnapshotReader},
 };
 
 /// A snapshot that is being sent. Its methods may block.
@@ -33,18 +33,13 @@ struct ResumePoint {
 }
 
 impl SnapshotSender {
-    /// Opens a snapshot. Each transfer needs its own `nonce`. A chunk takes no further row when it
-    /// has reached `chunk_bytes`.
-    ///
-    /// # Errors
-    /// When the snapshot cannot be read.
-    pub fn open(
-        source: &dyn SnapshotSource,
-        message: wire::Message,
+    /// Begins to send a snapshot. Each transfer needs its own `nonce`. A chunk takes no further row
+    /// when it has reached `chunk_bytes`.
+    pub fn new(
+        OpenSnapshot { header, reader }: OpenSnapshot,
         nonce: u64,
         chunk_bytes: usize,
-    ) -> Result<Self, String> {
-        let OpenSnapshot { header, reader } = source.open(message)?;
+    ) -> Self {
         let header = wire::SnapshotHeader {
             message: Some(header),
             nonce,
@@ -53,13 +48,13 @@ impl SnapshotSender {
             tally: Tally::default(),
             last_row: None,
         }]);
-        Ok(Self {
+        Self {
             header,
             reader,
             chunk_bytes,
             tally: Tally::default(),
             resume_points,
-        })
+        }
     }
 
     /// The header that starts each attempt.

@@ -3,6 +3,7 @@
 
 use std::io::Read;
 
+use futures_util::future::BoxFuture;
 use quorate_proto::peer as wire;
 use quorate_raft::AppliedState;
 use quorate_storage::backend::DurableRead;
@@ -14,11 +15,12 @@ pub trait SnapshotSource: Send + Sync + 'static {
     /// Opens the newest durable state for reading.
     ///
     /// `message` is the one that Raft asked to send. Its snapshot metadata is replaced by the
-    /// metadata of the opened state, which is never older.
+    /// metadata of the opened state, which is never older. The rows may be of a still newer state,
+    /// which they describe themselves.
     ///
     /// # Errors
     /// If no state has been flushed yet, the state file cannot be read, or its metadata is damaged.
-    fn open(&self, message: wire::Message) -> Result<OpenSnapshot, String>;
+    fn open(&self, message: wire::Message) -> BoxFuture<'_, Result<OpenSnapshot, String>>;
     /// Opens the newest durable state as it is stored, to convert it for a member of etcd.
     ///
     /// # Errors
@@ -37,7 +39,7 @@ pub trait SnapshotSource: Send + Sync + 'static {
     }
 }
 
-/// A snapshot that is open for reading. Its content does not change while it is open.
+/// A snapshot that is open for reading. A row that was read stays a part of it.
 pub struct OpenSnapshot {
     pub header: wire::Message,
     pub reader: Box<dyn SnapshotReader>,
@@ -94,7 +96,7 @@ pub trait SnapshotSink: Send {
     /// applied index.
     ///
     /// # Errors
-    /// If the snapshot cannot be written, fails its check, or has another index than its Raft
+    /// If the snapshot cannot be written, fails its check, or is older than its Raft
     /// message. Also if the node's queue is full.
     fn finish(self: Box<Self>) -> Result<u64, String>;
 }

@@ -16,6 +16,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_proto::peer as wire;
 use quorate_state::auth::Author;
@@ -144,8 +145,11 @@ impl Inbound for Recorder {
         self.0.lock().stopped.push(member);
     }
 
-    fn snapshot_sent(&self, member: u64, ok: bool) {
-        self.0.lock().snapshots_sent.push((member, ok));
+    fn snapshot_sent(&self, member: u64, delivered_index: Option<u64>) {
+        self.0
+            .lock()
+            .snapshots_sent
+            .push((member, delivered_index.is_some()));
     }
 
     fn snapshot_transfer(&self, _: u64, event: SnapshotTransferEvent) {
@@ -287,6 +291,12 @@ struct Source {
 }
 
 impl Source {
+    fn opened(&self, header: wire::Message) -> OpenSnapshot {
+        let source = self.clone();
+        let reader = Box::new(Reader { source, next: 0 });
+        OpenSnapshot { header, reader }
+    }
+
     fn new(rows: impl IntoIterator<Item = Result<Row, String>>) -> Self {
         Self {
             rows: Arc::new(rows.into_iter().collect()),
@@ -301,14 +311,8 @@ impl Source {
 }
 
 impl SnapshotSource for Source {
-    fn open(&self, message: wire::Message) -> Result<OpenSnapshot, String> {
-        Ok(OpenSnapshot {
-            header: message,
-            reader: Box::new(Reader {
-                source: self.clone(),
-                next: 0,
-            }),
-        })
+    fn open(&self, message: wire::Message) -> BoxFuture<'_, Result<OpenSnapshot, String>> {
+        Box::pin(async { Ok(self.opened(message)) })
     }
 }
 

@@ -66,7 +66,7 @@ fn snapshot_resumes_after_any_chunk() {
         loop {
             *source.read.lock() = 0;
             let recorded = Recorder::default();
-            let mut sending = SnapshotSender::open(&source, request(1, 2), 7, SMALL_CHUNK).unwrap();
+            let mut sending = SnapshotSender::new(source.opened(request(1, 2)), 7, SMALL_CHUNK);
             let Err(receiving) = transfer(
                 &mut sending,
                 SnapshotReceiver::new(1, 7, sink(&recorded)),
@@ -102,7 +102,7 @@ fn snapshot_resumes_after_any_chunk() {
 #[test]
 fn unknown_or_confirmed_resume_point_is_refused() {
     let source = small_snapshot();
-    let mut sending = SnapshotSender::open(&source, request(1, 2), 7, SMALL_CHUNK).unwrap();
+    let mut sending = SnapshotSender::new(source.opened(request(1, 2)), 7, SMALL_CHUNK);
     let recorded = Recorder::default();
     let Err(receiving) = transfer(
         &mut sending,

@@ -1,6 +1,6 @@
 //! Snapshots as Raft sees them: the installation of a received one, and the result of a sent one.
 
-use raft::SnapshotStatus;
+use raft::{ProgressState, SnapshotStatus};
 
 use super::{Node, PendingInstall};
 use crate::{AppliedState, LogPoint, LogWrite};
@@ -50,13 +50,20 @@ impl Node {
         self.out.write = Some(write);
     }
 
-    /// Reports how a snapshot transfer to this member ended.
-    pub fn report_snapshot(&mut self, member: u64, ok: bool) {
-        let status = if ok {
-            SnapshotStatus::Finish
-        } else {
-            SnapshotStatus::Failure
+    /// Reports how a snapshot transfer to this member ended: with the index of the snapshot that it
+    /// has got, or `None` for a failure.
+    pub fn report_snapshot(&mut self, member: u64, index: Option<u64>) {
+        let Some(index) = index else {
+            return self.raw.report_snapshot(member, SnapshotStatus::Failure);
         };
-        self.raw.report_snapshot(member, status);
+        // The snapshot may be newer than the one that was asked for. The log may no longer reach
+        // back to that one, so a probe there would begin the next snapshot.
+        let committed = self.raw.raft.raft_log.committed;
+        if let Some(progress) = self.raw.raft.mut_prs().get_mut(member)
+            && progress.state == ProgressState::Snapshot
+        {
+            progress.pending_snapshot = index.min(committed).max(progress.pending_snapshot);
+        }
+        self.raw.report_snapshot(member, SnapshotStatus::Finish);
     }
 }

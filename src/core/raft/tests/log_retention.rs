@@ -171,3 +171,37 @@ fn a_member_gets_no_snapshot_from_before_it_was_added() {
     node.step(message(&node, 4, HEARTBEAT_RESPONSE_KIND, 0));
     assert!(settle(&mut node, &log).iter().any(is_snapshot));
 }
+
+#[test]
+fn follower_is_probed_behind_the_snapshot_that_it_has_got() {
+    let (mut node, log) = leader();
+    let acknowledge_and_cut = |node: &mut Node| {
+        for _ in 0..6 * NodeOptions::for_tests(1).election_ticks {
+            node.tick();
+            let last = node.status().last_index;
+            node.step(message(node, 2, APPEND_RESPONSE_KIND, last));
+            settle(node, &log);
+        }
+        node.flushed(flushed(node), 0);
+    };
+    let response_to_a_heartbeat = |node: &mut Node| {
+        node.step(message(node, 3, HEARTBEAT_RESPONSE_KIND, 0));
+        let sent = std::iter::from_fn(|| node.poll()).flat_map(|effects| effects.send);
+        let to_follower = sent.filter(|message| message.to == 3);
+        let kinds = to_follower.map(|message| (message.r#type, message.index));
+        kinds.collect::<Vec<_>>()
+    };
+    acknowledge_and_cut(&mut node);
+    assert_eq!(response_to_a_heartbeat(&mut node), [(SNAPSHOT_KIND, 0)]);
+
+    // The transfer takes so long that the log is cut behind the announced index.
+    for _ in 0..NodeOptions::for_tests(1).cut_entries_min * 2 {
+        node.propose(&["entry".into()]).unwrap();
+    }
+    settle(&mut node, &log);
+    acknowledge_and_cut(&mut node);
+    let index = node.status().applied;
+    assert_eq!(node.log_span().0, index + 1);
+    node.report_snapshot(3, Some(index));
+    assert_eq!(response_to_a_heartbeat(&mut node), [(APPEND_KIND, index)]);
+}

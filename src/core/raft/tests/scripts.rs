@@ -426,7 +426,7 @@ impl Cluster {
             if is_lost {
                 match kind {
                     _ if from == WITNESS => {}
-                    MessageType::MsgSnapshot => self.node(from).report_snapshot(to, false),
+                    MessageType::MsgSnapshot => self.node(from).report_snapshot(to, None),
                     _ => self.node(from).report_unreachable(to),
                 }
                 continue;
@@ -438,7 +438,8 @@ impl Cluster {
             }
             if kind == MessageType::MsgSnapshot {
                 self.member(to).received = state;
-                self.node(from).report_snapshot(to, true);
+                let index = message.snapshot.as_ref().map(|state| state.index);
+                self.node(from).report_snapshot(to, index);
             }
             let forwarded = self.node(to).step(message);
             if !forwarded.is_empty() {

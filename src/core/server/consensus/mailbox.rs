@@ -120,7 +120,7 @@ pub(crate) enum Control {
     Unreachable(u64),
     SnapshotSent {
         member: u64,
-        ok: bool,
+        index: Option<u64>,
     },
     TransferLeader(u64),
     HandOver,

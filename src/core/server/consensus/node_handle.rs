@@ -257,9 +257,10 @@ impl NodeHandle {
         self.mailbox.member_stopped(member);
     }
 
-    /// Reports the result of sending a snapshot to this member.
-    pub fn snapshot_sent(&self, member: u64, ok: bool) {
-        self.mailbox.control(Control::SnapshotSent { member, ok });
+    /// Reports the result of sending a snapshot to this member: its index, or `None` for a failure.
+    pub fn snapshot_sent(&self, member: u64, index: Option<u64>) {
+        self.mailbox
+            .control(Control::SnapshotSent { member, index });
     }
 
     /// Reports progress of the apply and flush threads.

@@ -16,12 +16,15 @@ use quorate_peer::{
 };
 use quorate_proto::peer as wire;
 use quorate_raft::WitnessState;
-use quorate_server::metrics::Metrics;
+use quorate_server::{join::rules::lineage::RECOVERY_BUMP, metrics::Metrics};
 use quorate_state::auth::Author;
+use quorate_storage::data_dir::notes::LastRun;
 use tokio::sync::{SetOnce, mpsc};
 
 /// Inputs that may wait for the loop. Further ones are dropped, and Raft sends them again.
 pub(super) const INPUTS_MAX: usize = 4096;
+/// The revision is rounded down to a multiple of this, so that it seldom has to be saved.
+const REVISION_STEP: i64 = RECOVERY_BUMP / 1000;
 const NO_DATA: &str = "this member is a witness, and has no data";
 
 /// An input of the state machine.
@@ -57,16 +60,20 @@ pub(super) struct WitnessHandler {
 struct Known {
     /// Until the leader has answered, these have only ids and peer URLs.
     members: Vec<wire::ClusterMember>,
+    /// The cluster's origin, and a revision that it has reached. They show which of two clusters
+    /// was recovered from the other.
+    origin: u64,
+    revision: i64,
     leader: u64,
     state: WitnessState,
     is_ready: bool,
 }
 
 impl WitnessHandler {
-    /// Returns the handler, and the queue that it fills. `peers` are those of the last run.
+    /// Returns the handler, and the queue that it fills.
     pub(super) fn new(
         ids: Ids,
-        peers: Vec<(u64, Vec<String>)>,
+        last_run: LastRun,
         metrics: Arc<Metrics>,
     ) -> (Arc<Self>, mpsc::Receiver<Input>) {
         let member = |(id, peer_urls)| wire::ClusterMember {
@@ -76,7 +83,14 @@ impl WitnessHandler {
         };
         let own = (ids.member_id, Vec::new());
         let known = Known {
-            members: peers.into_iter().chain([own]).map(member).collect(),
+            members: last_run
+                .peers
+                .into_iter()
+                .chain([own])
+                .map(member)
+                .collect(),
+            origin: last_run.origin,
+            revision: last_run.revision,
             ..Known::default()
         };
         let (inputs, queue) = mpsc::channel(INPUTS_MAX);
@@ -106,8 +120,24 @@ impl WitnessHandler {
         others.map(|it| (it.id, it.peer_urls.clone())).collect()
     }
 
-    pub(super) fn set_members(&self, members: Vec<wire::ClusterMember>) {
-        self.known.lock().members = members;
+    /// Adopts what the leader has answered.
+    pub(super) fn set_cluster(&self, answer: wire::ClusterAnswer) {
+        let mut known = self.known.lock();
+        known.members = answer.members;
+        known.origin = answer.origin;
+        known.revision = answer.revision - answer.revision % REVISION_STEP;
+    }
+
+    /// Returns what the next start must know.
+    pub(super) fn last_run(&self) -> LastRun {
+        let peers = self.peers();
+        let known = self.known.lock();
+        LastRun {
+            peers,
+            origin: known.origin,
+            revision: known.revision,
+            ..LastRun::default()
+        }
     }
 
     /// The leader, or 0.
@@ -220,7 +250,7 @@ impl Inbound for WitnessHandler {
         self.push(Input::Stopped(member));
     }
 
-    fn snapshot_sent(&self, _member: u64, _ok: bool) {}
+    fn snapshot_sent(&self, _member: u64, _delivered_index: Option<u64>) {}
 
     fn snapshot_transfer(&self, _member: u64, _event: SnapshotTransferEvent) {}
 
@@ -261,8 +291,11 @@ impl Inbound for WitnessHandler {
 
     /// Lists no members, because a starting member must not rely on an outdated list.
     fn cluster(&self, _member: u64) -> wire::ClusterAnswer {
+        let known = self.known.lock();
         wire::ClusterAnswer {
             cluster_id: self.ids.cluster_id,
+            origin: known.origin,
+            revision: known.revision,
             ..wire::ClusterAnswer::default()
         }
     }
@@ -320,7 +353,7 @@ impl HealthFacts for WitnessHandler {
 pub(super) struct NoSnapshots;
 
 impl SnapshotSource for NoSnapshots {
-    fn open(&self, _message: wire::Message) -> Result<OpenSnapshot, String> {
-        Err(NO_DATA.into())
+    fn open(&self, _message: wire::Message) -> BoxFuture<'_, Result<OpenSnapshot, String>> {
+        Box::pin(async { Err(NO_DATA.into()) })
     }
 }

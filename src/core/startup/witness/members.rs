@@ -10,7 +10,6 @@ use quorate_peer::{Outbox, Transport, message_type::PROPOSE};
 use quorate_proto::peer as wire;
 use quorate_server::{CHECK_INTERVAL, attributes_command};
 use quorate_state::{apply::Proposal, auth::Author};
-use quorate_storage::data_dir::notes::LastRun;
 use tokio::time::{sleep, timeout};
 
 use super::handler::WitnessHandler;
@@ -36,7 +35,7 @@ pub(super) async fn follow(
                 .find(|it| it.id == handler.ids.member_id)
         {
             let is_published = own.name == config.name;
-            update(config, handler, outbox, answer.members).await;
+            update(config, handler, outbox, answer).await;
             if !is_published {
                 outbox.send(vec![publication(config, handler.ids.member_id, leader)]);
             } else if let Some(ready) = ready.take() {
@@ -53,24 +52,20 @@ pub(super) async fn follow(
     }
 }
 
-/// Adopts a member list, and saves the peers for the next start if they have changed.
+/// Adopts the leader's answer, and saves it for the next start if it has changed.
 async fn update(
     config: &ServerConfig,
     handler: &WitnessHandler,
     outbox: &Outbox,
-    members: Vec<wire::ClusterMember>,
+    answer: wire::ClusterAnswer,
 ) {
-    let before = handler.peers();
-    handler.set_members(members);
-    let peers = handler.peers();
-    if peers == before {
+    let before = handler.last_run();
+    handler.set_cluster(answer);
+    let last_run = handler.last_run();
+    if last_run == before {
         return;
     }
-    outbox.set_peers(peers.clone());
-    let last_run = LastRun {
-        peers,
-        ..LastRun::default()
-    };
+    outbox.set_peers(last_run.peers.clone());
     let root = config.data_dir.clone();
     if let Err(error) = run_blocking(move || last_run.write(&root)).await {
         tracing::warn!(%error, "the list of peers was not saved");

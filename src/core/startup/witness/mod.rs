@@ -72,8 +72,8 @@ pub(crate) fn serve(
         "opened the data directory of a witness"
     );
     metrics.set_member_id(ids.member_id);
-    let peers = LastRun::read(&config.data_dir).peers;
-    let (handler, inputs) = WitnessHandler::new(ids, peers, Arc::clone(&metrics));
+    let last_run = LastRun::read(&config.data_dir);
+    let (handler, inputs) = WitnessHandler::new(ids, last_run, Arc::clone(&metrics));
     let outbox = new_outbox(
         config,
         ids,

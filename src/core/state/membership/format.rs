@@ -7,13 +7,15 @@
 //! A new command needs a new format too, because members that do not know it would stop. So does
 //! a new field between members that the receiver must not ignore.
 
-use quorate_storage::backend::{BackendError, Result, index::FORMAT_OF_PATCHES};
+use quorate_storage::backend::{BackendError, Result};
 
 /// The oldest format that this build applies. A cluster follows its rules until an entry sets a
 /// format. Members and states with a lower one are refused.
 pub const OLDEST_FORMAT: u32 = 6;
 /// The newest format that this build knows.
-pub const FORMAT: u32 = FORMAT_OF_PATCHES;
+pub const FORMAT: u32 = FORMAT_OF_NEWER_SNAPSHOTS;
+/// The first format in which a snapshot may be newer than the message that announces it.
+pub const FORMAT_OF_NEWER_SNAPSHOTS: u32 = 9;
 /// The first format with witnesses, standbys and preferred leaders.
 pub(super) const FORMAT_OF_SITES: u32 = 7;
 

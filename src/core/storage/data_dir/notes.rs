@@ -20,6 +20,10 @@ pub struct LastRun {
     /// Ids and peer URLs of the other members.
     pub peers: Vec<(u64, Vec<String>)>,
     pub is_etcd_mode: bool,
+    /// The origin of a witness's cluster, or 0. Other members have it in their state.
+    pub origin: u64,
+    /// A revision that a witness's cluster has reached.
+    pub revision: i64,
 }
 
 impl LastRun {

@@ -315,9 +315,10 @@ impl Cluster {
                     state: None,
                 });
             }
+            let index = packet.message.snapshot.as_ref().map(|state| state.index);
             let arrived = !lost && self.receive(packet);
             if is_snapshot && let Some(node) = &mut self.members[from as usize - 1].node {
-                node.report_snapshot(to, arrived);
+                node.report_snapshot(to, index.filter(|_| arrived));
             } else if lost
                 && let Some(node) = self
                     .members

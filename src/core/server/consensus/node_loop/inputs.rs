@@ -45,7 +45,7 @@ impl NodeLoop {
                     }
                     self.node.report_unreachable(member);
                 }
-                Control::SnapshotSent { member, ok } => self.node.report_snapshot(member, ok),
+                Control::SnapshotSent { member, index } => self.node.report_snapshot(member, index),
                 Control::TransferLeader(member) => self.node.transfer_leader(member),
                 Control::HandOver => {
                     if let Some(target) = self.node.transfer_target() {

@@ -10,10 +10,11 @@
 //! further slices ([`sweeping`]), packs records and runs defragmentations ([`defragmenting`]).
 //!
 //! **Long read transactions.** A commit copies the pages it changes. Old pages are reused only when
-//! no read transaction needs them. While an old one is open, for example to send a snapshot, each
+//! no read transaction needs them. While an old one is open, for example for a large range, each
 //! commit makes the file larger and sweeping frees nothing. When the file has grown by an eighth in
 //! this way, the sweep pauses until the read transaction ends, and flushes become less frequent.
-//! The sweep also waits for a [backup](super::backup), which then needs no long transaction.
+//! The sweep also waits for a [backup](super::backup) or a snapshot, which then needs no long
+//! transaction.
 
 mod defragmenting;
 mod measurements;

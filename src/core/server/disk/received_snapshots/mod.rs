@@ -235,12 +235,14 @@ impl SnapshotSink for IncomingSnapshot {
             .snapshot
             .as_ref()
             .map_or(0, |snapshot| snapshot.index);
-        if applied.index != announced || announced == 0 {
+        // The sender reads the small tables last, so the state may be newer than it has announced.
+        if applied.index < announced || announced == 0 {
             return Err(format!(
                 "the snapshot has index {}, its header says {announced}",
                 applied.index
             ));
         }
+        self.header.snapshot = Some(applied.clone().into());
         let path = std::mem::take(&mut self.path);
         *self.snapshots.slot.lock() = Slot::Ready(Ready {
             index: applied.index,

@@ -19,7 +19,11 @@ fn header(index: u64) -> wire::Message {
 }
 
 fn receive(snapshots: &Arc<ReceivedSnapshots>, index: u64) -> Option<u64> {
-    let mut sink = snapshots.begin(&header(index), NodeHandle::disconnected())?;
+    let sink = snapshots.begin(&header(index), NodeHandle::disconnected())?;
+    Some(finish_at(sink, index).unwrap())
+}
+
+fn finish_at(mut sink: Box<dyn SnapshotSink>, index: u64) -> Result<u64, String> {
     let applied = wire::Snapshot {
         index,
         ..wire::Snapshot::default()
@@ -30,7 +34,18 @@ fn receive(snapshots: &Arc<ReceivedSnapshots>, index: u64) -> Option<u64> {
     let chunk = block.seal(Table::Meta.name().into());
     sink.rows(&chunk.table, PackedRows::check(&chunk).unwrap())
         .unwrap();
-    Some(sink.finish().unwrap())
+    sink.finish()
+}
+
+#[test]
+fn snapshot_may_be_newer_than_announced_but_not_older() {
+    let root = tempfile::tempdir().unwrap();
+    let dir = Arc::new(DataDir::open(root.path(), None).unwrap());
+    let snapshots = Arc::new(ReceivedSnapshots::new(dir));
+    let begin = || snapshots.begin(&header(7), NodeHandle::disconnected());
+    let error = finish_at(begin().unwrap(), 6).unwrap_err();
+    assert_eq!(error, "the snapshot has index 6, its header says 7");
+    assert_eq!(finish_at(begin().unwrap(), 8), Ok(8));
 }
 
 /// Regression: a later snapshot replaced one that raft had already accepted. The member stopped

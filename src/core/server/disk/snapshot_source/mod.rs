@@ -1,20 +1,29 @@
 //! Reads the state on disk to send it to another member as a snapshot.
 //!
-//! A read transaction stays open until the transfer ends. Meanwhile the file grows with each write,
+//! Each block of records is read in a new transaction ([`HeldRecords`]). The one that finds the
+//! newest record also gives the other tables, so the snapshot is its commit. However long the
+//! records take, the receiver then lacks only the last entries of the log.
+//!
+//! That transaction stays open until the transfer ends. Meanwhile the file grows with each write,
 //! so a slow transfer is stopped at the space quota.
 //!
 //! A snapshot is every row of one commit, with the nodes of the index. So the receiver is in the
 //! position of a sender that has restarted: the log brings the changes that were not flushed, and
 //! an unfinished sweep continues. The receiver checks the whole index before it accepts the file.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, error::Error, sync::Arc};
 
+use futures_util::future::BoxFuture;
 use prost::Message;
 use quorate_peer::{Block, OpenSnapshot, RowPosition, SnapshotReader, SnapshotSource};
 use quorate_proto::peer as wire;
+use quorate_state::membership::{FORMAT_OF_NEWER_SNAPSHOTS, Membership};
 use quorate_storage::backend::{
     Backend, BackendError, Durable, DurableRead, Row, Table, table::meta,
 };
+
+use super::sweep_progress::{HeldRecords, SweepProgress};
+use crate::ServerHandle;
 
 /// Above the space quota, the file may grow by this part of it (1/32) during one transfer.
 const GROWTH_PART: u64 = 32;
@@ -23,24 +32,27 @@ const ABOVE_QUOTA_MAX: u64 = 4;
 
 /// Reads the state on disk to send it as a snapshot.
 pub struct BackendSnapshotSource {
-    pub backend: Arc<Backend>,
+    pub(super) backend: Arc<Backend>,
+    pub(super) sweep: Arc<SweepProgress>,
     /// Largest size of the state file in bytes; negative for no limit.
-    pub quota_bytes: i64,
+    pub(super) quota_bytes: i64,
+}
+
+impl BackendSnapshotSource {
+    pub fn new(server: &ServerHandle) -> Self {
+        Self {
+            backend: Arc::clone(server.state.store.backend()),
+            sweep: Arc::clone(&server.disk.sweep),
+            quota_bytes: server.config.quota_bytes(),
+        }
+    }
 }
 
 impl SnapshotSource for BackendSnapshotSource {
-    fn open(&self, mut message: wire::Message) -> Result<OpenSnapshot, String> {
-        let durable = Arc::clone(&self.backend.state().durable);
-        let disk = durable.read().map_err(|error| error.to_string())?;
-        let applied = disk
-            .get(Table::Meta, meta::APPLIED)
-            .map_err(|error| error.to_string())?;
-        let applied = applied.ok_or("nothing is flushed yet")?;
-        message.snapshot =
-            Some(wire::Snapshot::decode(applied).map_err(|error| error.to_string())?);
-        Ok(OpenSnapshot {
-            header: message,
-            reader: Box::new(DiskReader::new(disk)),
+    fn open(&self, message: wire::Message) -> BoxFuture<'_, Result<OpenSnapshot, String>> {
+        Box::pin(async {
+            let durable = Arc::clone(&self.backend.state().durable);
+            open_held(self.sweep.hold(durable).await, message).map_err(|error| error.to_string())
         })
     }
 
@@ -55,6 +67,23 @@ impl SnapshotSource for BackendSnapshotSource {
     fn may_stay_open(&self) -> Result<(), String> {
         check_space_quota(&*self.backend.state().durable, self.quota_bytes)
     }
+}
+
+fn open_held(
+    mut held: HeldRecords,
+    mut header: wire::Message,
+) -> Result<OpenSnapshot, Box<dyn Error>> {
+    let disk = held.read()?;
+    let applied = disk.get(Table::Meta, meta::APPLIED)?;
+    header.snapshot = Some(wire::Snapshot::decode(
+        applied.ok_or("nothing is flushed yet")?,
+    )?);
+    if Membership::load(disk)?.format() < FORMAT_OF_NEWER_SNAPSHOTS {
+        held.keep_open();
+    }
+    held.close();
+    let reader = Box::new(DiskReader::new(held));
+    Ok(OpenSnapshot { header, reader })
 }
 
 /// Returns an error when the transfer must end because the file has become too large.
@@ -89,9 +118,9 @@ fn check_space_quota(durable: &dyn Durable, quota_bytes: i64) -> Result<(), Stri
     ))
 }
 
-/// Reads the rows of all tables. Its read transaction stays open during the whole transfer.
+/// Reads the rows of all tables.
 struct DiskReader {
-    disk: Box<dyn DurableRead>,
+    held: HeldRecords,
     /// The remaining tables. The first one is being read.
     tables: &'static [Table],
     /// The last key returned; reading resumes after it. (That key with a zero byte appended could
@@ -102,10 +131,10 @@ struct DiskReader {
 }
 
 impl DiskReader {
-    fn new(disk: Box<dyn DurableRead>) -> Self {
+    fn new(held: HeldRecords) -> Self {
         let rows_until = Table::ALL.map(|table| ((table, Vec::new()), 0)).into();
         Self {
-            disk,
+            held,
             tables: &Table::ALL,
             after: Vec::new(),
             rows_until,
@@ -115,7 +144,16 @@ impl DiskReader {
     /// Fills a block with the next rows of one table. Returns that table, or `None` at the end.
     fn fill(&mut self, block: &mut Block) -> Result<Option<Table>, BackendError> {
         while let Some((&table, others)) = self.tables.split_first() {
-            fill_from(self.disk.scan(table, &self.after)?, &self.after, block)?;
+            fill_from(
+                self.held.read()?.scan(table, &self.after)?,
+                &self.after,
+                block,
+            )?;
+            if table == Table::Record && block.is_full() {
+                self.held.close();
+            } else {
+                self.held.keep_open();
+            }
             // The count is unknown if the transfer has resumed in the middle of a block.
             let rows = self
                 .rows_until
@@ -131,7 +169,7 @@ impl DiskReader {
 
             // The table has ended. A damaged page could have hidden rows from the scan.
             if let Some(rows) = rows {
-                self.disk.check_row_count(table, rows)?;
+                self.held.read()?.check_row_count(table, rows)?;
             }
             self.tables = others;
             self.after.clear();

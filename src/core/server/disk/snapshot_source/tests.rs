@@ -1,5 +1,6 @@
 //! Tests of reading a snapshot in blocks, and of its limit by the space quota.
 
+use futures_util::FutureExt;
 use quorate_peer::PackedRows;
 use quorate_storage::{
     backend::{Batch, Lmdb, Version, index},
@@ -39,7 +40,12 @@ fn keys_of_the_largest_size_are_sent_once() {
 }
 
 fn reader(durable: Arc<dyn Durable>) -> DiskReader {
-    DiskReader::new(durable.read().unwrap())
+    let held = no_sweep().hold(durable).now_or_never();
+    DiskReader::new(held.unwrap())
+}
+
+fn no_sweep() -> Arc<SweepProgress> {
+    Arc::new(SweepProgress::new(-1, -1))
 }
 
 /// Regression: a new member on a slow connection made the leader's file grow without a limit.
@@ -59,13 +65,14 @@ fn sending_stops_when_the_file_grows_above_its_quota() {
     let backend = Arc::new(Backend::open(Arc::clone(&lmdb) as _).unwrap());
     let of_quota = |quota_bytes| BackendSnapshotSource {
         backend: Arc::clone(&backend),
+        sweep: no_sweep(),
         quota_bytes,
     };
     let bounded = of_quota(quota.cast_signed());
     let free = of_quota(-1);
     for attempt in 1..=50 {
         // An open reader that does not continue: the receiver is stalled.
-        let _open = reader(Arc::clone(&lmdb) as _);
+        let _open = lmdb.read().unwrap();
         while bounded.may_stay_open().is_ok() {
             write(50, attempt);
         }
@@ -95,9 +102,10 @@ fn full_store_sends_snapshots_if_little_is_written_meanwhile() {
     let quota_bytes = lmdb.sizes().unwrap().allocated.cast_signed() - 1;
     let source = BackendSnapshotSource {
         backend: Arc::new(Backend::open(Arc::clone(&lmdb) as _).unwrap()),
+        sweep: no_sweep(),
         quota_bytes,
     };
-    let _open = reader(Arc::clone(&lmdb) as _);
+    let _open = lmdb.read().unwrap();
     assert_eq!(source.may_stay_open(), Ok(()));
     write(100);
     assert_eq!(source.may_stay_open(), Ok(()), "unused pages are enough");

@@ -1,4 +1,4 @@
-//! Keeps all records of the state file for a backup, without a long read transaction.
+//! Keeps all records of the state file for a backup or snapshot, without a long read transaction.
 //!
 //! Records never change, and only the sweep deletes them. So a backup may read them in many short
 //! transactions while the sweep waits. One long transaction would keep LMDB from reusing any page,
@@ -54,7 +54,7 @@ impl Holds {
 pub struct HeldRecords {
     progress: Arc<SweepProgress>,
     disk: Option<Box<dyn DurableRead>>,
-    /// Whether the sweep has gone on, so that `disk` must stay open.
+    /// Whether `disk` must stay open, because the sweep has gone on or the reader has chosen it.
     is_last: bool,
     hold: Arc<Hold>,
 }
@@ -108,7 +108,12 @@ impl HeldRecords {
         Ok(self.disk.as_deref().expect("opened just above"))
     }
 
-    /// Closes the read transaction, unless a newer one could lack records.
+    /// Makes the transaction that [`Self::read`] has returned the last one.
+    pub fn keep_open(&mut self) {
+        self.is_last = true;
+    }
+
+    /// Closes the read transaction, unless it is the last one.
     pub fn close(&mut self) {
         if !self.is_last {
             self.disk = None;

@@ -5,6 +5,7 @@ mod backups;
 mod defragmentation;
 mod flushes;
 mod hashes;
+mod snapshots;
 mod sweeps;
 
 use std::{

@@ -1,0 +1,162 @@
+//! Snapshots that are read for another member while the flusher writes, sweeps and defragments.
+
+use futures_util::FutureExt;
+use quorate_peer::{Block, OpenSnapshot, PackedRows, RowPosition, SnapshotSource};
+use quorate_proto::peer as wire;
+use quorate_state::membership::{FORMAT_OF_NEWER_SNAPSHOTS, FormatChange};
+
+use super::*;
+use crate::BackendSnapshotSource;
+
+const KEYS: u64 = 10_000;
+/// The index of the first entry after [`Sender::new`].
+const NEXT: u64 = 2 * KEYS + 3;
+
+/// The table, key and value of each row.
+type Contents = Vec<(Table, Vec<u8>, Vec<u8>)>;
+
+/// A member with compacted history that is not swept yet.
+struct Sender {
+    world: World,
+    flusher: Flusher,
+    on_disk: OnDisk,
+    next_index: u64,
+}
+
+impl Sender {
+    fn new(format: u32) -> Self {
+        let world = World::new();
+        let (flusher, mut on_disk) = overwritten(&world, KEYS);
+        let members = Vec::new();
+        let raise = Command::Format(FormatChange { format, members });
+        world.apply([entry(NEXT - 1, raise)]);
+        flusher.flush(&mut on_disk).unwrap();
+        Self {
+            world,
+            flusher,
+            on_disk,
+            next_index: NEXT,
+        }
+    }
+
+    fn open(&self) -> OpenSnapshot {
+        let source = BackendSnapshotSource {
+            backend: Arc::clone(&self.world.backend),
+            sweep: Arc::clone(&self.world.sweep),
+            quota_bytes: -1,
+        };
+        let opened = source.open(wire::Message::default()).now_or_never();
+        opened.unwrap().unwrap()
+    }
+
+    fn update_keys(&mut self) {
+        let indexes = self.next_index..self.next_index + 100;
+        self.next_index = indexes.end;
+        let updates = indexes.map(|index| put(index, &scattered(index % KEYS)));
+        self.world.apply(updates);
+        self.flusher.flush(&mut self.on_disk).unwrap();
+    }
+
+    fn on_disk_now(&self) -> Contents {
+        let disk = self.world.backend.state().durable.read().unwrap();
+        let mut contents = Vec::new();
+        for table in Table::ALL {
+            let rows = disk.scan(table, &[]).unwrap().map(Result::unwrap);
+            contents.extend(rows.map(|(key, value)| (table, key.to_vec(), value.to_vec())));
+        }
+        contents
+    }
+}
+
+/// Reads the rest of a snapshot, and lets something happen after each block.
+fn receive(snapshot: &mut OpenSnapshot, mut meanwhile: impl FnMut(Table)) -> Contents {
+    let mut contents = Vec::new();
+    loop {
+        let mut block = Block::new(64 << 10);
+        let Some(name) = snapshot.reader.read(&mut block).unwrap() else {
+            return contents;
+        };
+        let table = Table::from_name(&name).unwrap();
+        let rows = PackedRows::check(&block.seal(name)).unwrap();
+        let rows = rows.iter();
+        contents.extend(rows.map(|(key, value)| (table, key.to_vec(), value.to_vec())));
+        meanwhile(table);
+    }
+}
+
+/// Regression: a new member of a busy cluster never caught up, and the leader's file doubled.
+#[test]
+fn snapshot_has_the_writes_that_arrive_while_its_records_are_sent() {
+    let mut sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS);
+    let before = sender.world.hooked.sizes().unwrap().allocated;
+    let mut snapshot = sender.open();
+    // The contents while the last block of records was read, and after it.
+    let mut commits = [sender.on_disk_now(), sender.on_disk_now()];
+    let received = receive(&mut snapshot, |table| {
+        if table == Table::Record {
+            sender.update_keys();
+            commits = [std::mem::take(&mut commits[1]), sender.on_disk_now()];
+        }
+    });
+    assert!(sender.next_index > NEXT + 1000);
+    assert!(received == commits[0]);
+    let after = sender.world.hooked.sizes().unwrap().allocated;
+    assert!(after < before + before / 2, "from {before} to {after}");
+
+    // A transfer that resumes among the records gets the same commit.
+    sender.update_keys();
+    let position = RowPosition {
+        table: Table::Record.name().into(),
+        key: received[100].1.clone(),
+    };
+    snapshot.reader.continue_after(Some(&position)).unwrap();
+    assert!(receive(&mut snapshot, |_| sender.update_keys()) == received[101..]);
+}
+
+#[test]
+fn members_of_an_older_format_get_the_announced_commit() {
+    let mut sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS - 1);
+    let expected = sender.on_disk_now();
+    let mut snapshot = sender.open();
+    assert_eq!(snapshot.header.snapshot.as_ref().unwrap().index, NEXT - 1);
+    sender.update_keys();
+    assert!(receive(&mut snapshot, |_| sender.update_keys()) == expected);
+}
+
+#[test]
+fn sweep_that_cannot_wait_takes_nothing_from_a_snapshot() {
+    let mut sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS);
+    let mut snapshot = sender.open();
+    let mut expected = Vec::new();
+    let mut blocks = 0;
+    let received = receive(&mut snapshot, |_| {
+        blocks += 1;
+        if blocks == 3 {
+            expected = sender.on_disk_now();
+            let compacted = sender.on_disk.compact_revision;
+            sender.world.sweep.need_space_of(compacted);
+            while sender.flusher.flush(&mut sender.on_disk).unwrap() {}
+            assert_eq!(records(&sender.world), KEYS + 200);
+        }
+        sender.update_keys();
+    });
+    assert!(blocks > 5 && received == expected);
+}
+
+#[test]
+fn snapshot_of_a_file_that_is_replaced_ends_with_that_file() {
+    let mut sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS);
+    while sender.flusher.flush(&mut sender.on_disk).unwrap() {}
+    let mut snapshot = sender.open();
+    let mut expected = Vec::new();
+    let mut blocks = 0;
+    let received = receive(&mut snapshot, |_| {
+        blocks += 1;
+        if blocks == 3 {
+            expected = sender.on_disk_now();
+            defragment(&sender.flusher).unwrap();
+        }
+        sender.update_keys();
+    });
+    assert!(blocks > 5 && received == expected);
+}
