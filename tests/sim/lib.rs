@@ -43,6 +43,7 @@ pub mod faults;
 #[cfg(test)]
 mod managed;
 mod member;
+mod member_time;
 mod network;
 mod observed_lease;
 mod passwords;

@@ -36,6 +36,7 @@ use super::{
     calls::Services,
     changes::{Change, ChangeOutcome},
     disk::{Disk, DiskFiles, WriteQueue},
+    member_time::MemberTime,
     network::Nanos,
     planted::{self, ApplyBugs, Bug, RequestBugs},
     pool::Pool,
@@ -150,31 +151,6 @@ pub(crate) struct Member {
     /// When the running process has last received a whole snapshot.
     pub received_snapshot: Option<Nanos>,
     pub time: MemberTime,
-}
-
-/// Deviation of a member's clocks from simulated time.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct MemberTime {
-    /// Parts per million by which the monotonic clock runs fast.
-    pub drift_ppm: i64,
-    /// Nanoseconds for which the monotonic clock was stopped.
-    pub suspended: Nanos,
-    /// Milliseconds by which the wall clock is ahead.
-    pub wall_ahead_millis: i64,
-}
-
-impl MemberTime {
-    fn local(self, now: Nanos) -> Nanos {
-        let run = now.saturating_sub(self.suspended);
-        run.saturating_add_signed((i128::from(run) * i128::from(self.drift_ppm) / 1_000_000) as i64)
-    }
-
-    /// Converts a time of the member's monotonic clock to simulated time, rounded up.
-    fn true_time(self, local: Nanos) -> Nanos {
-        let run = (u128::from(local) * 1_000_000 / (1_000_000 + i128::from(self.drift_ppm)) as u128)
-            as u64;
-        run + self.suspended + 1
-    }
 }
 
 /// Wall clock at the beginning of a run, in milliseconds since 1970.

@@ -15,6 +15,7 @@
 //! To add a case, write a function in [`cases`] and add it to the table there.
 
 mod cases;
+mod load_client;
 mod other_client;
 
 use std::{convert::Infallible, env, fs, time::Duration};
@@ -23,7 +24,8 @@ use quorate_proto::authpb::permission::Type;
 use tokio::time::{sleep, timeout};
 
 use self::{
-    cases::{CASES, LoadClient, give_permissions},
+    cases::{CASES, give_permissions},
+    load_client::LoadClient,
     other_client::OtherClient,
 };
 use crate::common::{DEADLINE, Member, auth, factor};

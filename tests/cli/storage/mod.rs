@@ -9,3 +9,4 @@ mod quota;
 mod repair;
 mod salvage;
 mod space;
+mod written;

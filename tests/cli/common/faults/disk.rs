@@ -8,6 +8,12 @@ use std::{
 };
 
 use super::mounts::Mounts;
+use crate::common::{Cluster, ServerCommand};
+
+/// More than an empty member needs, but quickly filled.
+const DISK_MIB: u32 = 96;
+/// Real etcd preallocates 64 MiB for each WAL file.
+const REFERENCE_DISK_MIB: u32 = 512;
 
 const FILLER: &str = "filler";
 
@@ -66,5 +72,40 @@ impl SmallDisks {
         } else {
             Err(io::Error::other(format!("cp ended with {status}")))
         }
+    }
+}
+
+/// Puts each member on its own small disk.
+pub(super) fn mount_small_disks(cluster: &mut Cluster) -> SmallDisks {
+    let dirs: Vec<_> = cluster
+        .members
+        .iter()
+        .map(|member| member.data_dir.clone())
+        .collect();
+    let disks = SmallDisks::mount(
+        &dirs,
+        if ServerCommand::is_reference_server() {
+            REFERENCE_DISK_MIB
+        } else {
+            DISK_MIB
+        },
+    );
+    cluster
+        .members
+        .iter_mut()
+        .for_each(|member| member.wrap_command(disks.command_prefix()));
+    disks
+}
+
+/// Kills the members and copies their data into the run's directory.
+pub(super) fn save(disks: &SmallDisks, cluster: &mut Cluster) {
+    for member in &mut cluster.members {
+        if member.exited().is_none() {
+            member.kill();
+        }
+        let target = member.data_dir.with_extension("saved");
+        disks
+            .save(&member.data_dir, &target)
+            .unwrap_or_else(|error| println!("{} is not saved: {error}", target.display()));
     }
 }

@@ -15,7 +15,7 @@ use tokio::{
 
 use super::{
     context::RunContext,
-    disk::SmallDisks,
+    disk::{mount_small_disks, save},
     nemesis::{EventLog, FaultInjector},
     network::Network,
     observer::observe,
@@ -37,10 +37,6 @@ const ASK_WITHIN: Duration = Duration::from_secs(3);
 const IDLE_TIME: Duration = Duration::from_millis(300);
 /// How late a lease may end, in nanoseconds. Only the simulator can check a tighter limit.
 const LEASE_GRACE: Moment = DEADLINE.as_nanos() as Moment;
-/// More than an empty member needs, but quickly filled.
-const DISK_MIB: u32 = 96;
-/// Real etcd preallocates 64 MiB for each WAL file.
-const REFERENCE_DISK_MIB: u32 = 512;
 /// Requests that must be answered before the first fault, and again after the last one.
 const ANSWERED_MIN: usize = 200;
 /// The default of `QUORATE_TEST_FAULT_SECS`.
@@ -643,41 +639,6 @@ async fn join_all(tasks: Vec<JoinHandle<()>>, what: &str, findings: &mut Vec<Str
             Ok(Err(error)) => findings.push(format!("{what}: {error}")),
             Err(_) => findings.push(format!("{what} do not end within {DEADLINE:?}")),
         }
-    }
-}
-
-/// Puts each member on its own small disk.
-fn mount_small_disks(cluster: &mut Cluster) -> SmallDisks {
-    let dirs: Vec<_> = cluster
-        .members
-        .iter()
-        .map(|member| member.data_dir.clone())
-        .collect();
-    let disks = SmallDisks::mount(
-        &dirs,
-        if ServerCommand::is_reference_server() {
-            REFERENCE_DISK_MIB
-        } else {
-            DISK_MIB
-        },
-    );
-    cluster
-        .members
-        .iter_mut()
-        .for_each(|member| member.wrap_command(disks.command_prefix()));
-    disks
-}
-
-/// Kills the members and copies their data into the run's directory.
-fn save(disks: &SmallDisks, cluster: &mut Cluster) {
-    for member in &mut cluster.members {
-        if member.exited().is_none() {
-            member.kill();
-        }
-        let target = member.data_dir.with_extension("saved");
-        disks
-            .save(&member.data_dir, &target)
-            .unwrap_or_else(|error| println!("{} is not saved: {error}", target.display()));
     }
 }
 
