@@ -2,7 +2,8 @@
 //!
 //! LMDB reuses each freed page, so the neighbours in a tree are seldom neighbours in an old file.
 //! If the file is larger than the cache, a scan or a sweep would wait for the disk at each leaf.
-//! The branches show which leaves come next, and the disk can read many of them at a time.
+//! The branches show which leaves come next, and the disk can read many of them at a time. In the
+//! same way, a leaf shows the pages of its large values, such as the nodes of the index.
 //!
 //! All of this is only advice. If a branch is unreadable, the read that needs it reports that.
 
@@ -13,7 +14,7 @@ use heed::RoTxn;
 use super::{
     super::{
         Table,
-        pages::{PageLink, leaves_from},
+        pages::{PageLink, large_values_after, leaves_from},
         table::FURTHER_RECORD_TREES,
     },
     environment::OpenFile,
@@ -22,8 +23,10 @@ use super::{
 
 /// A scan requests leaves after it has read this many. So short scans make no system call.
 const LEAVES_MIN: usize = 16;
+/// The most bytes of large values that are requested at a time.
+const VALUE_BYTES_MAX: usize = 2 << 20;
 
-/// The leaves that one scan has read and requested.
+/// The leaves that one scan has read and requested. A second instance counts its large values.
 #[derive(Default)]
 pub(super) struct LeafRequests {
     read: usize,
@@ -72,6 +75,23 @@ impl OpenFile {
         0
     }
 
+    /// Requests up to `values_max` large values after `key` in a checked leaf. Returns their number.
+    pub(super) fn request_values_after(&self, leaf: &[u8], key: &[u8], values_max: usize) -> usize {
+        let pages_max = VALUE_BYTES_MAX / self.page_bytes;
+        let values = large_values_after(leaf, key).unwrap_or_default();
+        let mut pages = Vec::new();
+        let mut requested = 0;
+        for value in values.into_iter().take(values_max) {
+            if pages.len() == pages_max {
+                break;
+            }
+            pages.extend(value.take(pages_max - pages.len()));
+            requested += 1;
+        }
+        self.request_pages(pages);
+        requested
+    }
+
     /// Requests the leaves of the records with these keys, which must be sorted. Returns their
     /// number.
     pub(super) fn request_records(&self, txn: &RoTxn<'_>, keys: &[impl AsRef<[u8]>]) -> usize {
@@ -103,7 +123,7 @@ impl OpenFile {
     fn request_pages(&self, mut pages: Vec<u64>) -> usize {
         pages.sort_unstable();
         pages.dedup();
-        let runs = pages.chunk_by(|page, next| page + 1 == *next);
+        let runs = pages.chunk_by(|page, next| next - page == 1);
         for run in runs.flat_map(|run| run.chunks(STEP_BYTES / self.page_bytes)) {
             let bytes = NonZero::new((run.len() * self.page_bytes) as u64);
             let offset = run[0].saturating_mul(self.page_bytes as u64);
@@ -178,5 +198,32 @@ mod tests {
             (LEAVES_MIN..2 * LEAVES_MIN).contains(&unrequested),
             "{unrequested}"
         );
+    }
+
+    #[test]
+    fn leaf_leads_to_the_pages_of_its_large_values() {
+        let directory = tempfile::tempdir().unwrap();
+        let lmdb = Lmdb::open_unsynced(&directory.path().join("db")).unwrap();
+        let lengths = [50_000, 10, 30_000, 20, 3 << 20, 90_000];
+        lmdb.commit(&mut |batch| {
+            let mut rows = (0..).zip(lengths);
+            rows.try_for_each(|(key, length)| batch.put(Table::Node, &[key], &vec![1; length]))
+        })
+        .unwrap();
+        let file = &lmdb.environment.file;
+        let disk = LmdbRead::begin(&lmdb.environment).unwrap();
+        let rows = disk.txn().rows_from(file.trees[Table::Node as usize], &[]);
+        let rows: Vec<_> = rows.unwrap().map(Result::unwrap).collect();
+        let leaf = rows[0].leaf().unwrap();
+
+        let expected = [2, 4, 5].map(|at| {
+            let head = rows[at].value().page_head();
+            let pages = u32::from_le_bytes(head[12..].try_into().unwrap());
+            page_number(head)..page_number(head) + u64::from(pages)
+        });
+        assert_eq!(large_values_after(leaf, &[0]).ok().unwrap(), expected);
+        assert_eq!(file.request_values_after(leaf, &[0], 1), 1);
+        assert_eq!(file.request_values_after(leaf, &[0], 9), 2);
+        assert_eq!(file.request_values_after(leaf, &[5], 9), 0);
     }
 }

@@ -88,6 +88,7 @@ impl LmdbRead {
             leaf: &[],
             read_ahead: ReadAhead::default(),
             leaf_requests: LeafRequests::default(),
+            value_requests: LeafRequests::default(),
         };
         if from.is_empty() {
             scan.counted = Some(
@@ -213,6 +214,7 @@ struct TreeScan<'a> {
     leaf: &'a [u8],
     read_ahead: ReadAhead,
     leaf_requests: LeafRequests,
+    value_requests: LeafRequests,
 }
 
 impl<'a> TreeScan<'a> {
@@ -255,6 +257,11 @@ impl<'a> TreeScan<'a> {
         // A large value has its own pages.
         self.file.check_length(row.value())?;
         self.read_ahead.visit(stored);
+        let wanted = self.value_requests.enter();
+        if wanted > 0 && !self.read_ahead.is_dense() && !self.leaf.is_empty() {
+            let requested = self.file.request_values_after(self.leaf, key, wanted);
+            self.value_requests.requested(requested);
+        }
         checked_row(self.table, (key, stored))
     }
 

@@ -1,5 +1,7 @@
 //! Checks and measures single leaves, cheaply enough for each read.
 
+use std::ops::Range;
+
 use super::layout::{
     BIG_VALUE, KEY_LENGTH_AT, LEAF, NODE_KIND_AT, NODES_START_AT, OVERFLOW, PAGE_HEAD,
     PAGE_KIND_AT, Page, ROW_HEAD, Result, TABLE_END_AT, damage, even, number, short,
@@ -28,6 +30,26 @@ pub(crate) fn check_leaf(bytes: &[u8]) -> Result<()> {
     } else {
         damage(format!("the rows of page {} do not fill it", page.number))
     }
+}
+
+/// Returns the overflow pages of each large value after `key` in a checked leaf.
+pub(crate) fn large_values_after(leaf: &[u8], key: &[u8]) -> Result<Vec<Range<u64>>> {
+    let page = Page::read(leaf, page_number(leaf), LEAF)?;
+    let mut values = Vec::new();
+    for row in 0..page.rows {
+        let at = page.row(row)?;
+        let head = &leaf[at..at + ROW_HEAD];
+        let row_key = page.key(at)?;
+        if short(head, NODE_KIND_AT) as u16 & BIG_VALUE != 0
+            && row_key > key
+            && let Some(link) = leaf[at + ROW_HEAD + row_key.len()..].get(..8)
+        {
+            let length = short(head, 0) | short(head, 2) << 16;
+            let pages = (PAGE_HEAD + length).div_ceil(leaf.len()) as u64;
+            values.push(number(link)..number(link).saturating_add(pages));
+        }
+    }
+    Ok(values)
 }
 
 /// Returns the number that a page has in its header.

@@ -44,4 +44,6 @@ pub(super) use branch::{PageLink, leaves_from};
 pub use file::is_state_file;
 pub(super) use file::{check, check_all, check_in_use};
 pub(super) use layout::{PAGE_HEAD, page_error};
-pub(super) use leaf::{bytes_in_leaf, check_large_value, check_leaf, page_number, row_before};
+pub(super) use leaf::{
+    bytes_in_leaf, check_large_value, check_leaf, large_values_after, page_number, row_before,
+};
