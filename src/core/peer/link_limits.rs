@@ -70,6 +70,8 @@ pub(crate) const SNAPSHOT_STALL_TIMEOUT: Duration =
     Duration::from_secs(if cfg!(test) { 11 } else { 30 });
 /// How long the receiver may take to make a complete snapshot durable and install it.
 pub(crate) const SNAPSHOT_FINISH_TIMEOUT: Duration = Duration::from_secs(120);
+/// How much longer it may take for each chunk, because it checks the whole index.
+pub(crate) const SNAPSHOT_FINISH_TIME_PER_CHUNK: Duration = Duration::from_millis(50);
 /// How long an interrupted snapshot can be resumed. Until then the sender keeps its source open,
 /// which delays its sweep, and the receiver keeps the rows that have arrived.
 pub(crate) const SNAPSHOT_RESUME_TIMEOUT: Duration = if cfg!(test) {

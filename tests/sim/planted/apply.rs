@@ -104,7 +104,10 @@ impl ApplyBugs {
 fn report_applied_as_flushed(assembly: &mut Assembly) -> Result<bool, Fault> {
     let installed = assembly.apply.step()?;
     let applied = assembly.apply.applier.lock().applied().clone();
-    assembly.server.node.progress(Progress::Flushed(applied));
+    assembly.server.node.progress(Progress::Flushed {
+        state: applied,
+        catch_up_bytes: 0,
+    });
     Ok(installed)
 }
 

@@ -13,6 +13,7 @@ use std::{
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
+        mpsc::{Receiver, RecvTimeoutError, Sender, channel},
     },
     time::{Duration, Instant},
 };
@@ -34,8 +35,9 @@ use crate::{
     inbound::Inbound,
     keep_alive::KeepAlive,
     link_limits::{
-        CHUNK_BYTES, CHUNKS_QUEUED_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, SNAPSHOT_FINISH_TIMEOUT,
-        SNAPSHOT_RESUME_TIMEOUT, SNAPSHOT_STALL_TIMEOUT,
+        CHUNK_BYTES, CHUNKS_QUEUED_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN,
+        SNAPSHOT_FINISH_TIME_PER_CHUNK, SNAPSHOT_FINISH_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT,
+        SNAPSHOT_STALL_TIMEOUT,
     },
     links::{
         dial::{Client, DialError, Dialled, causes},
@@ -43,7 +45,7 @@ use crate::{
     },
 };
 
-/// Interval at which the source is asked whether the snapshot may stay open.
+/// Interval of the checks whether the snapshot may stay open, and whether it is still needed.
 const SOURCE_CHECK_PAUSE: Duration = Duration::from_secs(1);
 
 /// Why a snapshot was not delivered.
@@ -244,7 +246,7 @@ async fn transfer(peer: &Peer, source: &dyn SnapshotSource, message: wire::Messa
 
 /// The handle of the thread that reads the snapshot.
 struct ReaderThread {
-    requests: mpsc::Sender<ReadRequest>,
+    requests: Sender<ReadRequest>,
     failed: oneshot::Receiver<String>,
     shared: Arc<SharedProgress>,
     /// Chunks that the receiver has confirmed.
@@ -276,7 +278,8 @@ impl SharedProgress {
     fn timeout(&self) -> Duration {
         let for_chunk = stall_timeout(self.chunk_bytes_max.load(Ordering::Relaxed));
         if self.is_all_read.load(Ordering::Relaxed) {
-            for_chunk.max(SNAPSHOT_FINISH_TIMEOUT)
+            let chunks = u32::try_from(self.confirmed.load(Ordering::Relaxed)).unwrap_or(u32::MAX);
+            for_chunk.max(SNAPSHOT_FINISH_TIMEOUT + SNAPSHOT_FINISH_TIME_PER_CHUNK * chunks)
         } else {
             for_chunk
         }
@@ -286,15 +289,15 @@ impl SharedProgress {
 impl ReaderThread {
     /// Starts the thread. It drops `busy` when it has closed the snapshot.
     fn start(sending: SnapshotSender, busy: impl Send + 'static) -> Result<Self, SendError> {
-        // One slot is enough: the next request is sent only after the previous attempt has ended.
-        let (requests, queued) = mpsc::channel(1);
+        // This needs no limit: the next request is sent only after the previous attempt has ended.
+        let (requests, queued) = channel();
         let (fail, failed) = oneshot::channel();
         let shared = Arc::new(SharedProgress::default());
         let reading = {
             let shared = Arc::clone(&shared);
             move || {
                 let _busy = busy;
-                if let Err(reason) = read(sending, queued, &shared)
+                if let Err(reason) = read(sending, &queued, &shared)
                     && let Err(reason) = fail.send(reason)
                 {
                     debug!(
@@ -361,7 +364,7 @@ impl ReaderThread {
                     }
                     // The first response says where to continue.
                     if let Some(chunks) = chunks.take() {
-                        let sent = self.requests.send(ReadRequest { stored, chunks }).await;
+                        let sent = self.requests.send(ReadRequest { stored, chunks });
                         sent.map_err(|_| self.reason_for_end())?;
                     }
                 }
@@ -401,10 +404,18 @@ impl ReaderThread {
 /// Serves read requests, with blocking calls. Ends when the sender of requests is dropped.
 fn read(
     mut sending: SnapshotSender,
-    mut requests: mpsc::Receiver<ReadRequest>,
+    requests: &Receiver<ReadRequest>,
     shared: &SharedProgress,
 ) -> Result<(), String> {
-    while let Some(ReadRequest { stored, chunks }) = requests.blocking_recv() {
+    loop {
+        let ReadRequest { stored, chunks } = match requests.recv_timeout(SOURCE_CHECK_PAUSE) {
+            Ok(request) => request,
+            Err(RecvTimeoutError::Timeout) => {
+                sending.confirm(shared.confirmed.load(Ordering::Relaxed));
+                continue;
+            }
+            Err(RecvTimeoutError::Disconnected) => return Ok(()),
+        };
         sending.resume_at(stored)?;
         loop {
             sending.confirm(shared.confirmed.load(Ordering::Relaxed));
@@ -421,7 +432,6 @@ fn read(
             }
         }
     }
-    Ok(())
 }
 
 /// Returns a number that no other transfer of this member has, also across restarts.

@@ -17,7 +17,10 @@ use super::{
 /// A snapshot that is being sent. Its methods may block.
 pub struct SnapshotSender {
     header: wire::SnapshotHeader,
-    reader: Box<dyn SnapshotReader>,
+    /// `None` when the receiver has confirmed all chunks.
+    reader: Option<Box<dyn SnapshotReader>>,
+    /// Whether the last part was the trailer.
+    is_all_read: bool,
     /// Size at which a chunk takes no further row.
     chunk_bytes: usize,
     tally: Tally,
@@ -50,7 +53,8 @@ impl SnapshotSender {
         }]);
         Self {
             header,
-            reader,
+            reader: Some(reader),
+            is_all_read: false,
             chunk_bytes,
             tally: Tally::default(),
             resume_points,
@@ -81,10 +85,17 @@ impl SnapshotSender {
         self.resume_points.truncate(at + 1);
         let ResumePoint { tally, last_row } = &self.resume_points[at];
         self.tally = *tally;
-        self.reader.continue_after(last_row.as_ref())
+        self.is_all_read = false;
+        match &mut self.reader {
+            Some(reader) => reader.continue_after(last_row.as_ref()),
+            None => Ok(()),
+        }
     }
 
     /// Records that the receiver has this many chunks. It will not ask for them again.
+    ///
+    /// After the last one, the snapshot is closed. The receiver may need minutes to check it, and an
+    /// open one makes the state file grow.
     pub fn confirm(&mut self, chunks: u64) {
         while self
             .resume_points
@@ -92,6 +103,9 @@ impl SnapshotSender {
             .is_some_and(|point| point.tally.chunks() <= chunks)
         {
             self.resume_points.pop_front();
+        }
+        if self.is_all_read && self.resume_points.len() == 1 {
+            self.reader = None;
         }
     }
 
@@ -101,7 +115,12 @@ impl SnapshotSender {
     /// When the snapshot cannot be read.
     pub fn next_part(&mut self) -> Result<Part, String> {
         let mut block = Block::new(self.chunk_bytes);
-        let Some(table) = self.reader.read(&mut block)? else {
+        let table = match &mut self.reader {
+            Some(reader) => reader.read(&mut block)?,
+            None => None,
+        };
+        let Some(table) = table else {
+            self.is_all_read = true;
             return Ok(Part::Trailer(self.tally.into()));
         };
         let last = block

@@ -99,6 +99,27 @@ fn snapshot_resumes_after_any_chunk() {
     }
 }
 
+/// Regression: it stayed open while the receiver checked it, and the state file grew by 5 GB.
+#[test]
+fn snapshot_is_closed_when_all_chunks_are_confirmed() {
+    let source = small_snapshot();
+    let is_open = || Arc::strong_count(&source.read) > 1;
+    let mut sending = SnapshotSender::new(source.opened(request(1, 2)), 7, SMALL_CHUNK);
+    let totals = loop {
+        if let Part::Trailer(totals) = sending.next_part().unwrap() {
+            break totals;
+        }
+    };
+    sending.confirm(totals.chunks - 1);
+    assert!(is_open());
+    sending.confirm(totals.chunks);
+    assert!(!is_open());
+
+    // The trailer may have been lost.
+    sending.resume_at(totals).unwrap();
+    assert_eq!(sending.next_part(), Ok(Part::Trailer(totals)));
+}
+
 #[test]
 fn unknown_or_confirmed_resume_point_is_refused() {
     let source = small_snapshot();

@@ -141,6 +141,9 @@ pub struct Node {
     applied: u64,
     /// The time in milliseconds since 1970, set by the caller. See [`super::term_max`] for its use.
     pub unix_millis: u64,
+    /// The bytes of entries that may be kept for a follower that is catching up, if that is more
+    /// than 2 GiB. The caller sets it to what the next snapshot would cost.
+    pub catch_up_bytes: u64,
 }
 
 /// A received snapshot that is being installed. Log writes are collected here until it is.
@@ -190,6 +193,7 @@ impl Node {
             options,
             out: Effects::default(),
             unix_millis: 0,
+            catch_up_bytes: 0,
             unsynced: VecDeque::new(),
             held_messages: VecDeque::new(),
             held_entries: VecDeque::new(),

@@ -205,3 +205,25 @@ fn follower_is_probed_behind_the_snapshot_that_it_has_got() {
     node.report_snapshot(3, Some(index));
     assert_eq!(response_to_a_heartbeat(&mut node), [(APPEND_KIND, index)]);
 }
+
+/// Regression: while a follower checked a snapshot of 16 GB, the leader cut the entries after it.
+#[test]
+fn log_for_a_follower_may_be_as_large_as_a_snapshot() {
+    const GIB: u64 = 1 << 30;
+    let (mut node, log) = leader();
+    let entry = Bytes::from(vec![7; 1 << 20]);
+    let before = node.status().last_index;
+    for _ in 0..3 * 1024 {
+        node.propose(std::slice::from_ref(&entry)).unwrap();
+        settle(&mut node, &log);
+        let last = node.status().last_index;
+        node.step(message(&node, 2, APPEND_RESPONSE_KIND, last));
+        settle(&mut node, &log);
+    }
+    node.step(message(&node, 3, APPEND_RESPONSE_KIND, before));
+    for (catch_up_bytes, removed) in [(4 * GIB, 0), (5 * GIB / 2, 512), (0, 1024)] {
+        node.catch_up_bytes = catch_up_bytes;
+        node.flushed(flushed(&node), 0);
+        assert_eq!(node.log_span().0, before + removed + 1);
+    }
+}

@@ -71,7 +71,7 @@ pub(crate) struct Inbox {
     /// The highest reported index; 0 if there was no report.
     pub applied: u64,
     /// The latest report.
-    pub flushed: Option<AppliedState>,
+    pub flushed: Option<(AppliedState, u64)>,
     pub stop: Option<StopRequest>,
 }
 
@@ -343,10 +343,10 @@ impl Mailbox {
         });
     }
 
-    pub(crate) fn flushed(&self, state: AppliedState) {
+    pub(crate) fn flushed(&self, state: AppliedState, catch_up_bytes: u64) {
         // A loop that has stopped needs no reports.
         let _ = self.put(|inbox| {
-            inbox.flushed = Some(state);
+            inbox.flushed = Some((state, catch_up_bytes));
             Ok(())
         });
     }

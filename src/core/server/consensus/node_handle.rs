@@ -278,7 +278,10 @@ impl NodeHandle {
                     configuration,
                 });
             }
-            Progress::Flushed(state) => self.mailbox.flushed(state),
+            Progress::Flushed {
+                state,
+                catch_up_bytes,
+            } => self.mailbox.flushed(state, catch_up_bytes),
             Progress::SnapshotInstalled(state) => {
                 self.mailbox.control(Control::SnapshotInstalled(state));
             }

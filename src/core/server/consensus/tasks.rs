@@ -34,7 +34,11 @@ pub enum Progress {
     },
     /// This state is durable in the backend. The log may be cut below it, and a snapshot has this
     /// index.
-    Flushed(AppliedState),
+    Flushed {
+        state: AppliedState,
+        /// See [`quorate_raft::Node::catch_up_bytes`].
+        catch_up_bytes: u64,
+    },
     /// The received snapshot with this index is now the backend.
     SnapshotInstalled(AppliedState),
 }

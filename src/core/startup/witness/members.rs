@@ -1,7 +1,7 @@
 //! Keeps the member list of a witness, and publishes its name.
 //!
 //! A witness applies no entries, so it asks its leader. The list decides only which members it
-//! connects to. Its votes do not depend on it, so an outdated list is harmless.
+//! connects to, and asks about a recovery. Its votes do not depend on it.
 
 use std::convert::Infallible;
 

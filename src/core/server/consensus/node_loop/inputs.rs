@@ -62,7 +62,8 @@ impl NodeLoop {
             self.backlog.applied(inbox.applied);
             self.node.applied(inbox.applied);
         }
-        if let Some(state) = inbox.flushed.take() {
+        if let Some((state, catch_up_bytes)) = inbox.flushed.take() {
+            self.node.catch_up_bytes = catch_up_bytes;
             self.node.flushed(state, self.options.catch_up_entries);
         }
         Ok(())

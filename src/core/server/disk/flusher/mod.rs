@@ -413,7 +413,12 @@ impl Flusher {
         on_disk.compact_revision = compact_revision;
         // The extra half lets a sweep that is behind catch up.
         on_disk.sweep_debt = versions + versions / 2;
-        self.node.progress(Progress::Flushed(applied));
+        // Entries are cheaper than a snapshot up to the size of that, if the disk has the space.
+        let snapshot_bytes = self.signal.disk_sizes().in_use;
+        self.node.progress(Progress::Flushed {
+            state: applied,
+            catch_up_bytes: snapshot_bytes.min(self.signal.usable_bytes()),
+        });
         if let Some(slice) = slice
             && let Some(swept) = swept
         {

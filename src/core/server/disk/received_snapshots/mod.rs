@@ -242,6 +242,9 @@ impl SnapshotSink for IncomingSnapshot {
                 applied.index
             ));
         }
+        if applied.term > self.header.term {
+            return Err("its sender has lost the leadership during the transfer".into());
+        }
         self.header.snapshot = Some(applied.clone().into());
         let path = std::mem::take(&mut self.path);
         *self.snapshots.slot.lock() = Slot::Ready(Ready {

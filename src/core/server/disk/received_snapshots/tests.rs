@@ -20,12 +20,13 @@ fn header(index: u64) -> wire::Message {
 
 fn receive(snapshots: &Arc<ReceivedSnapshots>, index: u64) -> Option<u64> {
     let sink = snapshots.begin(&header(index), NodeHandle::disconnected())?;
-    Some(finish_at(sink, index).unwrap())
+    Some(finish_at(sink, index, 0).unwrap())
 }
 
-fn finish_at(mut sink: Box<dyn SnapshotSink>, index: u64) -> Result<u64, String> {
+fn finish_at(mut sink: Box<dyn SnapshotSink>, index: u64, term: u64) -> Result<u64, String> {
     let applied = wire::Snapshot {
         index,
+        term,
         ..wire::Snapshot::default()
     }
     .encode_to_vec();
@@ -38,14 +39,16 @@ fn finish_at(mut sink: Box<dyn SnapshotSink>, index: u64) -> Result<u64, String>
 }
 
 #[test]
-fn snapshot_may_be_newer_than_announced_but_not_older() {
+fn snapshot_may_be_newer_than_announced_within_its_term() {
     let root = tempfile::tempdir().unwrap();
     let dir = Arc::new(DataDir::open(root.path(), None).unwrap());
     let snapshots = Arc::new(ReceivedSnapshots::new(dir));
     let begin = || snapshots.begin(&header(7), NodeHandle::disconnected());
-    let error = finish_at(begin().unwrap(), 6).unwrap_err();
+    let error = finish_at(begin().unwrap(), 6, 0).unwrap_err();
     assert_eq!(error, "the snapshot has index 6, its header says 7");
-    assert_eq!(finish_at(begin().unwrap(), 8), Ok(8));
+    let error = finish_at(begin().unwrap(), 8, 1).unwrap_err();
+    assert!(error.contains("has lost the leadership"), "{error}");
+    assert_eq!(finish_at(begin().unwrap(), 8, 0), Ok(8));
 }
 
 /// Regression: a later snapshot replaced one that raft had already accepted. The member stopped

@@ -2,9 +2,10 @@
 //!
 //! Each block of records is read in a new transaction ([`HeldRecords`]). The one that finds the
 //! newest record also gives the other tables, so the snapshot is its commit. However long the
-//! records take, the receiver then lacks only the last entries of the log.
+//! records take, the receiver then lacks only the last entries of the log. If the state grows
+//! by half before the transfer gets there, the transaction of that moment is the last one.
 //!
-//! That transaction stays open until the transfer ends. Meanwhile the file grows with each write,
+//! That transaction stays open until all rows have arrived. Meanwhile the file grows with each write,
 //! so a slow transfer is stopped at the space quota.
 //!
 //! A snapshot is every row of one commit, with the nodes of the index. So the receiver is in the
@@ -82,7 +83,7 @@ fn open_held(
         held.keep_open();
     }
     held.close();
-    let reader = Box::new(DiskReader::new(held));
+    let reader = Box::new(DiskReader::new(held)?);
     Ok(OpenSnapshot { header, reader })
 }
 
@@ -121,6 +122,9 @@ fn check_space_quota(durable: &dyn Durable, quota_bytes: i64) -> Result<(), Stri
 /// Reads the rows of all tables.
 struct DiskReader {
     held: HeldRecords,
+    /// The size of the state up to which newer records are included. They may come faster than they
+    /// are sent.
+    state_bytes_max: u64,
     /// The remaining tables. The first one is being read.
     tables: &'static [Table],
     /// The last key returned; reading resumes after it. (That key with a zero byte appended could
@@ -131,14 +135,15 @@ struct DiskReader {
 }
 
 impl DiskReader {
-    fn new(held: HeldRecords) -> Self {
+    fn new(held: HeldRecords) -> Result<Self, BackendError> {
         let rows_until = Table::ALL.map(|table| ((table, Vec::new()), 0)).into();
-        Self {
+        Ok(Self {
+            state_bytes_max: held.bytes_in_use()? / 2 * 3,
             held,
             tables: &Table::ALL,
             after: Vec::new(),
             rows_until,
-        }
+        })
     }
 
     /// Fills a block with the next rows of one table. Returns that table, or `None` at the end.
@@ -149,7 +154,8 @@ impl DiskReader {
                 &self.after,
                 block,
             )?;
-            if table == Table::Record && block.is_full() {
+            let has_more_records = table == Table::Record && block.is_full();
+            if has_more_records && self.held.bytes_in_use()? <= self.state_bytes_max {
                 self.held.close();
             } else {
                 self.held.keep_open();

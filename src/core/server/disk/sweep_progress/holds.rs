@@ -108,6 +108,14 @@ impl HeldRecords {
         Ok(self.disk.as_deref().expect("opened just above"))
     }
 
+    /// Returns the bytes of the pages that the newest commit of this file uses.
+    ///
+    /// # Errors
+    /// If the state file cannot be read.
+    pub fn bytes_in_use(&self) -> Result<u64> {
+        Ok(self.hold.durable.sizes()?.in_use)
+    }
+
     /// Makes the transaction that [`Self::read`] has returned the last one.
     pub fn keep_open(&mut self) {
         self.is_last = true;

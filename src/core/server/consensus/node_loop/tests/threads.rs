@@ -162,7 +162,10 @@ fn consume(tasks: &Receiver<ApplyTask>, handle: &NodeHandle, applied: &Applied) 
         handle.progress(Progress::Applied(state.index));
         if state.index > flushed + 1000 {
             flushed = state.index;
-            handle.progress(Progress::Flushed(state.clone()));
+            handle.progress(Progress::Flushed {
+                state: state.clone(),
+                catch_up_bytes: 0,
+            });
         }
         *applied.count.lock() += proposals;
         applied.newer.notify_all();

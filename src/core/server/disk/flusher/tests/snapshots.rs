@@ -113,6 +113,18 @@ fn snapshot_has_the_writes_that_arrive_while_its_records_are_sent() {
     assert!(receive(&mut snapshot, |_| sender.update_keys()) == received[101..]);
 }
 
+/// Regression: puts that keep a large value have small entries, so only the snapshot was too slow.
+#[test]
+fn snapshot_ends_although_records_come_faster_than_it_is_sent() {
+    let mut sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS);
+    let rows_before = sender.on_disk_now().len();
+    let received = receive(&mut sender.open(), |_| {
+        assert!(sender.next_index < NEXT + 10 * KEYS, "it does not end");
+        (0..15).for_each(|_| sender.update_keys());
+    });
+    assert!((rows_before + 1500..2 * rows_before).contains(&received.len()));
+}
+
 #[test]
 fn members_of_an_older_format_get_the_announced_commit() {
     let mut sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS - 1);
