@@ -3,7 +3,7 @@
 //! Each block of records is read in a new transaction ([`HeldRecords`]). The one that finds the
 //! newest record also gives the other tables, so the snapshot is its commit. However long the
 //! records take, the receiver then lacks only the last entries of the log. If the state grows
-//! by half before the transfer gets there, the transaction of that moment is the last one.
+//! by half or reaches half of the space quota before that, the transaction of that moment is the last.
 //!
 //! That transaction stays open until all rows have arrived. Meanwhile the file grows with each write,
 //! so a slow transfer is stopped at the space quota.
@@ -53,7 +53,8 @@ impl SnapshotSource for BackendSnapshotSource {
     fn open(&self, message: wire::Message) -> BoxFuture<'_, Result<OpenSnapshot, String>> {
         Box::pin(async {
             let durable = Arc::clone(&self.backend.state().durable);
-            open_held(self.sweep.hold(durable).await, message).map_err(|error| error.to_string())
+            let held = self.sweep.hold(durable).await;
+            open_held(held, message, self.quota_bytes).map_err(|error| error.to_string())
         })
     }
 
@@ -73,6 +74,7 @@ impl SnapshotSource for BackendSnapshotSource {
 fn open_held(
     mut held: HeldRecords,
     mut header: wire::Message,
+    quota_bytes: i64,
 ) -> Result<OpenSnapshot, Box<dyn Error>> {
     let disk = held.read()?;
     let applied = disk.get(Table::Meta, meta::APPLIED)?;
@@ -83,7 +85,10 @@ fn open_held(
         held.keep_open();
     }
     held.close();
-    let reader = Box::new(DiskReader::new(held)?);
+    // Newer records prolong the transfer. Near the quota, that could make each attempt fail.
+    let quota = u64::try_from(quota_bytes).unwrap_or(u64::MAX);
+    let state_bytes_max = (held.bytes_in_use()? / 2 * 3).min(quota / 2);
+    let reader = Box::new(DiskReader::new(held, state_bytes_max));
     Ok(OpenSnapshot { header, reader })
 }
 
@@ -135,15 +140,15 @@ struct DiskReader {
 }
 
 impl DiskReader {
-    fn new(held: HeldRecords) -> Result<Self, BackendError> {
+    fn new(held: HeldRecords, state_bytes_max: u64) -> Self {
         let rows_until = Table::ALL.map(|table| ((table, Vec::new()), 0)).into();
-        Ok(Self {
-            state_bytes_max: held.bytes_in_use()? / 2 * 3,
+        Self {
             held,
+            state_bytes_max,
             tables: &Table::ALL,
             after: Vec::new(),
             rows_until,
-        })
+        }
     }
 
     /// Fills a block with the next rows of one table. Returns that table, or `None` at the end.

@@ -21,6 +21,7 @@ struct Sender {
     flusher: Flusher,
     on_disk: OnDisk,
     next_index: u64,
+    quota_bytes: i64,
 }
 
 impl Sender {
@@ -36,6 +37,7 @@ impl Sender {
             flusher,
             on_disk,
             next_index: NEXT,
+            quota_bytes: -1,
         }
     }
 
@@ -43,7 +45,7 @@ impl Sender {
         let source = BackendSnapshotSource {
             backend: Arc::clone(&self.world.backend),
             sweep: Arc::clone(&self.world.sweep),
-            quota_bytes: -1,
+            quota_bytes: self.quota_bytes,
         };
         let opened = source.open(wire::Message::default()).now_or_never();
         opened.unwrap().unwrap()
@@ -123,6 +125,15 @@ fn snapshot_ends_although_records_come_faster_than_it_is_sent() {
         (0..15).for_each(|_| sender.update_keys());
     });
     assert!((rows_before + 1500..2 * rows_before).contains(&received.len()));
+}
+
+/// Regression: the newer records made each transfer so long that the space quota ended it.
+#[test]
+fn snapshot_takes_no_newer_records_above_half_of_the_quota() {
+    let mut sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS);
+    sender.quota_bytes = sender.world.hooked.sizes().unwrap().in_use.cast_signed() * 19 / 10;
+    let expected = sender.on_disk_now();
+    assert!(receive(&mut sender.open(), |_| sender.update_keys()) == expected);
 }
 
 #[test]
