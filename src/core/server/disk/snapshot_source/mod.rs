@@ -3,7 +3,7 @@
 //! Each block of records is read in a new transaction ([`HeldRecords`]). The one that finds the
 //! newest record also gives the other tables, so the snapshot is its commit. However long the
 //! records take, the receiver then lacks only the last entries of the log. If the state grows
-//! by half or reaches half of the space quota before that, the transaction of that moment is the last.
+//! by half or reaches a quarter of the space quota before that, the present transaction is the last.
 //!
 //! That transaction stays open until all rows have arrived. Meanwhile the file grows with each write,
 //! so a slow transfer is stopped at the space quota.
@@ -87,7 +87,7 @@ fn open_held(
     held.close();
     // Newer records prolong the transfer. Near the quota, that could make each attempt fail.
     let quota = u64::try_from(quota_bytes).unwrap_or(u64::MAX);
-    let state_bytes_max = (held.bytes_in_use()? / 2 * 3).min(quota / 2);
+    let state_bytes_max = (held.bytes_in_use()? / 2 * 3).min(quota / 4);
     let reader = Box::new(DiskReader::new(held, state_bytes_max));
     Ok(OpenSnapshot { header, reader })
 }

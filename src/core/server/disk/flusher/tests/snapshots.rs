@@ -129,9 +129,9 @@ fn snapshot_ends_although_records_come_faster_than_it_is_sent() {
 
 /// Regression: the newer records made each transfer so long that the space quota ended it.
 #[test]
-fn snapshot_takes_no_newer_records_above_half_of_the_quota() {
+fn snapshot_takes_no_newer_records_above_a_quarter_of_the_quota() {
     let mut sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS);
-    sender.quota_bytes = sender.world.hooked.sizes().unwrap().in_use.cast_signed() * 19 / 10;
+    sender.quota_bytes = sender.world.hooked.sizes().unwrap().in_use.cast_signed() * 39 / 10;
     let expected = sender.on_disk_now();
     assert!(receive(&mut sender.open(), |_| sender.update_keys()) == expected);
 }
