@@ -53,7 +53,7 @@ const SOURCE_CHECK_PAUSE: Duration = Duration::from_secs(1);
 enum SendError {
     #[error(transparent)]
     Dial(#[from] DialError),
-    #[error("cannot read the state: {0}")]
+    #[error("this member has ended the transfer: {0}")]
     Source(String),
     #[error("the peer refused the snapshot: {0}")]
     Peer(String),
@@ -131,8 +131,9 @@ pub(crate) async fn send(
     let metrics = TransferMetrics::sending(Arc::clone(&report.inbound), peer.id);
     let id = peer.id;
     let (mut end, ended) = oneshot::channel();
+    let receiver = Arc::clone(&peer);
     let started = background::spawn_background("state-send", move || {
-        let result = on_runtime(&mut end, peer, source, message);
+        let result = on_runtime(&mut end, receiver, source, message);
         if end.send(result).is_err() {
             debug!("a snapshot transfer ended after it was cancelled");
         }
@@ -146,6 +147,8 @@ pub(crate) async fn send(
         Ok(index) => {
             info!(peer = %format_args!("{id:x}"), index, seconds, "sent a snapshot to a peer");
         }
+        // A peer that cannot be dialled may still answer heartbeats, and Raft asks again after each.
+        Err(SendError::Dial(_)) if !peer.warnings.is_due("snapshot") => {}
         Err(error) => {
             info!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer");
         }
