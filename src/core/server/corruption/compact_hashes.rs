@@ -8,16 +8,18 @@
 //! changes, which HashKV does not use. A large database without other members hashes nothing. In etcd
 //! mode each compaction hashes all data, as in etcd.
 //!
-//! A separate thread computes each hash from a view that was opened before the sweep. The sweep of
-//! that compaction waits for the hash, because changes under an open view would make the file grow.
+//! A thread of low priority computes each hash in short read transactions, because a long one would
+//! make the file grow. So the sweep of that compaction waits for the hash. If the sweep cannot wait,
+//! the compaction gets no hash. That happens at a full space quota, and if ten hashes are queued.
 
 use std::{collections::VecDeque, io, sync::Arc, thread::JoinHandle};
 
 use crossbeam_channel::{Receiver, Sender, TrySendError};
 use parking_lot::Mutex;
+use quorate_runtime::background;
 use quorate_state::{
     membership::Membership,
-    mvcc::{View, hash_changes_in, hash_compaction_as_etcd, hash_view},
+    mvcc::{CompactionHash, View, hash_compaction},
 };
 use quorate_storage::backend::{Backend, BackendError};
 use tokio::sync::watch;
@@ -45,10 +47,9 @@ struct Hash {
 struct Job {
     view: View,
     compact_revision: i64,
-    hash: fn(&View, i64) -> Result<u32, BackendError>,
+    kind: CompactionHash,
     value: watch::Sender<Option<u32>>,
-    /// Must be the last field: it is dropped after the view is closed.
-    _sweep: SweepOnDrop,
+    sweep_on_drop: SweepOnDrop,
 }
 
 /// Allows the sweep below a revision when dropped.
@@ -89,8 +90,7 @@ impl HashJobs {
         stop: Receiver<()>,
         on_fault: Arc<dyn Fn(String) + Send + Sync>,
     ) -> io::Result<JoinHandle<()>> {
-        let thread = std::thread::Builder::new().name("hash".into());
-        thread.spawn(move || {
+        background::spawn_background("hash", move || {
             while let Some(job) = self.wait_for_job(&stop) {
                 if let Err(error) = job.run() {
                     on_fault(error.to_string());
@@ -127,9 +127,13 @@ impl HashJobs {
 
 impl Job {
     fn run(self) -> Result<(), BackendError> {
-        let hash = (self.hash)(&self.view, self.compact_revision)?;
-        // This fails if the hash has been dropped from the list meanwhile.
-        let _ = self.value.send(Some(hash));
+        let sweep = &self.sweep_on_drop.sweep;
+        let is_unswept = || {
+            sweep.note_progress();
+            sweep.is_limited_to(self.compact_revision)
+        };
+        let hash = hash_compaction(&self.view, self.compact_revision, self.kind, is_unswept)?;
+        self.value.send_replace(hash);
         Ok(())
     }
 }
@@ -137,7 +141,7 @@ impl Job {
 impl CompactHashes {
     /// Returns an empty store of hashes and its job queue.
     pub fn new(sweep: Arc<SweepProgress>, flush: FlushSignal) -> (Self, HashJobs) {
-        // As many jobs as hashes are kept. Compactions beyond that get no hash.
+        // As many jobs as hashes are kept.
         let (jobs, queue) = crossbeam_channel::bounded::<Job>(HASHES_MAX);
         (
             Self {
@@ -163,24 +167,19 @@ impl CompactHashes {
         if !as_etcd && bytes > SMALL_BYTES && members.iter().count() == 1 {
             return;
         }
-        let view = View::new(backend.state(), revision);
-        if let Err(error) = view.disk() {
-            tracing::warn!(%error, revision, "no hash of a compacted revision");
-            return;
-        }
         let is_full = as_etcd || is_full_hash_due(bytes, previous, revision);
-        let hash = match (is_full, as_etcd) {
-            (false, _) => hash_changes_in,
-            (true, true) => hash_compaction_as_etcd,
-            (true, false) => hash_view,
+        let kind = match (is_full, as_etcd) {
+            (false, _) => CompactionHash::Changes,
+            (true, true) => CompactionHash::HistoryAsEtcd,
+            (true, false) => CompactionHash::History,
         };
         let (value, computed) = watch::channel(None);
         match self.jobs.try_send(Job {
-            view,
+            view: View::new(backend.state(), revision),
             compact_revision: previous,
-            hash,
+            kind,
             value,
-            _sweep: sweep_on_drop,
+            sweep_on_drop,
         }) {
             Ok(()) => {}
             Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => return,
@@ -211,7 +210,7 @@ impl CompactHashes {
             let hash = hashes.iter().find(|hash| hash.revision == revision)?;
             (hash.value.clone(), hash.compact_revision)
         };
-        // An error means that the thread has ended because the member stops.
+        // An error means that the sweep could not wait, or that the member stops.
         let computed = value.wait_for(Option::is_some).await.ok()?;
         computed.map(|hash| (hash, compact_revision))
     }

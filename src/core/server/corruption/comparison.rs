@@ -221,6 +221,8 @@ impl Comparison {
 
     async fn check_compaction(&self, revision: i64) {
         tracing::info!(revision, "starting compact hash check");
+        // The hash of a large store takes longer than a call may. The others compute theirs meanwhile.
+        self.server.disk.compact_hashes.get(revision).await;
         if self.check(HashScope::Compaction(revision)).await {
             tracing::info!(revision, "successfully checked hash on whole cluster");
         }

@@ -19,7 +19,7 @@ pub(crate) struct TestMember {
     pub backend: Arc<Backend>,
     pub state: SharedState,
     applier: Applier,
-    sweep: SweepProgress,
+    pub(crate) sweep: SweepProgress,
     compact_on_disk: i64,
     under_way: Option<(Flush, Option<Slice>, i64, bool)>,
 }

@@ -20,8 +20,8 @@ use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
     apply::{Applied, Command, Proposal, Reply, range_options},
     mvcc::{
-        MvccStore, RangeBudget, RangeResult, Revision, RevisionRefusal, View, hash_kv, hash_view,
-        run_range, run_range_within,
+        CompactionHash, MvccStore, RangeBudget, RangeResult, Revision, RevisionRefusal, View,
+        hash_compaction, hash_kv, run_range, run_range_within,
     },
 };
 use quorate_storage::backend::{Durable, Lmdb};
@@ -30,7 +30,7 @@ use quorate_verify::model::{Model, range};
 
 const STEPS: usize = 160;
 
-/// A hash that a compaction requested and that is computed later.
+/// A hash that a compaction requested and that is computed later. The sweep waits for it.
 struct LateHash {
     view: View,
     compact: i64,
@@ -99,14 +99,12 @@ impl World {
         if is_done && let Command::Compact(request) = &command {
             let member = &self.members[0];
             let view = View::new(member.backend.state(), request.revision);
-            view.disk().unwrap();
             let expected = self.model.past().hash(request.revision, previous);
             self.late_hashes.push(LateHash {
                 view,
                 compact: previous,
                 expected,
             });
-            member.allow_sweep();
         }
     }
 
@@ -167,6 +165,7 @@ impl World {
                 // Views do not survive a restart.
                 self.late_views.retain(|(of, _)| *of != at);
                 if at == 0 {
+                    self.late_hashes.clear();
                     for entry in &self.log[self.members[0].applied() as usize..] {
                         self.members[0].apply(entry);
                         self.members[0].allow_sweep();
@@ -329,18 +328,16 @@ impl World {
                 self.check_range(view.upper().main, &request, read.unwrap());
             }
         }
-        if self.draw.below(24) == 0 && !self.late_hashes.is_empty() {
+        if self.draw.below(8) == 0 && !self.late_hashes.is_empty() {
             let LateHash {
                 view,
                 compact,
                 expected,
             } = self.late_hashes.remove(0);
-            assert_eq!(
-                hash_view(&view, compact).unwrap(),
-                expected,
-                "at {} compacted at {compact}",
-                view.upper().main
-            );
+            let revision = view.upper().main;
+            let hash = hash_compaction(&view, compact, CompactionHash::History, || true).unwrap();
+            assert_eq!(hash, Some(expected), "at {revision} compacted at {compact}");
+            self.members[0].sweep.compacted(revision);
         }
     }
 

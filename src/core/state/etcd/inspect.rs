@@ -181,7 +181,7 @@ pub fn hash_of_file(
     revision: i64,
     compact_revision: i64,
 ) -> Result<u32> {
-    // The rules are those of `mvcc::hash_view`.
+    // The rules are those of `mvcc::hash_kv`.
     let mut newest = newest_versions(file, revision)?;
     if newest.is_empty() {
         newest = newest_versions(file, compact_revision)?;

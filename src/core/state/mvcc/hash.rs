@@ -42,6 +42,12 @@ pub struct KvHash {
 /// Hashes the history that is readable at `revision`. 0 means the current revision. Below 0 there
 /// is no history, and the hash is that of no records.
 ///
+/// The hash is CRC-32C over the bucket name, then key and value of each record in the order of
+/// revisions. At or below the compact revision a record counts only if it is the newest of its key
+/// at the hashed revision. So the progress of the sweep does not matter. If no key exists at that
+/// revision, the records that a finished sweep would leave count instead. A tombstone exactly at
+/// the compact revision does not count.
+///
 /// Source: etcd 3.7, `server/storage/mvcc/hash.go`.
 ///
 /// # Errors
@@ -68,7 +74,7 @@ pub fn hash_kv(
         let mut step = view.reopened()?;
         let compact_revision = store.compact_revision();
         let mut hash = HistoryHash::of(&step, compact_revision)?;
-        while hash.add_records(&step, BYTES_PER_VIEW)? {
+        while hash.add_records(&step)? {
             // A sweep begins only when the disk has its compaction. After a later one, a new
             // transaction could lack records, so the old one must stay open.
             let next = view.reopened()?;
@@ -89,27 +95,43 @@ pub fn hash_kv(
     }))
 }
 
-/// Hashes the records that a view contains, where history below `compact` is unreadable.
-///
-/// The hash is CRC-32C over the bucket name, then key and value of each record in the order of
-/// revisions. At or below the compact revision a record counts only if it is the newest of its key
-/// at the hashed revision. So the progress of the sweep does not matter. If no key exists at that
-/// revision, the records that a finished sweep would leave count instead. A tombstone exactly at
-/// the compact revision does not count.
-///
-/// # Errors
-/// If the state file cannot be read, or a record or the index in it is damaged.
-pub fn hash_view(view: &View, compact: i64) -> Result<u32> {
-    HistoryHash::of(view, compact)?.finish(view)
+/// What the hash of a compaction covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CompactionHash {
+    /// The changes since the previous compaction.
+    Changes,
+    /// All data, as [`hash_kv`] hashed it just before the compaction.
+    History,
+    /// All data, as etcd hashes it for a compaction: it has no rule for a store without keys.
+    HistoryAsEtcd,
 }
 
-/// Like [`hash_view`], as etcd hashes for a compaction at the view's revision: it has no rule for a
-/// store without keys.
+/// Hashes for a compaction at the view's revision. `previous` is the compact revision before it.
+///
+/// Each step has its own read transaction. After opening it, this asks `is_unswept` whether the
+/// sweep is still limited to `previous`. If it is not, the result is `None`.
 ///
 /// # Errors
 /// If the state file cannot be read, or a record or the index in it is damaged.
-pub fn hash_compaction_as_etcd(view: &View, compact: i64) -> Result<u32> {
-    HistoryHash::new(compact, view.upper().main).finish(view)
+pub fn hash_compaction(
+    view: &View,
+    previous: i64,
+    kind: CompactionHash,
+    is_unswept: impl Fn() -> bool,
+) -> Result<Option<u32>> {
+    let open = || {
+        let step = view.reopened()?;
+        Ok(is_unswept().then_some(step))
+    };
+    let hash = match kind {
+        CompactionHash::Changes => HistoryHash::of_changes(previous),
+        CompactionHash::HistoryAsEtcd => HistoryHash::new(previous, view.upper().main),
+        CompactionHash::History => match open()? {
+            Some(first) => HistoryHash::of(&first, previous)?,
+            None => return Ok(None),
+        },
+    };
+    hash.finish_in_steps(open)
 }
 
 /// Hashes all records above `compact`, and of the others those that are visible at `visible_at`.
@@ -139,7 +161,7 @@ impl HistoryHash {
         }
     }
 
-    /// Begins the hash that [`hash_view`] describes.
+    /// Begins the hash that [`hash_kv`] describes.
     fn of(view: &View, compact: i64) -> Result<Self> {
         let visible_at = if view.has_keys()? {
             view.upper().main
@@ -149,17 +171,31 @@ impl HistoryHash {
         Ok(Self::new(compact, visible_at))
     }
 
-    fn finish(mut self, view: &View) -> Result<u32> {
-        self.add_records(view, usize::MAX)?;
-        Ok(self.value)
+    /// Begins a hash of only the records above main revision `after`.
+    fn of_changes(after: i64) -> Self {
+        Self {
+            value: 0,
+            next: Revision::new(after + 1, 0),
+            ..Self::new(after, after)
+        }
     }
 
-    /// Continues with records of about `bytes_max` stored bytes. Returns whether there are more.
-    fn add_records(&mut self, view: &View, bytes_max: usize) -> Result<bool> {
+    /// Adds the remaining records, with a view from `open` for each step. `None` if it gives none.
+    fn finish_in_steps(mut self, open: impl Fn() -> Result<Option<View>>) -> Result<Option<u32>> {
+        while let Some(step) = open()? {
+            if !self.add_records(&step)? {
+                return Ok(Some(self.value));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Continues with about [`BYTES_PER_VIEW`] of records. Returns whether there are more.
+    fn add_records(&mut self, view: &View) -> Result<bool> {
         let mut bytes = 0;
         let mut has_more = false;
         view.stored_records(self.next, |at, tombstone, record| {
-            if bytes > bytes_max {
+            if bytes > BYTES_PER_VIEW {
                 self.next = at;
                 has_more = true;
                 return Ok(false);
@@ -204,35 +240,11 @@ fn versions_between(view: &View, main: i64, from: i64, to: i64) -> Result<Window
 /// # Errors
 /// If the state file cannot be read, or a record in it is damaged.
 pub fn hash_changes(store: &MvccStore, after: i64, to: i64) -> Result<Option<u32>> {
-    let mut hash = 0;
-    let mut next = Some(Revision::new(after + 1, 0));
-    while let Some(from) = next.take() {
-        let mut bytes = 0;
-        let view = View::new(store.backend().state(), to);
-        view.stored_records(from, |at, tombstone, record| {
-            if bytes > BYTES_PER_VIEW {
-                next = Some(at);
-                return Ok(false);
-            }
-            bytes += record.len();
-            hash = add_record(hash, &view, at, tombstone, record)?;
-            Ok(true)
-        })?;
-    }
-    Ok((after >= store.compact_revision()).then_some(hash))
-}
-
-/// Like [`hash_changes`], from one view that was opened before the changes were swept.
-///
-/// # Errors
-/// If the state file cannot be read, or a record in it is damaged.
-pub fn hash_changes_in(view: &View, after: i64) -> Result<u32> {
-    let mut hash = 0;
-    view.stored_records(Revision::new(after + 1, 0), |at, tombstone, record| {
-        hash = add_record(hash, view, at, tombstone, record)?;
-        Ok(true)
-    })?;
-    Ok(hash)
+    HistoryHash::of_changes(after).finish_in_steps(|| {
+        let step = View::new(store.backend().state(), to);
+        step.disk()?;
+        Ok((after >= store.compact_revision()).then_some(step))
+    })
 }
 
 /// Continues a hash with a record, which may be compressed.

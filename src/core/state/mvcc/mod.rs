@@ -40,9 +40,7 @@ pub use collect::RangeBudget;
 pub use compact::{SweepPlan, SweepSlice};
 pub use event::{Change, ChangeKind, ChangeList, RevisionChanges};
 pub use flush::Flush;
-pub use hash::{
-    KvHash, hash_changes, hash_changes_in, hash_compaction_as_etcd, hash_kv, hash_state, hash_view,
-};
+pub use hash::{CompactionHash, KvHash, hash_changes, hash_compaction, hash_kv, hash_state};
 pub use history::Revisions;
 pub use kv_list::{KVS_FIELD, KvList};
 pub use located::Located;

@@ -132,6 +132,16 @@ impl SweepProgress {
         sweep.wanted = sweep.wanted.max(revision);
     }
 
+    /// Whether no sweep was allowed beyond the compaction at `revision` yet.
+    pub(crate) fn is_limited_to(&self, revision: i64) -> bool {
+        self.sweep.lock().wanted <= revision
+    }
+
+    /// Notes that work advances for which the sweep waits. So the sweep does not count as stalled.
+    pub(crate) fn note_progress(&self) {
+        self.moved.notify_waiters();
+    }
+
     /// Notes whether a sweep has ended so recently that the next compaction is no reason to flush.
     pub(super) fn set_resting(&self, is_resting: bool) {
         self.sweep.lock().is_resting = is_resting;
@@ -160,9 +170,10 @@ impl SweepProgress {
         sweep.pins_from = sweep.pins_from.max(revision);
     }
 
-    /// Lets no reader delay the sweep of the compaction at `revision`, because a write needs its
-    /// space.
+    /// Lets no reader and no hash delay the sweep of the compaction at `revision`, because a write
+    /// needs its space.
     pub fn need_space_of(&self, revision: i64) {
+        self.compacted(revision);
         self.end_pins_below(revision);
         let mut sweep = self.sweep.lock();
         sweep.needed = sweep.needed.max(revision);

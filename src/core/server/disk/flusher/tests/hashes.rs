@@ -1,8 +1,14 @@
 //! Hashes of the history that are computed while the flusher writes and sweeps.
 
-use quorate_state::mvcc::{hash_kv, hash_view};
+use std::pin::pin;
+
+use futures_util::FutureExt;
+use quorate_runtime::clock;
+use quorate_state::{membership::Membership, mvcc::hash_kv};
+use quorate_testing::SimulatedClock;
 
 use super::*;
+use crate::corruption::compact_hashes::{CompactHashes, HashJobs};
 
 /// A hash reads this many values of 64 KiB in five steps.
 const PUTS: u64 = 300;
@@ -38,9 +44,7 @@ fn before_reads(world: &Arc<World>, next: u64, each: fn(&World, u64)) {
 fn check_hash(each: fn(&World, u64)) -> Arc<World> {
     let world = Arc::new(World::new());
     store(&world, (1..=PUTS).map(large_put));
-    let view = View::new(world.backend.state(), PUTS as i64 + 1);
-    let expected = hash_view(&view, -1).unwrap();
-    drop(view);
+    let expected = hash_kv(&world.state.store, 0).unwrap().unwrap().hash;
     before_reads(&world, 0, each);
     let hashed = hash_kv(&world.state.store, 0).unwrap().unwrap();
     *world.hooked.before_read.lock() = None;
@@ -70,4 +74,96 @@ fn hash_has_the_records_that_are_swept_meanwhile() {
         }
     });
     assert!(records(&world) < PUTS / 2);
+}
+
+/// A store with a compaction at its newest revision, whose hash is not computed yet.
+struct Compacted {
+    world: Arc<World>,
+    hashes: CompactHashes,
+    jobs: HashJobs,
+}
+
+const NEWEST: i64 = PUTS as i64 + 1;
+
+impl Compacted {
+    fn new() -> Self {
+        let world = Arc::new(World::new());
+        store(&world, (1..=PUTS).map(large_put));
+        let (hashes, jobs) = CompactHashes::new(Arc::clone(&world.sweep), world.flusher().1);
+        hashes.add(&world.backend, NEWEST, -1, &Membership::default());
+        Self {
+            world,
+            hashes,
+            jobs,
+        }
+    }
+
+    /// Computes the hash with these interruptions.
+    fn hash(&self, each: fn(&World, u64)) -> Option<u32> {
+        before_reads(&self.world, 0, each);
+        assert!(self.jobs.step().unwrap());
+        *self.world.hooked.before_read.lock() = None;
+        let computed = self.hashes.get(NEWEST).now_or_never().unwrap();
+        computed.map(|(hash, _)| hash)
+    }
+}
+
+/// Regression: with ten million objects, one transaction stayed open for more than five minutes.
+#[test]
+fn hash_of_a_compaction_keeps_no_transaction_open() {
+    let compacted = Compacted::new();
+    let world = &compacted.world;
+    let expected = hash_kv(&world.state.store, 0).unwrap().unwrap().hash;
+    store(world, (PUTS + 1..PUTS + 10).map(large_put));
+    assert_eq!(world.hooked.grown_under_reader(), 0, "while it is queued");
+
+    let hash = compacted.hash(|world, step| {
+        store(world, [large_put(PUTS + 10 + step)]);
+        assert_eq!(world.hooked.grown_under_reader(), 0);
+    });
+    assert_eq!(hash, Some(expected));
+    assert!(records(world) >= PUTS + 9 + 5, "there were five steps");
+}
+
+/// Regression: the sweep waited for the hash, so a write at the space quota raised the alarm.
+#[test]
+fn hash_of_a_compaction_ends_when_a_write_needs_the_space() {
+    let compacted = Compacted::new();
+    let hash = compacted.hash(|world, step| {
+        if step == 3 {
+            world.sweep.need_space_of(NEWEST);
+            assert!(world.sweep.slice(NEWEST).is_some());
+        }
+    });
+    assert_eq!(hash, None);
+}
+
+#[test]
+fn hash_of_a_compaction_that_a_sweep_overtakes_has_no_value() {
+    let compacted = Compacted::new();
+    let hash = compacted.hash(|world, step| {
+        if step == 3 {
+            store(world, [compact(PUTS + 1, NEWEST)]);
+        }
+    });
+    assert!(records(&compacted.world) < PUTS / 2);
+    assert_eq!(hash, None);
+}
+
+/// Regression: a defragmentation or a physical compaction failed if the hash took more than 70 s.
+#[test]
+fn wait_for_the_sweep_outlasts_a_hash_that_advances() {
+    const LIMIT: Duration = Duration::from_secs(70);
+    let compacted = Compacted::new();
+    let simulated = Arc::new(SimulatedClock::new(clock::now(), 0));
+    let clock = Clock::Custom(simulated.clone());
+    let sweep = &compacted.world.sweep;
+    let mut waiting = pin!(sweep.completed_unless_stalled(NEWEST, &clock, LIMIT));
+    assert!(waiting.as_mut().now_or_never().is_none());
+
+    simulated.set(simulated.now() + LIMIT / 2, 0);
+    compacted.hash(|_, _| {}).unwrap();
+    assert!(waiting.as_mut().now_or_never().is_none());
+    simulated.set(simulated.now() + LIMIT * 3 / 4, 0);
+    assert!(waiting.as_mut().now_or_never().is_none());
 }

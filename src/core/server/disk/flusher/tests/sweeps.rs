@@ -72,23 +72,6 @@ fn errors_of_an_overtaken_read_are_ignored() {
     assert_eq!(read.unwrap().unwrap().0.unwrap().revision.main, 3);
 }
 
-/// The hash of a compaction is computed while later compactions are swept.
-#[test]
-fn open_view_keeps_swept_versions() {
-    let world = World::new();
-    let long = "l".repeat(600);
-    world.apply([put(1, &long), put(2, "x"), compact(3, 2)]);
-    let (flusher, _) = world.flusher();
-    let mut on_disk = flusher.on_disk().unwrap();
-    while flusher.flush(&mut on_disk).unwrap() {}
-    let view = View::new(world.backend.state(), 3);
-    view.disk().unwrap();
-    let hash = quorate_state::mvcc::hash_view(&view, 2).unwrap();
-    world.apply([put(4, &long), compact(5, 4)]);
-    while flusher.flush(&mut on_disk).unwrap() {}
-    assert_eq!(quorate_state::mvcc::hash_view(&view, 2).unwrap(), hash);
-}
-
 /// Regression: each slice flushed the few changes since the last one, and so overloaded a slow disk.
 #[test]
 fn sweep_continues_without_flushing_once_its_compaction_is_on_disk() {
@@ -240,8 +223,6 @@ fn sweep_pauses_when_a_read_transaction_makes_the_file_grow() {
     );
 }
 
-/// Regression: the hash of a compaction holds a read transaction, and the sweep meanwhile made the
-/// file grow to several times its size.
 #[test]
 fn sweep_waits_for_the_hash_of_its_compaction() {
     let world = World::new();
