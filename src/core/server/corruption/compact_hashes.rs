@@ -8,7 +8,7 @@
 //! changes, which HashKV does not use. A large database without other members hashes nothing. In etcd
 //! mode each compaction hashes all data, as in etcd.
 //!
-//! A thread of low priority computes each hash in short read transactions, because a long one would
+//! A separate thread computes each hash in short read transactions, because a long one would
 //! make the file grow. So the sweep of that compaction waits for the hash. If the sweep cannot wait,
 //! the compaction gets no hash. That happens at a full space quota, and if ten hashes are queued.
 
@@ -16,7 +16,6 @@ use std::{collections::VecDeque, io, sync::Arc, thread::JoinHandle};
 
 use crossbeam_channel::{Receiver, Sender, TrySendError};
 use parking_lot::Mutex;
-use quorate_runtime::background;
 use quorate_state::{
     membership::Membership,
     mvcc::{CompactionHash, View, hash_compaction},
@@ -42,6 +41,12 @@ struct Hash {
     compact_revision: i64,
     /// `None` until it is computed.
     value: watch::Receiver<Option<u32>>,
+}
+
+impl Hash {
+    fn is_full(&self) -> bool {
+        self.compact_revision != CHANGES_ONLY
+    }
 }
 
 struct Job {
@@ -90,7 +95,9 @@ impl HashJobs {
         stop: Receiver<()>,
         on_fault: Arc<dyn Fn(String) + Send + Sync>,
     ) -> io::Result<JoinHandle<()>> {
-        background::spawn_background("hash", move || {
+        // With a low priority, a busy machine would delay the sweep, and the file would grow.
+        let thread = std::thread::Builder::new().name("hash".into());
+        thread.spawn(move || {
             while let Some(job) = self.wait_for_job(&stop) {
                 if let Err(error) = job.run() {
                     on_fault(error.to_string());
@@ -191,8 +198,22 @@ impl CompactHashes {
             value: computed,
         });
         if hashes.len() > HASHES_MAX {
-            hashes.pop_front();
+            // The newest hash of all data stays, because it may not have been compared yet.
+            let keeps_oldest = hashes.iter().rposition(Hash::is_full) == Some(0);
+            hashes.remove(usize::from(keeps_oldest));
         }
+    }
+
+    /// Returns the revisions of the compactions after `checked` that members must compare. They are
+    /// the newest one with a hash of all data, and the `newest` of all.
+    pub(crate) fn to_compare(&self, checked: i64, newest: i64) -> Vec<i64> {
+        let hashes = self.hashes.lock();
+        let full = hashes.iter().rfind(|hash| hash.is_full());
+        full.map(|hash| hash.revision)
+            .filter(|revision| (checked + 1..newest).contains(revision))
+            .into_iter()
+            .chain([newest])
+            .collect()
     }
 
     /// Like [`Self::get`], but only for a hash of all data.
@@ -227,7 +248,33 @@ fn is_full_hash_due(bytes: u64, previous: i64, revision: i64) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use quorate_storage::backend::Sizes;
+    use quorate_testing::MemoryStore;
+
     use super::*;
+
+    /// Regression: only the newest compaction was compared, so most hashes of all data were not.
+    #[test]
+    fn hash_of_all_data_is_compared_after_many_later_compactions() {
+        const FULL: i64 = 1 << 18;
+        let (flush, _woken) = FlushSignal::new(Duration::ZERO);
+        flush.set_disk_sizes(Sizes {
+            allocated: 1 << 30,
+            in_use: 1 << 30,
+            charged: 1 << 30,
+        });
+        let (hashes, jobs) = CompactHashes::new(Arc::new(SweepProgress::new(1, 1)), flush);
+        let backend = Arc::new(Backend::open(Arc::new(MemoryStore::default())).unwrap());
+        for revision in FULL - 5..=FULL + 20 {
+            hashes.add(&backend, revision, revision - 1, &Membership::default());
+            jobs.step().unwrap();
+        }
+        assert_eq!(hashes.to_compare(1, FULL + 20), [FULL, FULL + 20]);
+        assert_eq!(hashes.to_compare(FULL, FULL + 20), [FULL + 20]);
+        assert_eq!(hashes.hashes.lock().len(), HASHES_MAX);
+    }
 
     #[test]
     fn larger_databases_hash_all_data_less_often() {

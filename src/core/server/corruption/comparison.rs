@@ -203,7 +203,10 @@ impl Comparison {
                 // an earlier compaction it refuses. Source: etcd 3.7,
                 // `server/storage/mvcc/hash.go`.
                 if !self.has_etcd() {
-                    self.check_compaction(compact).await;
+                    let hashes = &self.server.disk.compact_hashes;
+                    for revision in hashes.to_compare(compaction, compact) {
+                        self.check_compaction(revision).await;
+                    }
                 } else if self
                     .server
                     .disk
