@@ -79,7 +79,7 @@ pub use service::serve;
 pub use snapshot::{receiver::SnapshotReceiver, sender::SnapshotSender};
 pub use snapshot::{
     rows::{Block, PackedRows},
-    traits::{OpenSnapshot, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource},
+    traits::{OpenSnapshot, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource, SpaceCheck},
 };
 #[cfg(any(test, feature = "testing"))]
 pub use transport::NoPeers;

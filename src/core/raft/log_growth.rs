@@ -54,6 +54,7 @@ impl LogGrowth {
         self.marks
             .iter()
             .find(|mark| mark.total >= limit)
+            .or(self.marks.back())
             .map_or(0, |mark| mark.index)
     }
 }

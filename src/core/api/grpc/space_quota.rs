@@ -123,6 +123,9 @@ async fn check_short_space(
                 server.flush_applied().await?;
             }
             Err(Shortage::DiskFull) => {
+                // The sweep must not wait for the hash of a compaction now.
+                let compacted = server.state.store.compact_revision();
+                server.disk.sweep.compacted(compacted);
                 // Old log entries may be what fills the disk. The log is cut only when an entry is
                 // added, so this proposes a command without effect.
                 server

@@ -20,7 +20,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use quorate_config::limits;
 use quorate_listener::counter::Counter;
-use quorate_peer::SnapshotSource;
+use quorate_peer::{SnapshotSource, SpaceCheck};
 use quorate_proto::etcdserverpb::SnapshotResponse;
 use quorate_runtime::{background, clock::now};
 use quorate_server::{
@@ -164,7 +164,7 @@ struct Blobs {
     /// A runtime for the time limits, so that sending does not depend on the runtime that serves
     /// clients.
     runtime: Runtime,
-    source: BackendSnapshotSource,
+    check_space: SpaceCheck,
     /// The backups that wait for a slot.
     waiting: Counter,
     next_quota_check: Instant,
@@ -181,13 +181,13 @@ impl Blobs {
             buffer: Vec::with_capacity(BLOB_BYTES),
             remaining: 0,
             runtime: Builder::new_current_thread().enable_time().build()?,
-            source: BackendSnapshotSource::new(server),
+            check_space: BackendSnapshotSource::new(server).space_check(),
             waiting,
             next_quota_check: now() + QUOTA_CHECK_INTERVAL,
         })
     }
 
-    /// Queues one message. Fails if the client is gone or stalls, or if the space quota is near.
+    /// Queues one message. Fails if the client is gone or stalls, or if space runs out.
     fn send(&mut self, blob: Bytes) -> io::Result<()> {
         let message = SnapshotResponse {
             header: None,
@@ -198,7 +198,7 @@ impl Blobs {
         let began = now();
         loop {
             if now() >= self.next_quota_check {
-                self.source.may_stay_open().map_err(io::Error::other)?;
+                (self.check_space)().map_err(io::Error::other)?;
                 self.next_quota_check = now() + QUOTA_CHECK_INTERVAL;
             }
             let reserving =

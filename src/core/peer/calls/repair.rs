@@ -168,8 +168,9 @@ async fn read_rows(
         .map_err(|_| "the state could not be opened in time")??;
     let mut sender = SnapshotSender::new(opened, NO_NONCE, CHUNK_BYTES);
     let mut chunk_bytes_max = 0;
+    let check_space = source.space_check();
     loop {
-        source.may_stay_open()?;
+        check_space()?;
         // No chunk is requested again, so the sender need not remember any.
         sender.confirm(u64::MAX);
         let reading = tokio::task::spawn_blocking(move || (sender.next_part(), sender));

@@ -50,7 +50,11 @@ use crate::{
         SNAPSHOT_STALL_TIMEOUT,
     },
     links::remote::Peer,
-    snapshot::{send::Report, traits::SnapshotSource, transfer_metrics::TransferMetrics},
+    snapshot::{
+        send::Report,
+        traits::{SnapshotSource, SpaceCheck},
+        transfer_metrics::TransferMetrics,
+    },
 };
 
 /// Sends the newest durable state. The caller has set `is_sending_snapshot`, which is cleared when
@@ -75,7 +79,7 @@ pub(crate) async fn send(
             CHUNK_BYTES,
             Chunks {
                 chunks,
-                source: &*source,
+                check_space: source.space_check(),
                 runtime,
             },
         );
@@ -150,7 +154,7 @@ fn write(
     disk: &dyn DurableRead,
     message: wire::Message,
     began: oneshot::Sender<()>,
-    mut out: BufWriter<Chunks<'_>>,
+    mut out: BufWriter<Chunks>,
 ) -> Result<(), EtcdFileError> {
     let mut message = RaftMessage::of(message).expect("the message of a snapshot has no entries");
     message.snapshot =
@@ -167,22 +171,22 @@ fn write(
 }
 
 /// The body of a request.
-struct Chunks<'a> {
+struct Chunks {
     chunks: mpsc::Sender<Bytes>,
-    source: &'a dyn SnapshotSource,
+    check_space: SpaceCheck,
     runtime: Handle,
 }
 
-impl Chunks<'_> {
+impl Chunks {
     fn send(&self, chunk: Bytes) -> io::Result<()> {
-        self.source.may_stay_open().map_err(io::Error::other)?;
+        (self.check_space)().map_err(io::Error::other)?;
         self.runtime
             .block_on(self.chunks.send_timeout(chunk, SNAPSHOT_STALL_TIMEOUT))
             .map_err(|error| io::Error::other(error.to_string()))
     }
 }
 
-impl Write for Chunks<'_> {
+impl Write for Chunks {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if !bytes.is_empty() {
             self.send(Bytes::copy_from_slice(bytes))?;

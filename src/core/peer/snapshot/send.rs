@@ -185,9 +185,10 @@ fn on_runtime(
 /// Waits until the snapshot must be closed, and returns the reason. Without this, a receiver that
 /// accepts no data would keep it open.
 async fn must_close(source: &dyn SnapshotSource) -> String {
+    let check_space = source.space_check();
     loop {
         tokio::time::sleep(SOURCE_CHECK_PAUSE).await;
-        if let Err(reason) = source.may_stay_open() {
+        if let Err(reason) = check_space() {
             return reason;
         }
     }

@@ -29,15 +29,15 @@ pub trait SnapshotSource: Send + Sync + 'static {
         Err("this member has no stored state".into())
     }
 
-    /// Checks whether the snapshot may stay open. Called about once a second, also while the
-    /// receiver accepts no data.
-    ///
-    /// # Errors
-    /// The reason why it must be closed.
-    fn may_stay_open(&self) -> Result<(), String> {
-        Ok(())
+    /// Returns the check for a transfer that begins now.
+    fn space_check(&self) -> SpaceCheck {
+        Box::new(|| Ok(()))
     }
 }
+
+/// Checks whether a snapshot may stay open, or returns the reason why it must be closed. It is called
+/// about once a second, also while the receiver accepts no data.
+pub type SpaceCheck = Box<dyn Fn() -> Result<(), String> + Send + Sync>;
 
 /// A snapshot that is open for reading. A row that was read stays a part of it.
 pub struct OpenSnapshot {

@@ -141,8 +141,7 @@ pub struct Node {
     applied: u64,
     /// The time in milliseconds since 1970, set by the caller. See [`super::term_max`] for its use.
     pub unix_millis: u64,
-    /// The bytes of entries that may be kept for a follower that is catching up, if that is more
-    /// than 2 GiB. The caller sets it to what the next snapshot would cost.
+    /// The bytes of entries that may be kept for a follower that is catching up. The caller sets it.
     pub catch_up_bytes: u64,
 }
 
@@ -193,7 +192,7 @@ impl Node {
             options,
             out: Effects::default(),
             unix_millis: 0,
-            catch_up_bytes: 0,
+            catch_up_bytes: u64::MAX,
             unsynced: VecDeque::new(),
             held_messages: VecDeque::new(),
             held_entries: VecDeque::new(),

@@ -5,9 +5,6 @@ use crate::{AppliedState, LogPoint};
 
 /// The log is kept for a follower until it has been silent for this many election timeouts.
 const LOG_KEPT_FOR_ELECTIONS: usize = 3;
-/// This many bytes of log are kept for a follower that is catching up, or [`Node::catch_up_bytes`].
-/// If none were kept, a follower that has received a snapshot would need the next one at once.
-const LOG_KEPT_BYTES: u64 = 2 * 1024 * 1024 * 1024;
 
 impl Node {
     /// Reports that `state` is durable in the backend, and truncates the log up to it. The last
@@ -55,9 +52,7 @@ impl Node {
             flushed
         };
         if let Some(slowest) = self.slowest_follower_index() {
-            let oldest_kept = self
-                .log_growth
-                .index_within(LOG_KEPT_BYTES.max(self.catch_up_bytes));
+            let oldest_kept = self.log_growth.index_within(self.catch_up_bytes);
             cut = cut.min(slowest.max(oldest_kept));
         }
         cut = cut.min(raft.raft_log.applied).min(self.returned);

@@ -206,9 +206,10 @@ fn follower_is_probed_behind_the_snapshot_that_it_has_got() {
     assert_eq!(response_to_a_heartbeat(&mut node), [(APPEND_KIND, index)]);
 }
 
-/// Regression: while a follower checked a snapshot of 16 GB, the leader cut the entries after it.
+/// Regression: the limit was 2 GiB. That was too little for a snapshot of 16 GB, and it filled a
+/// small disk.
 #[test]
-fn log_for_a_follower_may_be_as_large_as_a_snapshot() {
+fn log_for_a_follower_has_the_limit_that_the_caller_sets() {
     const GIB: u64 = 1 << 30;
     let (mut node, log) = leader();
     let entry = Bytes::from(vec![7; 1 << 20]);
@@ -220,8 +221,11 @@ fn log_for_a_follower_may_be_as_large_as_a_snapshot() {
         node.step(message(&node, 2, APPEND_RESPONSE_KIND, last));
         settle(&mut node, &log);
     }
+    // No mark of the log's size follows this entry.
+    node.propose(&[Bytes::from_static(b"small")]).unwrap();
+    settle(&mut node, &log);
     node.step(message(&node, 3, APPEND_RESPONSE_KIND, before));
-    for (catch_up_bytes, removed) in [(4 * GIB, 0), (5 * GIB / 2, 512), (0, 1024)] {
+    for (catch_up_bytes, removed) in [(4 * GIB, 0), (5 * GIB / 2, 513), (0, 3 * 1024)] {
         node.catch_up_bytes = catch_up_bytes;
         node.flushed(flushed(&node), 0);
         assert_eq!(node.log_span().0, before + removed + 1);

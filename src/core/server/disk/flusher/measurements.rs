@@ -19,6 +19,9 @@ const DELETE_BYTES: u64 = 130;
 /// In the metrics, a flush counts as one commit for each of these many bytes. etcd commits ten
 /// times as often, so its commits are seldom larger, and its alert for slow disks assumes that.
 const BYTES_PER_REPORTED_COMMIT: usize = 4 * 1024 * 1024;
+/// If the disk has the space, at least this much log is kept for a follower that is catching up.
+/// With none, a follower that has received a snapshot would need the next one at once.
+const CATCH_UP_BYTES_MIN: u64 = 2 << 30;
 
 impl Flusher {
     /// Publishes the size of the file and the space that is left for it.
@@ -57,6 +60,16 @@ impl Flusher {
         self.signal
             .set_usable_bytes(usable.saturating_sub(for_deletes));
         Ok(())
+    }
+
+    /// Returns the bytes of log that may be kept for a follower that is catching up.
+    ///
+    /// Entries are cheaper than a snapshot up to the size of that. But they may take no more space
+    /// than they leave, which is half of it. The log cannot use the unused pages of the state file.
+    pub(super) fn catch_up_bytes(&self) -> u64 {
+        let wanted = self.signal.disk_sizes().in_use.max(CATCH_UP_BYTES_MIN);
+        let free = self.files.disk_space().map_or(u64::MAX, |disk| disk.free);
+        wanted.min(self.signal.usable_bytes()).min(free)
     }
 
     /// Counts a flush of about `bytes` in the metrics, as commits of the size that etcd has.

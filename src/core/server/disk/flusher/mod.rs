@@ -413,11 +413,9 @@ impl Flusher {
         on_disk.compact_revision = compact_revision;
         // The extra half lets a sweep that is behind catch up.
         on_disk.sweep_debt = versions + versions / 2;
-        // Entries are cheaper than a snapshot up to the size of that, if the disk has the space.
-        let snapshot_bytes = self.signal.disk_sizes().in_use;
         self.node.progress(Progress::Flushed {
             state: applied,
-            catch_up_bytes: snapshot_bytes.min(self.signal.usable_bytes()),
+            catch_up_bytes: self.catch_up_bytes(),
         });
         if let Some(slice) = slice
             && let Some(swept) = swept

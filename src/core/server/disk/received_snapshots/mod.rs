@@ -147,7 +147,14 @@ impl IncomingSnapshot {
             }
             Ok(())
         });
-        written.map_err(|error| error.to_string())
+        written.map_err(|error| match error {
+            // The usual text asks for a restart, but this member continues.
+            BackendError::DiskFull { .. } => {
+                "the receiver's disk is full; free space there, and the snapshot is sent again"
+                    .into()
+            }
+            error => error.to_string(),
+        })
     }
 
     /// Converts the database that a member of etcd sends as its snapshot into the new file.

@@ -6,35 +6,50 @@
 //! by half or reaches a quarter of the space quota before that, the present transaction is the last.
 //!
 //! That transaction stays open until all rows have arrived. Meanwhile the file grows with each write,
-//! so a slow transfer is stopped at the space quota.
+//! so a slow transfer is stopped at the space quota, and before it fills the disk.
 //!
 //! A snapshot is every row of one commit, with the nodes of the index. So the receiver is in the
 //! position of a sender that has restarted: the log brings the changes that were not flushed, and
 //! an unfinished sweep continues. The receiver checks the whole index before it accepts the file.
 
-use std::{collections::BTreeMap, error::Error, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    error::Error,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
 
 use futures_util::future::BoxFuture;
 use prost::Message;
-use quorate_peer::{Block, OpenSnapshot, RowPosition, SnapshotReader, SnapshotSource};
+use quorate_peer::{Block, OpenSnapshot, RowPosition, SnapshotReader, SnapshotSource, SpaceCheck};
 use quorate_proto::peer as wire;
 use quorate_state::membership::{FORMAT_OF_NEWER_SNAPSHOTS, Membership};
 use quorate_storage::backend::{
     Backend, BackendError, Durable, DurableRead, Row, Table, table::meta,
 };
 
-use super::sweep_progress::{HeldRecords, SweepProgress};
+use super::{
+    flush_signal::FlushSignal,
+    sweep_progress::{HeldRecords, SweepProgress},
+};
 use crate::ServerHandle;
 
 /// Above the space quota, the file may grow by this part of it (1/32) during one transfer.
 const GROWTH_PART: u64 = 32;
 /// The file may reach this multiple of the space quota because of transfers.
 const ABOVE_QUOTA_MAX: u64 = 4;
+/// A transfer may hold this multiple of the disk space that is still usable.
+const HELD_PER_USABLE: u64 = 3;
+/// It may always hold this many bytes, so that a member with a full disk can be backed up.
+const HELD_BYTES_MIN: u64 = 4 << 20;
 
 /// Reads the state on disk to send it as a snapshot.
 pub struct BackendSnapshotSource {
     pub(super) backend: Arc<Backend>,
     pub(super) sweep: Arc<SweepProgress>,
+    pub(super) flush: FlushSignal,
     /// Largest size of the state file in bytes; negative for no limit.
     pub(super) quota_bytes: i64,
 }
@@ -44,6 +59,7 @@ impl BackendSnapshotSource {
         Self {
             backend: Arc::clone(server.state.store.backend()),
             sweep: Arc::clone(&server.disk.sweep),
+            flush: server.disk.flush.clone(),
             quota_bytes: server.config.quota_bytes(),
         }
     }
@@ -66,8 +82,27 @@ impl SnapshotSource for BackendSnapshotSource {
             .map_err(|error| error.to_string())
     }
 
-    fn may_stay_open(&self) -> Result<(), String> {
-        check_space_quota(&*self.backend.state().durable, self.quota_bytes)
+    fn space_check(&self) -> SpaceCheck {
+        let backend = Arc::clone(&self.backend);
+        let flush = self.flush.clone();
+        let quota_bytes = self.quota_bytes;
+        let opened = Arc::downgrade(&backend.state().durable);
+        let before = flush.disk_sizes();
+        // A sweep may still free what an earlier transfer has held.
+        let in_use_min = AtomicU64::new(before.in_use);
+        Box::new(move || {
+            let current = Arc::clone(&backend.state().durable);
+            check_space_quota(&*current, quota_bytes)?;
+            let held = if opened.ptr_eq(&Arc::downgrade(&current)) {
+                let in_use = flush.disk_sizes().in_use;
+                let added = in_use.saturating_sub(in_use_min.fetch_min(in_use, Ordering::Relaxed));
+                added.max(current.grown_under_reader())
+            } else {
+                // A defragmentation has replaced the file, whose space the transfer now holds.
+                before.allocated
+            };
+            check_disk(held, flush.usable_bytes())
+        })
     }
 }
 
@@ -121,6 +156,17 @@ fn check_space_quota(durable: &dyn Durable, quota_bytes: i64) -> Result<(), Stri
     Err(format!(
         "it takes too long: the state file has grown by {grown} bytes meanwhile and is above \
          its quota of {quota} bytes"
+    ))
+}
+
+/// Returns an error when the transfer must end because it holds too much of the disk's space.
+fn check_disk(held: u64, usable: u64) -> Result<(), String> {
+    if held <= usable.saturating_mul(HELD_PER_USABLE).max(HELD_BYTES_MIN) {
+        return Ok(());
+    }
+    Err(format!(
+        "it takes too long: it holds {held} bytes of the disk, and only {usable} more are usable; \
+         free space on this member's disk, or use a faster link"
     ))
 }
 

@@ -1,5 +1,7 @@
 //! Tests of reading a snapshot in blocks, and of its limit by the space quota.
 
+use std::time::Duration;
+
 use futures_util::FutureExt;
 use quorate_peer::PackedRows;
 use quorate_storage::{
@@ -48,6 +50,16 @@ fn no_sweep() -> Arc<SweepProgress> {
     Arc::new(SweepProgress::new(-1, -1))
 }
 
+fn quota_check(backend: Arc<Backend>, quota_bytes: i64) -> SpaceCheck {
+    let source = BackendSnapshotSource {
+        backend,
+        sweep: no_sweep(),
+        flush: FlushSignal::new(Duration::ZERO).0,
+        quota_bytes,
+    };
+    source.space_check()
+}
+
 /// Regression: a new member on a slow connection made the leader's file grow without a limit.
 #[test]
 fn sending_stops_when_the_file_grows_above_its_quota() {
@@ -63,26 +75,21 @@ fn sending_stops_when_the_file_grows_above_its_quota() {
     write(500, 0);
     let quota = 5 * lmdb.sizes().unwrap().allocated;
     let backend = Arc::new(Backend::open(Arc::clone(&lmdb) as _).unwrap());
-    let of_quota = |quota_bytes| BackendSnapshotSource {
-        backend: Arc::clone(&backend),
-        sweep: no_sweep(),
-        quota_bytes,
-    };
-    let bounded = of_quota(quota.cast_signed());
-    let free = of_quota(-1);
+    let bounded = quota_check(Arc::clone(&backend), quota.cast_signed());
+    let free = quota_check(backend, -1);
     for attempt in 1..=50 {
         // An open reader that does not continue: the receiver is stalled.
         let _open = lmdb.read().unwrap();
-        while bounded.may_stay_open().is_ok() {
+        while bounded().is_ok() {
             write(50, attempt);
         }
         assert!(
             lmdb.sizes().unwrap().allocated < quota * (ABOVE_QUOTA_MAX + 1),
             "attempt {attempt}"
         );
-        assert_eq!(free.may_stay_open(), Ok(()));
+        assert_eq!(free(), Ok(()));
     }
-    assert_eq!(bounded.may_stay_open(), Ok(()), "no snapshot is open");
+    assert_eq!(bounded(), Ok(()), "no snapshot is open");
 }
 
 /// Regression: no snapshot was sent while the state file was almost as large as the space
@@ -100,18 +107,15 @@ fn full_store_sends_snapshots_if_little_is_written_meanwhile() {
     };
     (0..5).for_each(|_| write(1000));
     let quota_bytes = lmdb.sizes().unwrap().allocated.cast_signed() - 1;
-    let source = BackendSnapshotSource {
-        backend: Arc::new(Backend::open(Arc::clone(&lmdb) as _).unwrap()),
-        sweep: no_sweep(),
-        quota_bytes,
-    };
+    let backend = Arc::new(Backend::open(Arc::clone(&lmdb) as _).unwrap());
+    let check = quota_check(backend, quota_bytes);
     let _open = lmdb.read().unwrap();
-    assert_eq!(source.may_stay_open(), Ok(()));
+    assert_eq!(check(), Ok(()));
     write(100);
-    assert_eq!(source.may_stay_open(), Ok(()), "unused pages are enough");
+    assert_eq!(check(), Ok(()), "unused pages are enough");
     let error = (0..100).find_map(|_| {
         write(100);
-        source.may_stay_open().err()
+        check().err()
     });
     let error = error.expect("the file grows");
     assert!(error.contains("it takes too long"), "{error}");

@@ -41,12 +41,31 @@ impl Sender {
         }
     }
 
-    fn open(&self) -> OpenSnapshot {
-        let source = BackendSnapshotSource {
+    fn source(&self) -> BackendSnapshotSource {
+        BackendSnapshotSource {
             backend: Arc::clone(&self.world.backend),
             sweep: Arc::clone(&self.world.sweep),
+            flush: self.flusher.signal.clone(),
             quota_bytes: self.quota_bytes,
-        };
+        }
+    }
+
+    /// Adds values of 1 MiB, and flushes them.
+    fn add_mebibytes(&mut self, count: u64) {
+        for index in self.next_index..self.next_index + count {
+            let request = PutRequest {
+                key: scattered(index).into(),
+                value: vec![7; 1 << 20].into(),
+                ..PutRequest::default()
+            };
+            self.world.apply([entry(index, Command::Put(request))]);
+        }
+        self.next_index += count;
+        self.flusher.flush(&mut self.on_disk).unwrap();
+    }
+
+    fn open(&self) -> OpenSnapshot {
+        let source = self.source();
         let opened = source.open(wire::Message::default()).now_or_never();
         opened.unwrap().unwrap()
     }
@@ -182,4 +201,59 @@ fn snapshot_of_a_file_that_is_replaced_ends_with_that_file() {
         sender.update_keys();
     });
     assert!(blocks > 5 && received == expected);
+}
+
+/// Regression: the history that a slow transfer held filled the leader's disk, and the leader stopped.
+#[test]
+fn transfer_ends_before_it_fills_the_disk() {
+    let mut sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS);
+    sender.add_mebibytes(9);
+    let check = sender.source().space_check();
+    sender.add_mebibytes(1);
+    sender.flusher.signal.set_usable_bytes(0);
+    assert_eq!(check(), Ok(()), "a full disk can be backed up");
+
+    sender.add_mebibytes(8);
+    sender.flusher.signal.set_usable_bytes(4 << 20);
+    assert_eq!(check(), Ok(()));
+    sender.flusher.signal.set_usable_bytes(2 << 20);
+    assert!(check().unwrap_err().contains("free space"));
+}
+
+#[test]
+fn space_that_a_transfer_holds_counts_from_the_end_of_a_sweep() {
+    let sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS);
+    let signal = &sender.flusher.signal;
+    let set_in_use = |in_use| {
+        signal.set_disk_sizes(Sizes {
+            in_use,
+            ..signal.disk_sizes()
+        });
+    };
+    signal.set_usable_bytes(10 << 20);
+    set_in_use(100 << 20);
+    let check = sender.source().space_check();
+    set_in_use(20 << 20);
+    assert_eq!(check(), Ok(()));
+    set_in_use(60 << 20);
+    assert!(check().is_err());
+}
+
+#[test]
+fn transfer_holds_the_space_of_a_defragmented_file() {
+    let mut sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS);
+    sender.add_mebibytes(9);
+    let check = sender.source().space_check();
+    defragment(&sender.flusher).unwrap();
+    assert_eq!(check(), Ok(()));
+    sender.flusher.signal.set_usable_bytes(2 << 20);
+    assert!(check().unwrap_err().contains("free space"));
+}
+
+/// Regression: the leader kept up to 2 GiB of log for a slow follower, also on a smaller disk.
+#[test]
+fn log_for_a_follower_takes_no_more_than_the_usable_space() {
+    let sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS);
+    sender.flusher.signal.set_usable_bytes(30 << 20);
+    assert_eq!(sender.flusher.catch_up_bytes(), 30 << 20);
 }
