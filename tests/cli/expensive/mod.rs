@@ -15,6 +15,7 @@
 //! To add a case, write a function in [`cases`] and add it to the table there.
 
 mod cases;
+mod lease_cases;
 mod load_client;
 mod other_client;
 
@@ -24,9 +25,7 @@ use quorate_proto::authpb::permission::Type;
 use tokio::time::{sleep, timeout};
 
 use self::{
-    cases::{CASES, give_permissions},
-    load_client::LoadClient,
-    other_client::OtherClient,
+    cases::CASES, lease_cases::give_permissions, load_client::LoadClient, other_client::OtherClient,
 };
 use crate::common::{DEADLINE, Member, auth, factor};
 
