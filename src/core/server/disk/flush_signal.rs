@@ -46,6 +46,15 @@ pub enum Wake {
 
 pub(crate) type DefragmentReply = oneshot::Sender<Result<(), String>>;
 
+/// Bytes that may still be taken on the disks. The state and the log may have one each.
+#[derive(Clone, Copy)]
+pub(super) struct Usable {
+    /// New data needs space on both disks.
+    pub by_data: u64,
+    pub by_state: u64,
+    pub by_log: u64,
+}
+
 /// Largest number of queued requests.
 pub(super) const WAKES_MAX: usize = 16;
 
@@ -56,7 +65,10 @@ struct Shared {
     in_use: AtomicU64,
     charged: AtomicU64,
     peak_charged: AtomicU64,
+    // These three are the fields of `Usable`.
     usable: AtomicU64,
+    usable_by_state: AtomicU64,
+    usable_by_log: AtomicU64,
     stored_keys: AtomicUsize,
     changes_per_flush: AtomicUsize,
     /// Whether a flush was requested for the size of the active generation.
@@ -74,6 +86,8 @@ impl FlushSignal {
         let (wake, woken) = crossbeam_channel::bounded(WAKES_MAX);
         let shared = Shared {
             usable: AtomicU64::new(u64::MAX),
+            usable_by_state: AtomicU64::new(u64::MAX),
+            usable_by_log: AtomicU64::new(u64::MAX),
             changes_per_flush: AtomicUsize::new(*CHANGES_PER_FLUSH.start() as usize),
             slow_apply,
             ..Shared::default()
@@ -101,6 +115,15 @@ impl FlushSignal {
     /// Bytes that new data may take on the disk, as of the last flush.
     pub fn usable_bytes(&self) -> u64 {
         self.shared.usable.load(Ordering::Relaxed)
+    }
+
+    /// Like [`Self::usable_bytes`], also for the state file and the log alone.
+    pub(super) fn usable(&self) -> Usable {
+        Usable {
+            by_data: self.usable_bytes(),
+            by_state: self.shared.usable_by_state.load(Ordering::Relaxed),
+            by_log: self.shared.usable_by_log.load(Ordering::Relaxed),
+        }
     }
 
     /// The number of keys, as of the last flush.
@@ -183,8 +206,13 @@ impl FlushSignal {
         self.shared.stored_keys.store(keys, Ordering::Relaxed);
     }
 
-    pub(super) fn set_usable_bytes(&self, bytes: u64) {
-        self.shared.usable.store(bytes, Ordering::Relaxed);
+    pub(super) fn set_usable(&self, usable: Usable) {
+        let shared = &self.shared;
+        shared.usable.store(usable.by_data, Ordering::Relaxed);
+        shared
+            .usable_by_state
+            .store(usable.by_state, Ordering::Relaxed);
+        shared.usable_by_log.store(usable.by_log, Ordering::Relaxed);
     }
 
     pub(super) fn set_stopped(&self) {

@@ -47,25 +47,25 @@ pub trait BackendFiles: Send + Sync + 'static {
     /// If the directory cannot be changed. It is then unknown which of the two files a restart
     /// uses; both exist.
     fn install(&self, path: &Path) -> Result<(), String>;
-    /// The space of their disk or that of the log, whichever is less, if it is known.
-    fn disk_space(&self) -> Option<DiskSpace> {
-        None
-    }
     /// The space of their own disk, if it is known.
     fn state_disk_space(&self) -> Option<DiskSpace> {
-        self.disk_space()
+        None
+    }
+    /// The space of the log's disk, if it is known.
+    fn log_disk_space(&self) -> Option<DiskSpace> {
+        None
     }
     /// Removes an unused file.
     fn remove(&self, path: &Path);
 }
 
 impl BackendFiles for DataDir {
-    fn disk_space(&self) -> Option<DiskSpace> {
-        DataDir::disk_space(self)
-    }
-
     fn state_disk_space(&self) -> Option<DiskSpace> {
         DataDir::state_disk_space(self)
+    }
+
+    fn log_disk_space(&self) -> Option<DiskSpace> {
+        DataDir::log_disk_space(self)
     }
 
     fn new_path(&self) -> PathBuf {

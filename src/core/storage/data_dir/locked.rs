@@ -138,17 +138,14 @@ impl DataDir {
         write_identity(&self.root, owner, name)
     }
 
-    /// Measures the disks of the state and of the log, and returns the one with less usable space.
-    pub fn disk_space(&self) -> Option<DiskSpace> {
-        [&self.state_disk, &self.log_disk]
-            .into_iter()
-            .filter_map(Disk::space)
-            .min_by_key(|disk| disk.usable(0))
-    }
-
     /// Measures the disk of the state.
     pub fn state_disk_space(&self) -> Option<DiskSpace> {
         self.state_disk.space()
+    }
+
+    /// Measures the disk of the log.
+    pub fn log_disk_space(&self) -> Option<DiskSpace> {
+        self.log_disk.space()
     }
 
     /// The error for a directory that was used but has no identity.

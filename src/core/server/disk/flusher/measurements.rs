@@ -12,7 +12,10 @@ use quorate_storage::{
 };
 
 use super::{Flusher, LogSyncs, OnDisk};
-use crate::disk::{flush_signal::changes_per_flush, sweep_progress::Slice};
+use crate::disk::{
+    flush_signal::{Usable, changes_per_flush},
+    sweep_progress::Slice,
+};
 
 /// Disk space for the delete of a key, besides the copies of that key.
 const DELETE_BYTES: u64 = 130;
@@ -52,24 +55,29 @@ impl Flusher {
             free: durable.bytes_max().saturating_sub(sizes.allocated),
             total: durable.bytes_max(),
         };
-        let usable = self
-            .files
-            .disk_space()
-            .map_or(u64::MAX, |disk| disk.usable(reusable))
-            .min(map.usable(reusable));
-        self.signal
-            .set_usable_bytes(usable.saturating_sub(for_deletes));
+        let usable_on = |disk: Option<DiskSpace>| {
+            let usable = disk.map_or(u64::MAX, |disk| disk.usable(reusable));
+            usable.min(map.usable(reusable)).saturating_sub(for_deletes)
+        };
+        let log_disk = self.files.log_disk_space();
+        // The log cannot use the unused pages of the state file.
+        let free_for_log = log_disk.map_or(u64::MAX, |disk| disk.free);
+        let by_state = usable_on(self.files.state_disk_space());
+        self.signal.set_usable(Usable {
+            by_data: by_state.min(usable_on(log_disk)),
+            by_state,
+            by_log: usable_on(log_disk).min(free_for_log),
+        });
         Ok(())
     }
 
     /// Returns the bytes of log that may be kept for a follower that is catching up.
     ///
     /// Entries are cheaper than a snapshot up to the size of that. But they may take no more space
-    /// than they leave, which is half of it. The log cannot use the unused pages of the state file.
+    /// than they leave, which is half of it.
     pub(super) fn catch_up_bytes(&self) -> u64 {
         let wanted = self.signal.disk_sizes().in_use.max(CATCH_UP_BYTES_MIN);
-        let free = self.files.disk_space().map_or(u64::MAX, |disk| disk.free);
-        wanted.min(self.signal.usable_bytes()).min(free)
+        wanted.min(self.signal.usable().by_log)
     }
 
     /// Counts a flush of about `bytes` in the metrics, as commits of the size that etcd has.

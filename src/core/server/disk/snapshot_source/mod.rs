@@ -86,22 +86,15 @@ impl SnapshotSource for BackendSnapshotSource {
         let backend = Arc::clone(&self.backend);
         let flush = self.flush.clone();
         let quota_bytes = self.quota_bytes;
-        let opened = Arc::downgrade(&backend.state().durable);
-        let before = flush.disk_sizes();
         // A sweep may still free what an earlier transfer has held.
-        let in_use_min = AtomicU64::new(before.in_use);
+        let in_use_min = AtomicU64::new(flush.disk_sizes().in_use);
         Box::new(move || {
-            let current = Arc::clone(&backend.state().durable);
-            check_space_quota(&*current, quota_bytes)?;
-            let held = if opened.ptr_eq(&Arc::downgrade(&current)) {
-                let in_use = flush.disk_sizes().in_use;
-                let added = in_use.saturating_sub(in_use_min.fetch_min(in_use, Ordering::Relaxed));
-                added.max(current.grown_under_reader())
-            } else {
-                // A defragmentation has replaced the file, whose space the transfer now holds.
-                before.allocated
-            };
-            check_disk(held, flush.usable_bytes())
+            let durable = &*backend.state().durable;
+            check_space_quota(durable, quota_bytes)?;
+            let in_use = flush.disk_sizes().in_use;
+            let added = in_use.saturating_sub(in_use_min.fetch_min(in_use, Ordering::Relaxed));
+            let held = added.max(durable.grown_under_reader());
+            check_disk(held, flush.usable().by_state)
         })
     }
 }

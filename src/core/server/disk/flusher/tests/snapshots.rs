@@ -1,12 +1,18 @@
 //! Snapshots that are read for another member while the flusher writes, sweeps and defragments.
 
+use std::path::{Path, PathBuf};
+
 use futures_util::FutureExt;
 use quorate_peer::{Block, OpenSnapshot, PackedRows, RowPosition, SnapshotSource};
 use quorate_proto::peer as wire;
 use quorate_state::membership::{FORMAT_OF_NEWER_SNAPSHOTS, FormatChange};
+use quorate_storage::disk_space::DiskSpace;
 
 use super::*;
-use crate::BackendSnapshotSource;
+use crate::{
+    BackendSnapshotSource,
+    disk::{flush_signal::Usable, state_files::BackendFiles},
+};
 
 const KEYS: u64 = 10_000;
 /// The index of the first entry after [`Sender::new`].
@@ -48,6 +54,14 @@ impl Sender {
             flush: self.flusher.signal.clone(),
             quota_bytes: self.quota_bytes,
         }
+    }
+
+    fn set_usable(&self, bytes: u64) {
+        self.flusher.signal.set_usable(Usable {
+            by_data: bytes,
+            by_state: bytes,
+            by_log: bytes,
+        });
     }
 
     /// Adds values of 1 MiB, and flushes them.
@@ -210,13 +224,13 @@ fn transfer_ends_before_it_fills_the_disk() {
     sender.add_mebibytes(9);
     let check = sender.source().space_check();
     sender.add_mebibytes(1);
-    sender.flusher.signal.set_usable_bytes(0);
+    sender.set_usable(0);
     assert_eq!(check(), Ok(()), "a full disk can be backed up");
 
     sender.add_mebibytes(8);
-    sender.flusher.signal.set_usable_bytes(4 << 20);
+    sender.set_usable(4 << 20);
     assert_eq!(check(), Ok(()));
-    sender.flusher.signal.set_usable_bytes(2 << 20);
+    sender.set_usable(2 << 20);
     assert!(check().unwrap_err().contains("free space"));
 }
 
@@ -230,7 +244,7 @@ fn space_that_a_transfer_holds_counts_from_the_end_of_a_sweep() {
             ..signal.disk_sizes()
         });
     };
-    signal.set_usable_bytes(10 << 20);
+    sender.set_usable(10 << 20);
     set_in_use(100 << 20);
     let check = sender.source().space_check();
     set_in_use(20 << 20);
@@ -240,20 +254,67 @@ fn space_that_a_transfer_holds_counts_from_the_end_of_a_sweep() {
 }
 
 #[test]
-fn transfer_holds_the_space_of_a_defragmented_file() {
+fn defragmentation_does_not_end_a_transfer_on_a_full_disk() {
     let mut sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS);
     sender.add_mebibytes(9);
     let check = sender.source().space_check();
     defragment(&sender.flusher).unwrap();
+    sender.set_usable(0);
     assert_eq!(check(), Ok(()));
-    sender.flusher.signal.set_usable_bytes(2 << 20);
-    assert!(check().unwrap_err().contains("free space"));
+}
+
+/// Separate disks of 60 MiB for the state and the log, with these free bytes. Each reserves 10 MiB.
+struct TwoDisks {
+    dir: Arc<DataDir>,
+    state: u64,
+    log: u64,
+}
+
+fn disk_with(free: u64) -> DiskSpace {
+    let total = 60 << 20;
+    DiskSpace { free, total }
+}
+
+impl BackendFiles for TwoDisks {
+    fn new_path(&self) -> PathBuf {
+        self.dir.new_path()
+    }
+
+    fn open(&self, path: &Path) -> Result<Arc<dyn Durable>> {
+        BackendFiles::open(&*self.dir, path)
+    }
+
+    fn install(&self, path: &Path) -> std::result::Result<(), String> {
+        self.dir.install(path)
+    }
+
+    fn remove(&self, path: &Path) {
+        self.dir.remove(path);
+    }
+
+    fn state_disk_space(&self) -> Option<DiskSpace> {
+        Some(disk_with(self.state))
+    }
+
+    fn log_disk_space(&self) -> Option<DiskSpace> {
+        Some(disk_with(self.log))
+    }
 }
 
 /// Regression: the leader kept up to 2 GiB of log for a slow follower, also on a smaller disk.
 #[test]
-fn log_for_a_follower_takes_no_more_than_the_usable_space() {
-    let sender = Sender::new(FORMAT_OF_NEWER_SNAPSHOTS);
-    sender.flusher.signal.set_usable_bytes(30 << 20);
-    assert_eq!(sender.flusher.catch_up_bytes(), 30 << 20);
+fn log_and_transfers_are_limited_by_their_own_disks() {
+    const MIB: u64 = 1 << 20;
+    let world = World::new();
+    let (mut flusher, signal) = world.flusher();
+    for (state, log) in [(50, 20), (20, 50)] {
+        flusher.files = Arc::new(TwoDisks {
+            dir: Arc::clone(&world.dir),
+            state: state * MIB,
+            log: log * MIB,
+        });
+        flusher.measure_disk().unwrap();
+        assert_eq!(flusher.catch_up_bytes() / MIB, log - 10);
+        assert_eq!(signal.usable().by_state / MIB, state - 10);
+    }
 }
