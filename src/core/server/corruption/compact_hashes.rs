@@ -10,7 +10,7 @@
 //!
 //! A separate thread computes each hash in short read transactions, because a long one would
 //! make the file grow. So the sweep of that compaction waits for the hash. If the sweep cannot wait,
-//! the compaction gets no hash. That happens at a full space quota, and if ten hashes are queued.
+//! the compaction gets no hash. That happens when space runs out, and if ten hashes are queued.
 
 use std::{collections::VecDeque, io, sync::Arc, thread::JoinHandle};
 
