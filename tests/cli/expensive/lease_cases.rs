@@ -19,16 +19,7 @@ use crate::common::{
 /// the lease.
 pub async fn lease_of_many(client: &mut LoadClient) {
     const LEASE: i64 = 7;
-    let grant = LeaseGrantRequest {
-        ttl: 600,
-        id: LEASE,
-    };
-    client
-        .clients
-        .lease
-        .lease_grant(with_token(&client.token, grant))
-        .await
-        .unwrap();
+    grant_lease(&mut client.clients, &client.token, LEASE).await;
     client.fill("leased/", LEASE).await;
     let puts = tokio_stream::iter(0..1_000).for_each_concurrent(200, async |at| {
         let request = PutRequest {
@@ -89,16 +80,7 @@ pub async fn lease_of_many(client: &mut LoadClient) {
 /// lease in each put.
 pub async fn lease_under_many_permissions(client: &mut LoadClient) {
     const LEASE: i64 = 8;
-    let grant = LeaseGrantRequest {
-        ttl: 600,
-        id: LEASE,
-    };
-    client
-        .clients
-        .lease
-        .lease_grant(with_token(&client.bob, grant))
-        .await
-        .unwrap();
+    grant_lease(&mut client.clients, &client.bob, LEASE).await;
     let leased = |key: String| {
         Request::RequestPut(PutRequest {
             lease: LEASE,
@@ -158,4 +140,10 @@ pub async fn give_permissions(clients: &mut Clients, count: usize) {
         .user_grant_role(with_token(&root, role))
         .await
         .unwrap();
+}
+
+/// Grants a lease that outlasts its case.
+async fn grant_lease(clients: &mut Clients, token: &str, id: i64) {
+    let grant = with_token(token, LeaseGrantRequest { ttl: 600, id });
+    clients.lease.lease_grant(grant).await.unwrap();
 }
