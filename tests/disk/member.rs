@@ -397,9 +397,8 @@ impl Member {
         let mut running =
             Defragmentation::begin(durable, Arc::clone(&self.dir) as _).map_err(text)?;
         while !running.step(64 << 10).map_err(text)? {}
-        let copy = running
-            .install()
-            .map_err(|error| format!("FATAL: {error}"))?;
+        let (file, copy) = running.finish().map_err(text)?;
+        file.install().map_err(|error| format!("FATAL: {error}"))?;
         self.machine.backend.exchange(copy);
         Ok(())
     }

@@ -30,5 +30,7 @@ pub fn defragment(data_dir: &Path) -> Result<(u64, u64), OfflineError> {
     let before = state.sizes()?.allocated;
     let mut running = Defragmentation::begin(state, dir.clone())?;
     while !running.step(DEFRAGMENT_STEP_BYTES)? {}
-    Ok((before, running.install()?.sizes()?.allocated))
+    let (file, copy) = running.finish()?;
+    file.install()?;
+    Ok((before, copy.sizes()?.allocated))
 }

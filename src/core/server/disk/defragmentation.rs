@@ -2,7 +2,7 @@
 //! one.
 //!
 //! The flush thread copies in steps between its flushes, so requests never wait for it. A crash
-//! before the end leaves the old file in use.
+//! before the end leaves the old file in use, so the copy is synced only once.
 
 use std::{io, path::PathBuf, sync::Arc};
 
@@ -10,8 +10,9 @@ use quorate_storage::backend::{BackendError, Batch, Durable, StoreCopy};
 
 use super::state_files::BackendFiles;
 
-/// Bytes that one step copies. Syncs of the raft log may wait for the sync of a step.
-pub const DEFRAGMENT_STEP_BYTES: usize = 2 << 20;
+/// Bytes that one step copies. A flush may wait for a step. But each step begins a new scan, which
+/// waits for the disk at each of its first pages.
+pub const DEFRAGMENT_STEP_BYTES: usize = 16 << 20;
 
 /// Why a file was not defragmented.
 #[derive(Debug, thiserror::Error)]
@@ -46,13 +47,17 @@ impl NewStateFile {
     /// # Errors
     /// If the file cannot be created or opened.
     pub fn create(files: Arc<dyn BackendFiles>) -> Result<(Self, Arc<dyn Durable>), BackendError> {
-        let file = Self {
+        let file = Self::with_new_path(files);
+        let opened = file.files.open(&file.path)?;
+        Ok((file, opened))
+    }
+
+    fn with_new_path(files: Arc<dyn BackendFiles>) -> Self {
+        Self {
             path: files.new_path(),
             files,
             is_kept: false,
-        };
-        let opened = file.files.open(&file.path)?;
-        Ok((file, opened))
+        }
     }
 
     /// Puts the file in use.
@@ -90,7 +95,8 @@ impl Defragmentation {
         files: Arc<dyn BackendFiles>,
     ) -> Result<Self, DefragmentError> {
         check_space(&*files, source.sizes()?.in_use)?;
-        let (file, target) = NewStateFile::create(files)?;
+        let file = NewStateFile::with_new_path(files);
+        let target = file.files.create_unsynced(&file.path)?;
         Ok(Self {
             source,
             copy: StoreCopy::new(target),
@@ -114,17 +120,19 @@ impl Defragmentation {
     /// [`DefragmentError::NoSpace`] if the disk has no space for this step, or
     /// [`DefragmentError::Backend`] if reading the source or writing the copy fails.
     pub fn step(&mut self, bytes: usize) -> Result<bool, DefragmentError> {
-        check_space(&*self.file.files, bytes as u64)?;
+        let needed = self.source.sizes()?.in_use.min(bytes as u64);
+        check_space(&*self.file.files, needed)?;
         Ok(self.copy.step(&*self.source.read()?, bytes)?)
     }
 
-    /// Puts the complete copy in use, and returns it.
+    /// Syncs the complete copy. Returns its file, which is ready to be installed, and its state.
     ///
     /// # Errors
-    /// Those of [`NewStateFile::install`]. It is then unknown which file a restart uses.
-    pub fn install(self) -> Result<Arc<dyn Durable>, BackendError> {
-        self.file.install()?;
-        Ok(self.copy.into_target())
+    /// [`DefragmentError::Backend`] if the copy cannot be synced or opened again. It is removed then.
+    pub fn finish(self) -> Result<(NewStateFile, Arc<dyn Durable>), DefragmentError> {
+        let Self { file, copy, .. } = self;
+        let state = file.files.seal(&file.path, copy.into_target())?;
+        Ok((file, state))
     }
 }
 

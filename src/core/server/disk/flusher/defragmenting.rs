@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_storage::backend::{Compressor, Result};
+use quorate_storage::backend::{Compressor, Durable, Result};
 
 use super::{Defragmenting, Flusher, MAINTENANCE_TURN};
 use crate::disk::{
@@ -13,11 +13,16 @@ use crate::disk::{
     flush_signal::DefragmentReply,
 };
 
-/// One step packs at most 1/64 of the data, and needs at most 1/16 of the free disk space.
+/// One step packs at most these bytes, because syncs of the raft log may wait for its sync.
+const PACK_STEP_BYTES_MAX: usize = 2 << 20;
+/// It also packs at most 1/64 of the data, and needs at most 1/16 of the free disk space.
 const PACK_STEP_PART: u64 = 64;
 const PACK_FREE_SPACE_PART: u64 = 16;
 /// Free disk space below which nothing is packed.
 const PACK_FREE_BYTES_MIN: u64 = 2 << 20;
+
+/// How a defragmentation has ended.
+type Outcome = std::result::Result<(), DefragmentError>;
 
 impl Flusher {
     /// Begins a defragmentation, unless one is running. `reply` gets its result.
@@ -51,18 +56,23 @@ impl Flusher {
         let Some((mut running, started)) = state.running.take() else {
             return Ok(false);
         };
-        let is_complete = if self.is_current(&running) {
+        let source = Arc::clone(running.source());
+        let is_complete = if self.is_current(&source) {
             running.step(bytes)
         } else {
             // A received snapshot has replaced the source, so there is nothing left to copy.
             Ok(true)
         };
+        // A request that waits for the sweep must not fail while that waits for the copy.
+        self.sweep.note_progress();
         match is_complete {
             Ok(false) => state.running = Some((running, started)),
             Ok(true) => {
-                state.replaced.push(Arc::clone(running.source()));
-                self.use_copy(running, started)?;
-                state.reply(Ok(()));
+                let result = self.use_copy(running, started)?;
+                if result.is_ok() {
+                    state.replaced.push(source);
+                }
+                state.reply(result);
             }
             Err(DefragmentError::Backend(error)) if error.is_damage() => return Err(error),
             Err(error) => state.reply(Err(error)),
@@ -81,11 +91,25 @@ impl Flusher {
             .retain(|file| Arc::strong_count(file) > 1 || file.open_readers() > 0);
     }
 
-    /// Continues a defragmentation for about this time. Returns whether there is more to copy.
-    pub(super) fn defragment_for(&self, time: Duration) -> Result<bool> {
-        let until = self.clock.now() + time;
+    pub(super) fn is_defragmenting(&self) -> bool {
+        self.defragmenting.lock().running.is_some()
+    }
+
+    /// Continues a defragmentation for at least `turn_min`. If no sweep needs the thread, it goes on
+    /// until a flush is requested, or for one turn. Returns whether there is more to copy.
+    pub(super) fn continue_defragmenting(
+        &self,
+        turn_min: Duration,
+        has_more_to_sweep: bool,
+    ) -> Result<bool> {
+        // The first step repeats all changes since the last turn. If its time counted, a sweep could
+        // use up each turn.
+        let mut began = None;
         while self.defragment_step(DEFRAGMENT_STEP_BYTES)? {
-            if self.clock.now() >= until || self.signal.is_stopped() {
+            let now = self.clock.now();
+            let took = now - *began.get_or_insert(now);
+            let is_needed = has_more_to_sweep || !self.woken.is_empty() || took >= MAINTENANCE_TURN;
+            if self.signal.is_stopped() || (is_needed && took >= turn_min) {
                 return Ok(true);
             }
         }
@@ -104,7 +128,7 @@ impl Flusher {
         };
         let part_of_data = self.signal.disk_sizes().in_use / PACK_STEP_PART;
         let part_of_free = free() / PACK_FREE_SPACE_PART;
-        let step_bytes = DEFRAGMENT_STEP_BYTES.min(part_of_data.min(part_of_free) as usize);
+        let step_bytes = PACK_STEP_BYTES_MAX.min(part_of_data.min(part_of_free) as usize);
         while durable.grown_under_reader() == 0 && free() > PACK_FREE_BYTES_MIN {
             if !durable.pack(step_bytes)? {
                 break;
@@ -117,19 +141,29 @@ impl Flusher {
     }
 
     /// Whether the state that is being copied is still the one in use.
-    fn is_current(&self, running: &Defragmentation) -> bool {
-        Arc::ptr_eq(&self.backend.state().durable, running.source())
+    fn is_current(&self, source: &Arc<dyn Durable>) -> bool {
+        Arc::ptr_eq(&self.backend.state().durable, source)
     }
 
-    /// Replaces the state file by its complete copy.
-    fn use_copy(&self, complete: Defragmentation, started: Instant) -> Result<()> {
+    /// Replaces the state file by its complete copy. After the inner error, the old file stays in
+    /// use.
+    fn use_copy(&self, complete: Defragmentation, started: Instant) -> Result<Outcome> {
+        let source = Arc::clone(complete.source());
+        let (file, copy) = match complete.finish() {
+            Ok(synced) => synced,
+            Err(error) => return Ok(Err(error)),
+        };
         // The applier is locked, so that no received snapshot replaces the state that was copied.
         let mut applier = self.applier.lock();
-        if !self.is_current(&complete) {
+        if !self.is_current(&source) {
+            drop(applier);
+            // A file is freed gradually only if it has no name when it is closed.
+            drop(file);
             tracing::info!("a received snapshot replaced the state that was being defragmented");
-            return Ok(());
+            return Ok(Ok(()));
         }
-        applier.exchange_disk(complete.install()?);
+        file.install()?;
+        applier.exchange_disk(copy);
         drop(applier);
         // The compressor's samples would bring deleted values back in the next dictionary.
         if let Some(compressor) = &self.compressor {
@@ -148,12 +182,12 @@ impl Flusher {
             bytes_after,
             "finished defragmenting directory"
         );
-        Ok(())
+        Ok(Ok(()))
     }
 }
 
 impl Defragmenting {
-    fn reply(&mut self, result: std::result::Result<(), DefragmentError>) {
+    fn reply(&mut self, result: Outcome) {
         let result = result.map_err(|error| format!("quorate: {error}"));
         for reply in self.waiting.drain(..) {
             // The client may be gone.

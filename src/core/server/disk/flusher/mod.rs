@@ -14,7 +14,7 @@
 //! commit makes the file larger and sweeping frees nothing. When the file has grown by an eighth in
 //! this way, the sweep pauses until the read transaction ends, and flushes become less frequent.
 //! The sweep also waits for a [backup](super::backup) or a snapshot, which then needs no long
-//! transaction.
+//! transaction. And it waits for a defragmentation, whose copy would have to repeat each delete.
 
 mod defragmenting;
 mod measurements;
@@ -51,9 +51,11 @@ use crate::{
 
 /// The sweep pauses when the file has grown by this part (1/8) during a read transaction.
 const GROWTH_PART: u64 = 8;
-/// A defragmentation runs for this time between two flushes, or for as long as the last flush took.
+/// A defragmentation runs for at least this time between two flushes, and for as long as the last
+/// flush took.
 const DEFRAGMENT_TURN_MIN: Duration = Duration::from_millis(500);
-/// A sweep or packing runs for this time between two flushes, unless it gives way earlier.
+/// A sweep, packing or defragmentation runs for this time between two flushes, unless it gives way
+/// earlier.
 const MAINTENANCE_TURN: Duration = Duration::from_secs(4);
 /// Rows deleted in one slice of the sweep. Each may copy a page, so small slices keep the file
 /// small. They grow with the writes, so that the sweep keeps up, but only to a part of the file.
@@ -164,7 +166,8 @@ impl Flusher {
             let flush_time = self.clock.now() - began;
             self.continue_sweep(&mut on_disk)?;
             let has_more_to_sweep = self.slice(&on_disk).is_some();
-            let is_defragmenting = self.defragment_for(DEFRAGMENT_TURN_MIN.max(flush_time))?;
+            let turn_min = DEFRAGMENT_TURN_MIN.max(flush_time);
+            let is_defragmenting = self.continue_defragmenting(turn_min, has_more_to_sweep)?;
             let mut has_work = has_more_to_sweep || is_defragmenting;
             if !has_work {
                 has_work = self.pack()?;
@@ -432,12 +435,13 @@ impl Flusher {
         (!self.must_sweep_wait()).then_some(slice)
     }
 
-    /// Whether the sweep waits for readers. The history that it leaves counts for the space quota,
-    /// so it waits for a backup only below half of that, and for nothing while writes need the space.
+    /// Whether the sweep waits for readers. The history that it leaves counts for the space quota.
+    /// So it waits for a backup or a defragmentation only below half of that, and for nothing while
+    /// writes need the space.
     fn must_sweep_wait(&self) -> bool {
         let has_space = self.signal.disk_sizes().charged < self.space_quota / 2;
-        let waits_for_backup = has_space && self.sweep.is_held();
-        (waits_for_backup || self.is_growing()) && !self.sweep.is_space_needed()
+        let waits_for_copy = has_space && (self.sweep.is_held() || self.is_defragmenting());
+        (waits_for_copy || self.is_growing()) && !self.sweep.is_space_needed()
     }
 
     /// Returns the size of a slice that is nearest to `wanted` rows.

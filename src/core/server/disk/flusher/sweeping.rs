@@ -19,8 +19,7 @@ use super::{
 impl Flusher {
     /// Sweeps until the sweep ends, it must give way to a flush, or the turn is over.
     pub(super) fn continue_sweep(&self, on_disk: &mut OnDisk) -> Result<()> {
-        let is_defragmenting = self.defragmenting.lock().running.is_some();
-        let turn = if is_defragmenting {
+        let turn = if self.is_defragmenting() {
             DEFRAGMENT_TURN_MIN
         } else {
             MAINTENANCE_TURN

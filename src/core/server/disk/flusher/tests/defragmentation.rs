@@ -2,16 +2,14 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, atomic::Ordering},
+    pin::pin,
 };
 
-use quorate_storage::{
-    backend::{Durable, Lmdb, Result},
-    data_dir::DataDir,
-};
-use tokio::sync::oneshot;
+use futures_util::FutureExt;
+use quorate_runtime::clock;
+use quorate_testing::SimulatedClock;
 
-use super::{Hooked, World, compact, defragment, put};
+use super::*;
 use crate::disk::state_files::BackendFiles;
 
 #[test]
@@ -30,43 +28,114 @@ fn defragmenting_keeps_all_keys() {
     assert_eq!(world.keys_after_restart().len(), 201);
 }
 
-/// A directory in which new files cannot be written.
-struct FullDirectory(Arc<DataDir>);
+/// A directory in which new files cannot be written, or cannot be synced.
+struct FullDirectory {
+    dir: Arc<DataDir>,
+    takes_writes: bool,
+}
 
 impl BackendFiles for FullDirectory {
     fn new_path(&self) -> PathBuf {
-        self.0.new_path()
+        self.dir.new_path()
     }
 
     fn open(&self, path: &Path) -> Result<Arc<dyn Durable>> {
         let file = Hooked::new(Arc::new(Lmdb::open(path)?));
-        file.full.store(true, Ordering::SeqCst);
+        file.full.store(!self.takes_writes, Ordering::SeqCst);
         Ok(file)
     }
 
+    fn seal(&self, path: &Path, _: Arc<dyn Durable>) -> Result<Arc<dyn Durable>> {
+        Err(BackendError::Io {
+            path: path.display().to_string(),
+            source: io::ErrorKind::StorageFull.into(),
+        })
+    }
+
     fn install(&self, path: &Path) -> std::result::Result<(), String> {
-        self.0.install(path)
+        self.dir.install(path)
     }
 
     fn remove(&self, path: &Path) {
-        self.0.remove(path);
+        self.dir.remove(path);
     }
 }
 
 #[test]
 fn defragmenting_without_disk_space_changes_nothing() {
+    for takes_writes in [false, true] {
+        let world = World::new();
+        world.apply([put(1, "a")]);
+        let (mut flusher, _) = world.flusher();
+        flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
+        let files = world.files();
+        let dir = Arc::clone(&world.dir);
+        flusher.files = Arc::new(FullDirectory { dir, takes_writes });
+        defragment(&flusher).unwrap_err();
+        assert_eq!(world.files(), files);
+        world.apply([put(2, "b")]);
+        flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
+        drop(flusher);
+        assert_eq!(world.keys_after_restart(), ["a", "b"]);
+    }
+}
+
+/// Regression: the copy of ten million objects repeated each delete, and never ended.
+#[test]
+fn sweep_waits_for_a_defragmentation_and_then_goes_on_in_the_copy() {
+    const KEYS: u64 = 1000;
     let world = World::new();
-    world.apply([put(1, "a")]);
+    let (flusher, mut on_disk) = overwritten(&world, KEYS);
+    let (reply, mut result) = oneshot::channel();
+    flusher.begin_defragmenting(reply);
+    while flusher.flush(&mut on_disk).unwrap() {}
+    assert_eq!(records(&world), 2 * KEYS);
+
+    while flusher.defragment_step(DEFRAGMENT_STEP_BYTES).unwrap() {}
+    result.try_recv().unwrap().unwrap();
+    while flusher.flush(&mut on_disk).unwrap() {}
+    let copy = world.backend.state().durable.read().unwrap();
+    assert_eq!(copy.row_count(Table::Record).unwrap(), Some(KEYS));
+}
+
+#[test]
+fn wait_for_a_sweep_does_not_fail_while_a_defragmentation_advances() {
+    const LIMIT: Duration = Duration::from_secs(70);
+    let world = World::new();
+    let (flusher, mut on_disk) = overwritten(&world, 100);
+    flusher.begin_defragmenting(oneshot::channel().0);
+    flusher.flush(&mut on_disk).unwrap();
+    let time = Arc::new(SimulatedClock::new(clock::now(), 0));
+    let clock = Clock::Custom(time.clone());
+    let compacted = on_disk.compact_revision;
+    let mut waiting = pin!(
+        world
+            .sweep
+            .completed_unless_stalled(compacted, &clock, LIMIT)
+    );
+    for _ in 0..4 {
+        assert!(waiting.as_mut().now_or_never().is_none());
+        time.set(time.now() + LIMIT / 2, 0);
+        assert!(flusher.defragment_step(1).unwrap());
+    }
+}
+
+/// Regression: repeating the deletes of a sweep used up each turn, so the copy hardly advanced.
+#[test]
+fn slow_first_step_does_not_end_the_turn_of_a_defragmentation() {
+    let world = World::new();
+    let records = 1..=(2 * DEFRAGMENT_STEP_BYTES as u64) >> 20;
+    world.apply(records.map(|index| put_value(index, "key", vec![0; 1 << 20])));
     let (mut flusher, _) = world.flusher();
     flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
-    let files = world.files();
-    flusher.files = Arc::new(FullDirectory(Arc::clone(&world.dir)));
-    defragment(&flusher).unwrap_err();
-    assert_eq!(world.files(), files);
-    world.apply([put(2, "b")]);
-    flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
-    drop(flusher);
-    assert_eq!(world.keys_after_restart(), ["a", "b"]);
+    let time = Arc::new(SimulatedClock::new(clock::now(), 0));
+    flusher.clock = Clock::Custom(time.clone());
+    flusher.begin_defragmenting(oneshot::channel().0);
+    *world.hooked.before_read.lock() = Some(Box::new(move || {
+        time.set(time.now() + Duration::from_secs(60), 0);
+    }));
+    let has_more = flusher.continue_defragmenting(Duration::from_secs(1), true);
+    assert!(!has_more.unwrap());
 }
 
 /// Regression: the copy of the old state replaced the received snapshot, and an empty file replaced
@@ -96,7 +165,9 @@ fn snapshot_installed_during_defragmentation_is_kept() {
 fn defragmentation_begins_anew_if_it_is_requested_again_after_a_sweep() {
     let world = World::new();
     world.apply([put(1, "a"), put(2, "a"), put(3, "b")]);
-    let (flusher, _) = world.flusher();
+    let (mut flusher, _) = world.flusher();
+    // Space is short, so the sweep does not wait.
+    flusher.space_quota = 0;
     let mut on_disk = flusher.on_disk().unwrap();
     flusher.flush(&mut on_disk).unwrap();
     let (reply, mut first) = oneshot::channel();

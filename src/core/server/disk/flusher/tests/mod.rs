@@ -136,12 +136,15 @@ fn entry(index: u64, command: Command) -> Committed {
 }
 
 fn put(index: u64, key: &str) -> Committed {
-    let value = format!("value {index}").into();
+    put_value(index, key, format!("value {index}").into())
+}
+
+fn put_value(index: u64, key: &str, value: Vec<u8>) -> Committed {
     entry(
         index,
         Command::Put(PutRequest {
             key: key.to_owned().into(),
-            value,
+            value: value.into(),
             ..PutRequest::default()
         }),
     )
