@@ -22,7 +22,7 @@ use quorate_proto::peer::{self as wire, snapshot_answer::Answer, snapshot_chunk:
 use quorate_runtime::{background, clock};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status};
+use tonic::Status;
 use tracing::{debug, info};
 
 use super::{
@@ -47,9 +47,6 @@ use crate::{
 
 /// Interval of the checks whether the snapshot may stay open, and whether it is still needed.
 const SOURCE_CHECK_PAUSE: Duration = Duration::from_secs(1);
-/// If the peer could not store a snapshot, the next one waits this many times as long as it took.
-const PAUSE_PER_TRANSFER_TIME: u32 = 9;
-const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// Why a snapshot was not delivered.
 #[derive(Debug, thiserror::Error)]
@@ -60,8 +57,6 @@ enum SendError {
     Source(String),
     #[error("the peer refused the snapshot: {0}")]
     Peer(String),
-    #[error("the peer could not store the snapshot: {0}")]
-    NotStored(String),
     #[error("the connection broke: {0}")]
     Broken(String),
     #[error("no progress within {0:?}")]
@@ -88,8 +83,6 @@ impl SendError {
         use std::error::Error;
         if status.source().is_some() {
             Self::Broken(causes(status))
-        } else if status.code() == Code::Internal {
-            Self::NotStored(causes(status))
         } else {
             Self::Peer(causes(status))
         }
@@ -149,8 +142,7 @@ pub(crate) async fn send(
         Ok(_thread) => ended.await.unwrap_or(Err(SendError::Cancelled)),
         Err(error) => Err(SendError::Thread(error)),
     };
-    let took = metrics.end(result.is_ok());
-    let seconds = took.as_secs_f64();
+    let seconds = metrics.end(result.is_ok()).as_secs_f64();
     match &result {
         Ok(index) => {
             info!(peer = %format_args!("{id:x}"), index, seconds, "sent a snapshot to a peer");
@@ -161,18 +153,7 @@ pub(crate) async fn send(
             info!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer");
         }
     }
-    // Raft asks for the next snapshot as soon as it has the report.
-    tokio::time::sleep(pause_after(&result, took)).await;
     report.end(result.ok());
-}
-
-/// Returns the pause after a transfer that `took` this long. A peer whose disk is full would
-/// otherwise keep this member reading and sending its state all the time.
-fn pause_after(result: &Outcome, took: Duration) -> Duration {
-    match result {
-        Err(SendError::NotStored(_)) => (took * PAUSE_PER_TRANSFER_TIME).min(PAUSE_MAX),
-        _ => Duration::ZERO,
-    }
 }
 
 type Outcome = Result<u64, SendError>;

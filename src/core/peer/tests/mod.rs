@@ -95,8 +95,6 @@ struct Recorded {
     disagreeing: Vec<(u64, bool)>,
     /// While this is set, no further rows are stored.
     is_disk_stuck: bool,
-    /// While this is set, a snapshot fails at its end.
-    is_disk_full: bool,
     /// Renewals of the lease [`UNANSWERED`].
     unanswered: usize,
 }
@@ -269,9 +267,6 @@ impl SnapshotSink for Sink {
     }
 
     fn finish(mut self: Box<Self>) -> Result<u64, String> {
-        if self.recorded.0.lock().is_disk_full {
-            return Err("the disk is full".into());
-        }
         self.is_finished = true;
         self.recorded.0.lock().installed += 1;
         Ok(self.index)

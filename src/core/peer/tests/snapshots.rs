@@ -135,24 +135,6 @@ async fn read_error_in_the_source_discards_the_snapshot() {
     assert_eq!(two.recorded.0.lock().installed, 0);
 }
 
-/// Regression: a follower with a full disk got one snapshot after the other.
-#[tokio::test]
-async fn snapshot_that_the_peer_cannot_store_is_followed_by_a_pause() {
-    let (one, two) = pair(Source::new(rows("kv", 1000, 4000))).await;
-    two.recorded.0.lock().is_disk_full = true;
-    let began = Instant::now();
-    one.outbox.send(vec![request(1, 2)]);
-    until("Raft has the report", || {
-        one.recorded.0.lock().snapshots_sent == [(2, false)]
-    })
-    .await;
-    let recorded = one.recorded.0.lock();
-    let [_, SnapshotTransferEvent::SendEnded { took, .. }] = recorded.transfers[..] else {
-        panic!("the transfer has not ended once");
-    };
-    assert!(began.elapsed() >= 10 * took, "it took {took:?}");
-}
-
 /// A follower with a blocked disk delays neither the sender nor heartbeats and appends.
 #[tokio::test]
 async fn messages_flow_while_the_snapshot_receiver_is_blocked() {
