@@ -7,7 +7,7 @@ use quorate_config::ServerConfig;
 use quorate_peer::Outbox;
 use quorate_runtime::background::spawn_task;
 use quorate_server::{
-    ServerHandle,
+    PeerDisk, ServerHandle,
     corruption::{Comparison, exclusion},
     run_nospace_recovery, run_pin_expiry, run_space_warnings, space_of_quorum,
 };
@@ -102,25 +102,18 @@ async fn follow_peers(server: ServerHandle, outbox: Arc<Outbox>) {
 fn share_disk_space(server: &ServerHandle, outbox: &Outbox, others: &[u64]) {
     let own = server.disk.flush.usable_bytes();
     outbox.router.set_usable_bytes(own);
-    let runs = |id| {
+    let disk_of = |&id: &u64| {
         // Members of etcd are not pinged.
         if server.transport.runs_etcd(id) {
-            server.transport.active_since(id).is_some()
+            server.transport.active_since(id).map(|_| PeerDisk::OfEtcd)
         } else {
-            outbox.router.is_reached(id)
+            let report = outbox.router.usable_bytes_of(id);
+            let disk = report.map_or(PeerDisk::NotReported, PeerDisk::Usable);
+            outbox.router.is_reached(id).then_some(disk)
         }
     };
-    let reports: Vec<_> = others
-        .iter()
-        .filter(|id| runs(**id))
-        .map(|id| outbox.router.usable_bytes_of(*id))
-        .collect();
-    if reports.iter().all(Option::is_none) {
-        return server.disk.quorum_space.store(None);
-    }
-    // A voter that reports nothing, such as one that runs etcd, probably has a disk like this one.
-    let usable = reports.iter().map(|report| report.unwrap_or(own));
-    let space = space_of_quorum(usable.chain([own]).collect(), others.len() + 1);
+    let disks: Vec<_> = others.iter().filter_map(disk_of).collect();
+    let space = space_of_quorum(own, &disks, others.len() + 1);
     server.disk.quorum_space.store(space);
 }
 

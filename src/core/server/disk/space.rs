@@ -62,12 +62,33 @@ pub async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, BackendErro
     Ok(estimate.min(server.config.space_quota() as usize))
 }
 
-/// Returns the bytes of new data for which a quorum of `voters` has space. `usable` has those bytes
-/// for each voter that runs.
+/// What a member knows about the disk of another voter that runs.
+#[derive(Clone, Copy, Debug)]
+pub enum PeerDisk {
+    /// It has reported that it has space for this many bytes of new data.
+    Usable(u64),
+    /// It has not caught up since its start. So it cannot take the place of another voter.
+    NotReported,
+    /// etcd never reports its space. Its disk is assumed to be like this member's.
+    OfEtcd,
+}
+
+/// Returns the bytes of new data for which a quorum of `voters` has space, if this member has space
+/// for `own` bytes. `None` if none of the `others` has reported its space.
 ///
 /// The cluster can lose the members with less. A refusal at such a member would not even save it,
 /// because it must also store the writes that the others accept.
-pub fn space_of_quorum(mut usable: Vec<u64>, voters: usize) -> Option<u64> {
+pub fn space_of_quorum(own: u64, others: &[PeerDisk], voters: usize) -> Option<u64> {
+    let is_reported = |disk: &PeerDisk| matches!(disk, PeerDisk::Usable(_));
+    if !others.iter().any(is_reported) {
+        return None;
+    }
+    let of_others = others.iter().filter_map(|disk| match disk {
+        PeerDisk::Usable(bytes) => Some(*bytes),
+        PeerDisk::NotReported => None,
+        PeerDisk::OfEtcd => Some(own),
+    });
+    let mut usable: Vec<_> = of_others.chain([own]).collect();
     usable.sort_by_key(|bytes| Reverse(*bytes));
     usable.into_iter().take(quorum(voters)).next_back()
 }
@@ -164,13 +185,24 @@ fn alarms_to_check(server: &ServerHandle) -> Vec<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{
+        PeerDisk::{NotReported, OfEtcd, Usable},
+        *,
+    };
 
     #[test]
     fn space_is_that_of_the_fullest_disk_that_the_quorum_needs() {
-        assert_eq!(space_of_quorum(vec![0, 70, 50], 3), Some(50));
-        assert_eq!(space_of_quorum(vec![70, 0, 0], 3), Some(0));
-        assert_eq!(space_of_quorum(vec![70, 0], 3), Some(0));
-        assert_eq!(space_of_quorum(vec![70], 3), Some(70));
+        assert_eq!(space_of_quorum(0, &[Usable(70), Usable(50)], 3), Some(50));
+        assert_eq!(space_of_quorum(70, &[Usable(0), Usable(0)], 3), Some(0));
+        assert_eq!(space_of_quorum(70, &[Usable(0)], 3), Some(0));
+        assert_eq!(space_of_quorum(70, &[Usable(0), OfEtcd], 3), Some(70));
+        assert_eq!(space_of_quorum(70, &[OfEtcd], 3), None);
+    }
+
+    /// Regression: a follower accepted writes until its full leader stopped, while the third member
+    /// was still receiving a snapshot.
+    #[test]
+    fn voter_that_has_not_caught_up_is_no_part_of_the_quorum() {
+        assert_eq!(space_of_quorum(70, &[Usable(0), NotReported], 3), Some(0));
     }
 }
