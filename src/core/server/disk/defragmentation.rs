@@ -13,6 +13,8 @@ use super::state_files::BackendFiles;
 /// Bytes that one step copies. A flush may wait for a step. But each step begins a new scan, which
 /// waits for the disk at each of its first pages.
 pub const DEFRAGMENT_STEP_BYTES: usize = 16 << 20;
+/// On a nearly full disk, steps become smaller, down to this size.
+const STEP_BYTES_MIN: usize = 2 << 20;
 
 /// Why a file was not defragmented.
 #[derive(Debug, thiserror::Error)]
@@ -120,8 +122,8 @@ impl Defragmentation {
     /// [`DefragmentError::NoSpace`] if the disk has no space for this step, or
     /// [`DefragmentError::Backend`] if reading the source or writing the copy fails.
     pub fn step(&mut self, bytes: usize) -> Result<bool, DefragmentError> {
-        let needed = self.source.sizes()?.in_use.min(bytes as u64);
-        check_space(&*self.file.files, needed)?;
+        let usable = check_space(&*self.file.files, bytes.min(STEP_BYTES_MIN) as u64)?;
+        let bytes = usable.min(bytes as u64) as usize;
         Ok(self.copy.step(&*self.source.read()?, bytes)?)
     }
 
@@ -136,11 +138,14 @@ impl Defragmentation {
     }
 }
 
-fn check_space(files: &dyn BackendFiles, needed: u64) -> Result<(), DefragmentError> {
-    match files.state_disk_space().map(|disk| disk.usable(0)) {
-        Some(usable) if usable < needed => Err(DefragmentError::NoSpace { needed, usable }),
-        _ => Ok(()),
+/// Returns the usable bytes of the disk, unless they are fewer than `needed`.
+fn check_space(files: &dyn BackendFiles, needed: u64) -> Result<u64, DefragmentError> {
+    let disk = files.state_disk_space();
+    let usable = disk.map_or(u64::MAX, |disk| disk.usable(0));
+    if usable < needed {
+        return Err(DefragmentError::NoSpace { needed, usable });
     }
+    Ok(usable)
 }
 
 #[cfg(test)]
@@ -148,6 +153,7 @@ mod tests {
     use std::path::Path;
 
     use parking_lot::Mutex;
+    use quorate_storage::{backend::Table, disk_space::DiskSpace};
     use quorate_testing::MemoryStore;
 
     use super::*;
@@ -156,6 +162,7 @@ mod tests {
     struct OneFile {
         store: Arc<MemoryStore>,
         was_open_at_removal: Mutex<Option<bool>>,
+        space: Option<DiskSpace>,
     }
 
     impl BackendFiles for OneFile {
@@ -167,6 +174,9 @@ mod tests {
         }
         fn install(&self, _: &Path) -> Result<(), String> {
             unreachable!("the copy is abandoned")
+        }
+        fn state_disk_space(&self) -> Option<DiskSpace> {
+            self.space
         }
         fn remove(&self, _: &Path) {
             *self.was_open_at_removal.lock() = Some(Arc::strong_count(&self.store) > 1);
@@ -181,5 +191,31 @@ mod tests {
                 .unwrap(),
         );
         assert_eq!(*files.was_open_at_removal.lock(), Some(true));
+    }
+
+    /// Regression: the last step failed, although the rest of the copy would have fitted.
+    #[test]
+    fn steps_shrink_to_the_usable_space() {
+        const MIB: u64 = 1 << 20;
+        let source = Arc::new(MemoryStore::default());
+        let filled = source.commit(&mut |batch| {
+            (0..12).try_for_each(|key| batch.append(Table::Token, &[key], &vec![0; MIB as usize]))
+        });
+        filled.unwrap();
+        let total = 100 * MIB;
+        let reserve = total - DiskSpace { free: total, total }.usable(0);
+        let free = reserve + 5 * MIB;
+        let files = Arc::new(OneFile {
+            space: Some(DiskSpace { free, total }),
+            ..OneFile::default()
+        });
+        let mut running = Defragmentation {
+            source,
+            copy: StoreCopy::new(Arc::clone(&files.store) as _),
+            file: NewStateFile::with_new_path(Arc::clone(&files) as _),
+        };
+        assert!(!running.step(DEFRAGMENT_STEP_BYTES).unwrap());
+        let copy = files.store.read().unwrap();
+        assert_eq!(copy.scan(Table::Token, &[]).unwrap().count(), 5);
     }
 }
