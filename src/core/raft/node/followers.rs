@@ -92,21 +92,27 @@ impl Node {
     }
 
     /// The voter that can take over leadership soonest. `None` if this member does not lead or no
-    /// other voter was active recently.
+    /// other voter runs.
+    ///
+    /// The target of a transfer in progress stays while it answers. It may campaign already, and a
+    /// second candidate would split the votes.
     pub fn transfer_target(&self) -> Option<u64> {
         let raft = &self.raw.raft;
         if raft.state != StateRole::Leader {
             return None;
         }
         let voters = raft.prs().conf().voters().ids();
+        let may_lead = |id: u64| id != self.options.id && voters.contains(id) && !is_witness(id);
+        let runs = |id: u64, ticks| self.last_contact.is_running(id, ticks);
         raft.prs()
             .iter()
-            .filter(|(id, progress)| {
-                let may_lead = voters.contains(**id) && !is_witness(**id);
-                **id != self.options.id && progress.recent_active && may_lead
+            .map(|(id, progress)| (*id, progress.matched))
+            .filter(|(id, _)| may_lead(*id) && runs(*id, self.options.election_ticks))
+            .max_by_key(|&(id, matched)| {
+                let is_target = raft.lead_transferee == Some(id);
+                (runs(id, RESPONSIVE_TICKS), is_target, matched, id)
             })
-            .max_by_key(|(id, progress)| (progress.matched, **id))
-            .map(|(id, _)| *id)
+            .map(|(id, _)| id)
     }
 
     /// The progress of all members, if this member leads.

@@ -1,6 +1,7 @@
 //! Replaces a lost leader without waiting for a random timeout.
 //!
 //! 1. A follower gives its leader up when that has stopped, or was silent for an election timeout.
+//!    It also gives up the candidate for which it has voted, when that has stopped.
 //! 2. It asks for pre-votes at once, and again at each tick (section 9.6 of Ongaro's dissertation).
 //!    Members that still follow the leader ignore that, so one suspicion deposes no leader.
 //! 3. If several members ask, the one with the longest log goes first, and then the lowest id.
@@ -46,8 +47,17 @@ impl Node {
     /// Reports that the process of `member` has probably ended. A wrong report is harmless.
     pub fn report_stopped(&mut self, member: u64) {
         self.last_contact.record_stop(member);
-        if self.follows_leader() && self.raw.raft.leader_id == member {
-            self.succession.stopped_term = self.raw.raft.term;
+        let raft = &mut self.raw.raft;
+        if raft.lead_transferee == Some(member) {
+            // Proposals would wait until the transfer times out.
+            raft.abort_leader_transfer();
+        }
+        let expected_leader = match raft.leader_id {
+            0 => raft.vote,
+            leader => leader,
+        };
+        if expected_leader == member && member != self.options.id {
+            self.succession.stopped_term = raft.term;
             self.succession.stopped = STOPPED_TICKS;
             self.give_up_leader();
         }
@@ -90,8 +100,9 @@ impl Node {
             }
             MessageType::MsgRequestVote if message.term == raft.term => {
                 // The votes may be split. The better candidate tries again at its next tick.
-                if raft.state == StateRole::Candidate && self.outranks(message) {
-                    self.succession.term = message.term;
+                let is_candidate = raft.state == StateRole::Candidate;
+                if is_candidate && self.options.pre_vote && self.outranks(message) {
+                    self.begin_search();
                 }
                 false
             }
@@ -129,12 +140,16 @@ impl Node {
         }
         let term = self.raw.raft.term;
         self.raw.raft.become_follower(term, 0);
-        self.succession.term = term;
-        self.succession.searching = self.options.election_ticks;
-        self.succession.awaits_quorum = false;
+        self.begin_search();
         // A member with a slow disk lets the others go first.
         self.succession.withdrawn = if self.disk.lags() { WITHDRAWN_TICKS } else { 0 };
         self.campaign_unless_withdrawn();
+    }
+
+    fn begin_search(&mut self) {
+        self.succession.term = self.raw.raft.term;
+        self.succession.searching = self.options.election_ticks;
+        self.succession.awaits_quorum = false;
     }
 
     fn campaign_unless_withdrawn(&mut self) {

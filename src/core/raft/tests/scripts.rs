@@ -15,6 +15,7 @@
 //! change 1 learner 4     a change of membership: add, learner or remove
 //! read 1                 member 1 asks for a read index
 //! transfer 1 2           member 1 hands leadership to 2
+//! handover 1             member 1 hands leadership to a member of its choice
 //! deliver                messages are delivered until none are left
 //! deliver once           only the messages that wait now
 //! duplicate              each message that waits now arrives twice
@@ -173,6 +174,10 @@ impl Cluster {
                 self.node(number(1)).read_index(request);
             }
             "transfer" => self.node(number(1)).transfer_leader(number(2)),
+            "handover" => {
+                let target = self.node(number(1)).transfer_target();
+                self.node(number(1)).transfer_leader(target.expect("a target"));
+            }
             "deliver" if words.len() > 1 => self.deliver(),
             "deliver" => self.deliver_all(),
             "cut" => {
