@@ -93,6 +93,24 @@ async fn full_disk_refuses_puts_until_keys_are_deleted() {
     .await;
 }
 
+/// Regression: the copy could not use the reserve, so an emptied state file kept its disk full.
+#[tokio::test]
+async fn small_store_is_defragmented_within_the_reserve() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &["--compression=false"]);
+    let data_dir = cluster.members[0].data_dir.clone();
+    let disk = SmallDisks::mount(std::slice::from_ref(&data_dir), 96);
+    cluster.members[0].wrap_command(disk.command_prefix());
+    cluster.members[0].restart().await;
+    let mut clients = cluster.clients().await;
+    assert!(put_batch(&mut clients, 0).await);
+    storage::run(&cluster, "del --prefix 0").await.unwrap();
+    compact_all(&mut clients).await;
+
+    // The reserve of this disk is 16 MiB.
+    disk.fill(&data_dir, 14 << 20).unwrap();
+    storage::run(&cluster, "defrag").await.unwrap();
+}
+
 /// Regression: the member refused the writes of its clients, although the cluster did not need it.
 #[tokio::test]
 async fn member_with_a_full_disk_accepts_writes_while_the_others_are_a_quorum() {

@@ -85,7 +85,7 @@ pub use self::{
         auto_compaction::run_auto_compaction,
         defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError},
         flush_signal::FlushSignal,
-        space::{PeerDisk, run_nospace_recovery, run_space_warnings, space_of_quorum},
+        space::{OwnDisk, PeerDisk, run_nospace_recovery, run_space_warnings, space_of_quorum},
     },
     leases::{known::LastUse, listing::list_leases},
     members::{

@@ -2,7 +2,7 @@
 
 use std::{
     io::Read,
-    sync::{Arc, OnceLock},
+    sync::{Arc, OnceLock, atomic::Ordering},
 };
 
 use prost::Message;
@@ -118,6 +118,10 @@ impl Inbound for PeerHandler {
     }
 
     fn begin_snapshot(&self, header: &wire::Message) -> Option<Box<dyn SnapshotSink>> {
+        if let Some(snapshot) = &header.snapshot {
+            let offered = &self.server.disk.offered_snapshot;
+            offered.store(snapshot.index, Ordering::Relaxed);
+        }
         let sink = self.received.begin(header, self.server.node.clone())?;
         Some(Box::new(MeasuredSink {
             sink,

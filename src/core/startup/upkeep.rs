@@ -7,7 +7,7 @@ use quorate_config::ServerConfig;
 use quorate_peer::Outbox;
 use quorate_runtime::background::spawn_task;
 use quorate_server::{
-    PeerDisk, ServerHandle,
+    OwnDisk, PeerDisk, ServerHandle,
     corruption::{Comparison, exclusion},
     run_nospace_recovery, run_pin_expiry, run_space_warnings, space_of_quorum,
 };
@@ -100,8 +100,8 @@ async fn follow_peers(server: ServerHandle, outbox: Arc<Outbox>) {
 
 /// Reports this member's disk space to the `others`, and updates the space of the quorum.
 fn share_disk_space(server: &ServerHandle, outbox: &Outbox, others: &[u64]) {
-    let own = server.disk.flush.usable_bytes();
-    outbox.router.set_usable_bytes(own);
+    let own = OwnDisk::of(server);
+    outbox.router.set_usable_bytes(own.report());
     let disk_of = |&id: &u64| {
         // Members of etcd are not pinged.
         if server.transport.runs_etcd(id) {

@@ -83,12 +83,22 @@ impl DiskSpace {
     /// Returns the bytes that new data may take, with `reusable` bytes of unused pages in the state
     /// file. The rest is a reserve for deletes, compactions and the raft log.
     pub fn usable(self, reusable: u64) -> u64 {
-        let reserve = (self.total / RESERVE_PART).min(RESERVE_BYTES_MAX);
+        let reserve = self.reserve();
         // The log cannot use pages of the state file, so a quarter of the reserve must be free.
         if self.free < reserve / 4 {
             0
         } else {
             self.free.saturating_add(reusable).saturating_sub(reserve)
         }
+    }
+
+    /// Returns the bytes that the copy of a defragmentation may take. They include half of the
+    /// reserve, because a state file that has filled its disk leaves nothing else.
+    pub fn usable_for_copy(self) -> u64 {
+        self.free.saturating_sub(self.reserve() / 2)
+    }
+
+    fn reserve(self) -> u64 {
+        (self.total / RESERVE_PART).min(RESERVE_BYTES_MAX)
     }
 }

@@ -92,8 +92,8 @@ impl Router {
     }
 
     /// See [`Routes::usable_bytes`].
-    pub fn set_usable_bytes(&self, bytes: u64) {
-        self.state.lock().routes.usable_bytes = Some(bytes);
+    pub fn set_usable_bytes(&self, bytes: Option<u64>) {
+        self.state.lock().routes.usable_bytes = bytes;
     }
 
     /// See [`Routes::usable_bytes_of`].

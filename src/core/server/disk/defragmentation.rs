@@ -6,7 +6,10 @@
 
 use std::{io, path::PathBuf, sync::Arc};
 
-use quorate_storage::backend::{BackendError, Batch, Durable, StoreCopy};
+use quorate_storage::{
+    backend::{BackendError, Batch, Durable, StoreCopy},
+    disk_space::DiskSpace,
+};
 
 use super::state_files::BackendFiles;
 
@@ -14,18 +17,30 @@ use super::state_files::BackendFiles;
 /// waits for the disk at each of its first pages.
 pub const DEFRAGMENT_STEP_BYTES: usize = 16 << 20;
 /// On a nearly full disk, steps become smaller, down to this size.
-const STEP_BYTES_MIN: usize = 2 << 20;
+const STEP_BYTES_MIN: u64 = 2 << 20;
 
 /// Why a file was not defragmented.
 #[derive(Debug, thiserror::Error)]
 pub enum DefragmentError {
     #[error(
         "not enough disk space to defragment: the copy needs up to {needed} bytes, and {usable} \
-         are available"
+         are available beyond a reserve; free space, or delete keys and compact"
     )]
     NoSpace { needed: u64, usable: u64 },
-    #[error(transparent)]
-    Backend(#[from] BackendError),
+    #[error("the disk became full during the defragmentation; free space and try again")]
+    DiskFull,
+    #[error("the defragmentation failed, and the old state file stays in use: {0}")]
+    Backend(BackendError),
+}
+
+impl From<BackendError> for DefragmentError {
+    fn from(error: BackendError) -> Self {
+        match error {
+            // Its text asks for a restart, but the member goes on.
+            BackendError::DiskFull { .. } => Self::DiskFull,
+            other => Self::Backend(other),
+        }
+    }
 }
 
 /// A defragmentation in progress. Dropping it removes the copy.
@@ -34,6 +49,8 @@ pub struct Defragmentation {
     /// Dropped before the copy: a file is freed gradually only if it has no name when it is closed.
     file: NewStateFile,
     copy: StoreCopy,
+    /// The free bytes without which the next step is given up.
+    step_bytes_min: u64,
 }
 
 /// A state file that is removed unless it is installed.
@@ -96,13 +113,18 @@ impl Defragmentation {
         source: Arc<dyn Durable>,
         files: Arc<dyn BackendFiles>,
     ) -> Result<Self, DefragmentError> {
-        check_space(&*files, source.sizes()?.in_use)?;
+        let needed = source.sizes()?.in_use;
+        let usable = usable_bytes(&*files);
+        if usable < needed {
+            return Err(DefragmentError::NoSpace { needed, usable });
+        }
         let file = NewStateFile::with_new_path(files);
         let target = file.files.create_unsynced(&file.path)?;
         Ok(Self {
             source,
             copy: StoreCopy::new(target),
             file,
+            step_bytes_min: needed.min(STEP_BYTES_MIN),
         })
     }
 
@@ -119,10 +141,13 @@ impl Defragmentation {
     /// Copies about this many bytes. Returns whether the copy is complete.
     ///
     /// # Errors
-    /// [`DefragmentError::NoSpace`] if the disk has no space for this step, or
+    /// [`DefragmentError::DiskFull`] if the disk has no space for this step, or
     /// [`DefragmentError::Backend`] if reading the source or writing the copy fails.
     pub fn step(&mut self, bytes: usize) -> Result<bool, DefragmentError> {
-        let usable = check_space(&*self.file.files, bytes.min(STEP_BYTES_MIN) as u64)?;
+        let usable = usable_bytes(&*self.file.files);
+        if usable < self.step_bytes_min {
+            return Err(DefragmentError::DiskFull);
+        }
         let bytes = usable.min(bytes as u64) as usize;
         Ok(self.copy.step(&*self.source.read()?, bytes)?)
     }
@@ -138,14 +163,9 @@ impl Defragmentation {
     }
 }
 
-/// Returns the usable bytes of the disk, unless they are fewer than `needed`.
-fn check_space(files: &dyn BackendFiles, needed: u64) -> Result<u64, DefragmentError> {
+fn usable_bytes(files: &dyn BackendFiles) -> u64 {
     let disk = files.state_disk_space();
-    let usable = disk.map_or(u64::MAX, |disk| disk.usable(0));
-    if usable < needed {
-        return Err(DefragmentError::NoSpace { needed, usable });
-    }
-    Ok(usable)
+    disk.map_or(u64::MAX, DiskSpace::usable_for_copy)
 }
 
 #[cfg(test)]
@@ -153,7 +173,7 @@ mod tests {
     use std::path::Path;
 
     use parking_lot::Mutex;
-    use quorate_storage::{backend::Table, disk_space::DiskSpace};
+    use quorate_storage::backend::Table;
     use quorate_testing::MemoryStore;
 
     use super::*;
@@ -203,7 +223,7 @@ mod tests {
         });
         filled.unwrap();
         let total = 100 * MIB;
-        let reserve = total - DiskSpace { free: total, total }.usable(0);
+        let reserve = total - DiskSpace { free: total, total }.usable_for_copy();
         let free = reserve + 5 * MIB;
         let files = Arc::new(OneFile {
             space: Some(DiskSpace { free, total }),
@@ -213,6 +233,7 @@ mod tests {
             source,
             copy: StoreCopy::new(Arc::clone(&files.store) as _),
             file: NewStateFile::with_new_path(Arc::clone(&files) as _),
+            step_bytes_min: STEP_BYTES_MIN,
         };
         assert!(!running.step(DEFRAGMENT_STEP_BYTES).unwrap());
         let copy = files.store.read().unwrap();

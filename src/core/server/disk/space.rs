@@ -9,7 +9,7 @@
 //! | space quota | NOSPACE alarm: all members refuse new data | when a tenth of it is free |
 //! | disk | new data is refused unless a quorum of disks has space for it | as soon as there is space |
 
-use std::{cmp::Reverse, time::Duration};
+use std::{cmp::Reverse, sync::atomic::Ordering, time::Duration};
 
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 use quorate_state::{alarm::AlarmKind, membership::quorum, mvcc::KeptDeletes};
@@ -62,23 +62,48 @@ pub async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, BackendErro
     Ok(estimate.min(server.config.space_quota() as usize))
 }
 
+/// What a member knows about its own disk.
+#[derive(Clone, Copy, Debug)]
+pub struct OwnDisk {
+    /// The bytes of new data for which it has space.
+    usable: u64,
+    /// Whether the member stores no new entries until a snapshot is installed, which may not fit.
+    needs_snapshot: bool,
+}
+
+impl OwnDisk {
+    pub fn of(server: &ServerHandle) -> Self {
+        let offered = server.disk.offered_snapshot.load(Ordering::Relaxed);
+        Self {
+            usable: server.disk.flush.usable_bytes(),
+            needs_snapshot: server.node.status().committed < offered,
+        }
+    }
+
+    /// Returns the bytes on which the cluster may count.
+    pub fn report(self) -> Option<u64> {
+        (!self.needs_snapshot).then_some(self.usable)
+    }
+}
+
 /// What a member knows about the disk of another voter that runs.
 #[derive(Clone, Copy, Debug)]
 pub enum PeerDisk {
     /// It has reported that it has space for this many bytes of new data.
     Usable(u64),
-    /// It has not caught up since its start. So it cannot take the place of another voter.
+    /// It has not caught up since its start, or needs a snapshot. So it cannot take the place of
+    /// another voter.
     NotReported,
     /// etcd never reports its space. Its disk is assumed to be like this member's.
     OfEtcd,
 }
 
-/// Returns the bytes of new data for which a quorum of `voters` has space, if this member has space
-/// for `own` bytes. `None` if none of the `others` has reported its space.
+/// Returns the bytes of new data for which a quorum of `voters` has space. `None` if none of the
+/// `others` has reported its space.
 ///
 /// The cluster can lose the members with less. A refusal at such a member would not even save it,
 /// because it must also store the writes that the others accept.
-pub fn space_of_quorum(own: u64, others: &[PeerDisk], voters: usize) -> Option<u64> {
+pub fn space_of_quorum(own: OwnDisk, others: &[PeerDisk], voters: usize) -> Option<u64> {
     let is_reported = |disk: &PeerDisk| matches!(disk, PeerDisk::Usable(_));
     if !others.iter().any(is_reported) {
         return None;
@@ -86,9 +111,9 @@ pub fn space_of_quorum(own: u64, others: &[PeerDisk], voters: usize) -> Option<u
     let of_others = others.iter().filter_map(|disk| match disk {
         PeerDisk::Usable(bytes) => Some(*bytes),
         PeerDisk::NotReported => None,
-        PeerDisk::OfEtcd => Some(own),
+        PeerDisk::OfEtcd => Some(own.usable),
     });
-    let mut usable: Vec<_> = of_others.chain([own]).collect();
+    let mut usable: Vec<_> = of_others.chain(own.report()).collect();
     usable.sort_by_key(|bytes| Reverse(*bytes));
     usable.into_iter().take(quorum(voters)).next_back()
 }
@@ -190,19 +215,50 @@ mod tests {
         *,
     };
 
+    fn own(usable: u64) -> OwnDisk {
+        OwnDisk {
+            usable,
+            needs_snapshot: false,
+        }
+    }
+
     #[test]
     fn space_is_that_of_the_fullest_disk_that_the_quorum_needs() {
-        assert_eq!(space_of_quorum(0, &[Usable(70), Usable(50)], 3), Some(50));
-        assert_eq!(space_of_quorum(70, &[Usable(0), Usable(0)], 3), Some(0));
-        assert_eq!(space_of_quorum(70, &[Usable(0)], 3), Some(0));
-        assert_eq!(space_of_quorum(70, &[Usable(0), OfEtcd], 3), Some(70));
-        assert_eq!(space_of_quorum(70, &[OfEtcd], 3), None);
+        assert_eq!(
+            space_of_quorum(own(0), &[Usable(70), Usable(50)], 3),
+            Some(50)
+        );
+        assert_eq!(
+            space_of_quorum(own(70), &[Usable(0), Usable(0)], 3),
+            Some(0)
+        );
+        assert_eq!(space_of_quorum(own(70), &[Usable(0)], 3), Some(0));
+        assert_eq!(space_of_quorum(own(70), &[Usable(0), OfEtcd], 3), Some(70));
+        assert_eq!(space_of_quorum(own(70), &[OfEtcd], 3), None);
     }
 
     /// Regression: a follower accepted writes until its full leader stopped, while the third member
     /// was still receiving a snapshot.
     #[test]
     fn voter_that_has_not_caught_up_is_no_part_of_the_quorum() {
-        assert_eq!(space_of_quorum(70, &[Usable(0), NotReported], 3), Some(0));
+        assert_eq!(
+            space_of_quorum(own(70), &[Usable(0), NotReported], 3),
+            Some(0)
+        );
+    }
+
+    /// Regression: a member that had been paused counted with its free space, although its
+    /// snapshot did not fit.
+    #[test]
+    fn voter_that_needs_a_snapshot_is_no_part_of_the_quorum() {
+        let behind = OwnDisk {
+            needs_snapshot: true,
+            ..own(70)
+        };
+        assert_eq!(behind.report(), None);
+        assert_eq!(
+            space_of_quorum(behind, &[Usable(0), Usable(90)], 3),
+            Some(0)
+        );
     }
 }

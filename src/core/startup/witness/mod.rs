@@ -88,7 +88,7 @@ pub(crate) fn serve(
             .with_directories(directories),
     );
     // The disk of a witness never limits the data.
-    outbox.router.set_usable_bytes(u64::MAX);
+    outbox.router.set_usable_bytes(Some(u64::MAX));
     outbox.set_peers(handler.peers());
     handler.set_outbox(&outbox);
     let manager = manager(config, tls, &handler)?;

@@ -24,7 +24,12 @@ const WINDOW_BYTES: usize = 256 << 10;
 pub(super) fn io_fault(path: &Path) -> impl Fn(io::Error) -> LogFault {
     move |error| LogFault::Io {
         place: path.display().to_string(),
-        detail: error.to_string(),
+        detail: match error.kind() {
+            io::ErrorKind::StorageFull => {
+                format!("{error}; free space and start this member again")
+            }
+            _ => error.to_string(),
+        },
     }
 }
 

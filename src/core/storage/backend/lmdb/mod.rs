@@ -112,10 +112,11 @@ impl Lmdb {
 
     fn open_for_writing(path: &Path, flags: EnvFlags) -> Result<Self> {
         // A new state file stays open when it is renamed. Errors use the name that it has from then
-        // on.
-        let is_renamed = path
+        // on. An unsynced file is closed before that.
+        let is_state_file = path
             .parent()
             .is_some_and(|folder| folder.ends_with("member/snap"));
+        let is_renamed = is_state_file && !flags.contains(EnvFlags::NO_SYNC);
         let final_path = if is_renamed {
             path.with_file_name("db")
         } else {
@@ -438,6 +439,16 @@ impl Durable for Lmdb {
 mod tests {
     use super::*;
     use crate::{backend::salvage_rows, memory_store::MemoryStore};
+
+    #[test]
+    fn error_of_an_unsynced_copy_names_the_copy() {
+        let directory = tempfile::tempdir().unwrap();
+        let folder = directory.path().join("member/snap");
+        std::fs::create_dir_all(&folder).unwrap();
+        std::fs::write(folder.join("copy"), "some text").unwrap();
+        let error = Lmdb::open_unsynced(&folder.join("copy")).err().unwrap();
+        assert!(error.to_string().contains("snap/copy "), "{error}");
+    }
 
     #[test]
     fn file_of_an_old_layout_is_refused_and_left_unchanged() {
