@@ -323,6 +323,8 @@ fn shut_down(
     member.end_requests();
     serving.requests_ended.cancel();
     jobs.block_on(serving.clients_ended());
+    // A leader needs the answers of its successor, which arrive on the peer ports.
+    jobs.block_on(member.server().node.wait_for_hand_over());
     jobs.block_on(serving.end_peers());
     if let Some(audit) = member.server().auth.audit()
         && jobs

@@ -31,7 +31,8 @@ impl Node {
     }
 
     /// Transfers leadership to `member`. A follower forwards the request to its leader. The attempt
-    /// is abandoned after one election timeout. A witness gets no leadership.
+    /// is abandoned after one election timeout, or when `member` is silent for three ticks. A witness
+    /// gets no leadership.
     pub fn transfer_leader(&mut self, member: u64) {
         if !is_witness(member) {
             self.raw.transfer_leader(member);

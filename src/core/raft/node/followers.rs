@@ -115,6 +115,15 @@ impl Node {
             .map(|(id, _)| id)
     }
 
+    /// Abandons a transfer of leadership whose target does not answer. All proposals wait for it.
+    pub(super) fn tick_transfer(&mut self) {
+        if let Some(target) = self.raw.raft.lead_transferee
+            && !self.last_contact.is_running(target, RESPONSIVE_TICKS)
+        {
+            self.raw.raft.abort_leader_transfer();
+        }
+    }
+
     /// The progress of all members, if this member leads.
     pub fn followers(&self) -> Option<Followers> {
         let raft = &self.raw.raft;

@@ -57,6 +57,7 @@ impl Node {
         if self.must_ignore(&message) || self.is_outdated_rejection(&message) {
             return;
         }
+        self.search_if_deposed(&message);
         let must_yield = self.order_candidates(&message);
         if must_yield {
             return;

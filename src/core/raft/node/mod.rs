@@ -232,6 +232,7 @@ impl Node {
         self.probes.tick();
         self.shrink_window();
         self.tick_availability();
+        self.tick_transfer();
         self.tick_disk();
         self.tick_succession();
         self.tick_marks();

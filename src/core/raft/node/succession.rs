@@ -47,11 +47,7 @@ impl Node {
     /// Reports that the process of `member` has probably ended. A wrong report is harmless.
     pub fn report_stopped(&mut self, member: u64) {
         self.last_contact.record_stop(member);
-        let raft = &mut self.raw.raft;
-        if raft.lead_transferee == Some(member) {
-            // Proposals would wait until the transfer times out.
-            raft.abort_leader_transfer();
-        }
+        let raft = &self.raw.raft;
         let expected_leader = match raft.leader_id {
             0 => raft.vote,
             leader => leader,
@@ -90,6 +86,22 @@ impl Node {
         }
     }
 
+    /// Begins a search if `message` deposes this leader outside a transfer. The sender may be the
+    /// late target of an abandoned one, which lacks the newest entries and cannot win.
+    pub(super) fn search_if_deposed(&mut self, message: &Message) {
+        let raft = &self.raw.raft;
+        let may_be_of_candidate = matches!(
+            message.get_msg_type(),
+            MessageType::MsgRequestVote
+                | MessageType::MsgAppendResponse
+                | MessageType::MsgHeartbeatResponse
+        );
+        let is_deposed = self.is_leader() && message.term > raft.term && may_be_of_candidate;
+        if is_deposed && raft.lead_transferee.is_none() && self.options.pre_vote {
+            self.begin_search(message.term);
+        }
+    }
+
     /// Compares this member with a candidate that asks for its vote. Returns whether `message`
     /// must be ignored, because a better candidate goes first.
     pub(super) fn order_candidates(&mut self, message: &Message) -> bool {
@@ -102,7 +114,7 @@ impl Node {
                 // The votes may be split. The better candidate tries again at its next tick.
                 let is_candidate = raft.state == StateRole::Candidate;
                 if is_candidate && self.options.pre_vote && self.outranks(message) {
-                    self.begin_search();
+                    self.begin_search(message.term);
                 }
                 false
             }
@@ -140,14 +152,14 @@ impl Node {
         }
         let term = self.raw.raft.term;
         self.raw.raft.become_follower(term, 0);
-        self.begin_search();
+        self.begin_search(term);
         // A member with a slow disk lets the others go first.
         self.succession.withdrawn = if self.disk.lags() { WITHDRAWN_TICKS } else { 0 };
         self.campaign_unless_withdrawn();
     }
 
-    fn begin_search(&mut self) {
-        self.succession.term = self.raw.raft.term;
+    fn begin_search(&mut self, term: u64) {
+        self.succession.term = term;
         self.succession.searching = self.options.election_ticks;
         self.succession.awaits_quorum = false;
     }

@@ -176,7 +176,8 @@ impl Cluster {
             "transfer" => self.node(number(1)).transfer_leader(number(2)),
             "handover" => {
                 let target = self.node(number(1)).transfer_target();
-                self.node(number(1)).transfer_leader(target.expect("a target"));
+                self.node(number(1))
+                    .transfer_leader(target.expect("a target"));
             }
             "deliver" if words.len() > 1 => self.deliver(),
             "deliver" => self.deliver_all(),

@@ -1,20 +1,29 @@
 //! [`NodeHandle`]: how other threads use the node loop. It is cheap to clone.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
+    },
+    time::Duration,
 };
 
 use bytes::Bytes;
 use quorate_proto::peer as wire;
 use quorate_raft::{Followers, Leadership, MembershipChange, Role, Status, WitnessStatus};
-use tokio::sync::{oneshot, watch};
+use tokio::{
+    sync::{oneshot, watch},
+    time::timeout,
+};
 
 use super::{
     mailbox::{Control, Mailbox, MailboxError, ProposedChange, ReadWaiter},
     tasks::Progress,
 };
 use crate::unavailable::Unavailable;
+
+/// How long a stopping leader tries to transfer leadership.
+pub(super) const TRANSFER_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl From<MailboxError> for Unavailable {
     fn from(error: MailboxError) -> Self {
@@ -223,7 +232,7 @@ impl NodeHandle {
     }
 
     /// Transfers leadership to `member`. A follower forwards this to its leader. There is no reply:
-    /// watch [`Self::leadership`]. A transfer ends silently after an election timeout.
+    /// watch [`Self::leadership`]. A transfer that fails ends silently.
     pub fn transfer_leader(&self, member: u64) {
         self.mailbox.control(Control::TransferLeader(member));
     }
@@ -332,5 +341,13 @@ impl NodeHandle {
     /// ms.
     pub fn stop(&self, transfer: bool) {
         self.mailbox.stop(transfer);
+    }
+
+    /// After [`Self::stop`], waits until another member leads, or the loop has given that up.
+    pub async fn wait_for_hand_over(&self) {
+        let mut leadership = self.leadership();
+        let other_leads = leadership.wait_for(|now| now.leader != 0 && !now.is_self);
+        // An error means that the loop has ended. That may wait for a disk, so there is a limit.
+        let _ = timeout(TRANSFER_TIMEOUT, other_leads).await;
     }
 }

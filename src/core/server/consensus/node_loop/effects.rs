@@ -106,6 +106,7 @@ impl NodeLoop {
             is_self,
         } = leadership;
         tracing::info!(term, leader = %format!("{leader:x}"), is_self, "leadership changed");
+        self.awaits_successor &= leader == 0;
         self.reads.leader_changed();
         self.in_flight.retain(|sent| sent.number.is_some());
         self.leadership.send_replace(leadership);

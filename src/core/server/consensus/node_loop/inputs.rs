@@ -47,11 +47,7 @@ impl NodeLoop {
                 }
                 Control::SnapshotSent { member, index } => self.node.report_snapshot(member, index),
                 Control::TransferLeader(member) => self.node.transfer_leader(member),
-                Control::HandOver => {
-                    if let Some(target) = self.node.transfer_target() {
-                        self.node.transfer_leader(target);
-                    }
-                }
+                Control::HandOver => _ = self.hand_over(),
                 Control::Followers(reply) => {
                     // The caller may be gone.
                     let _ = reply.send(self.node.followers());

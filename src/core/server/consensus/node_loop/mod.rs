@@ -53,13 +53,11 @@ use self::{
 use super::{
     group_writer::{GroupWriter, StartWriter},
     mailbox::{Inbox, Mailbox, WakeOn},
-    node_handle::{NodeHandle, PublishedStatus},
+    node_handle::{NodeHandle, PublishedStatus, TRANSFER_TIMEOUT},
     tasks::ApplyTask,
 };
 use crate::{metrics::Metrics, unavailable::Unavailable};
 
-/// How long a stopping leader tries to transfer leadership.
-const TRANSFER_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a member that [needs no ticks](NodeLoop::needs_no_ticks) sleeps.
 const TICK_PAUSE_ALONE: Duration = Duration::from_secs(60);
 
@@ -138,7 +136,10 @@ pub struct NodeLoop {
     first_wait_skipped: bool,
     last_tick: Instant,
     next_tick: Instant,
-    transfer_deadline: Option<Instant>,
+    /// Whether this member has handed its leadership over, and knows no new leader yet.
+    awaits_successor: bool,
+    /// When the loop ends at the latest, once it was told to stop.
+    stop_deadline: Option<Instant>,
 }
 
 /// Why the loop cannot continue.
@@ -208,7 +209,8 @@ impl NodeLoop {
             reads: PendingReads::default(),
             backlog: Backlog::default(),
             first_wait_skipped: !options.initial_election_tick_advance,
-            transfer_deadline: None,
+            awaits_successor: false,
+            stop_deadline: None,
         };
         Ok((handle, node_loop))
     }
@@ -351,12 +353,12 @@ impl NodeLoop {
             if !stop.transfer {
                 return Ok(Turn::Stopped);
             }
-            let Some(successor) = self.node.transfer_target() else {
-                return Ok(Turn::Stopped);
-            };
-            // The loop continues until the successor leads, or until the deadline.
-            self.node.transfer_leader(successor);
-            self.transfer_deadline.get_or_insert(now + TRANSFER_TIMEOUT);
+            self.stop_deadline.get_or_insert(now + TRANSFER_TIMEOUT);
+        }
+        if let Some(deadline) = self.stop_deadline
+            && (now >= deadline || !self.is_needed_for_successor())
+        {
+            return Ok(Turn::Stopped);
         }
 
         self.handle_effects()?;
@@ -367,12 +369,24 @@ impl NodeLoop {
             // Each caller decides how long its client should wait here.
             self.reads.fail(Unavailable::NoLeader);
         }
-        if let Some(until) = self.transfer_deadline
-            && (now >= until || self.node.status().role != Role::Leader)
-        {
-            return Ok(Turn::Stopped);
-        }
         Ok(Turn::Continue)
+    }
+
+    /// Begins or continues a transfer of leadership. Returns `false` if this member does not lead,
+    /// or no other one can take over.
+    fn hand_over(&mut self) -> bool {
+        let Some(target) = self.node.transfer_target() else {
+            return false;
+        };
+        self.node.transfer_leader(target);
+        self.awaits_successor = true;
+        true
+    }
+
+    /// Whether a stopping member must go on: to hand over, or because its successor may need its
+    /// vote.
+    fn is_needed_for_successor(&mut self) -> bool {
+        self.hand_over() || (self.awaits_successor && self.node.status().leader == 0)
     }
 
     /// Ends all waiting requests with an error.

@@ -66,7 +66,7 @@ impl NodeLoop {
             && !self.reads.has_round()
             && self.queued_proposals.is_empty()
             && self.queued_changes.is_empty()
-            && self.transfer_deadline.is_none()
+            && self.stop_deadline.is_none()
     }
 
     /// Ticks once for each interval that has passed, up to a limit. Returns when the next tick is
