@@ -2,6 +2,9 @@
 //!
 //! Every limit that grows with the memory comes from [`MemoryShares::of`]. The shares add up to
 //! seven eighths of the memory. The rest is for the program itself, and for queues of a fixed size.
+//! The last three limits are not a part of that sum. They refuse rare work that cannot be divided,
+//! and for which even an otherwise idle member has too little memory.
+//!
 //! `docs/internals/limits.md` explains what happens when a share is used up.
 
 const MIB: usize = 1 << 20;
@@ -32,6 +35,12 @@ pub struct MemoryShares {
     pub recent_entries: usize,
     /// Applied changes that are not in the state file yet.
     pub unflushed_changes: usize,
+    /// The keys of one delete, and all keys with leases. They are deleted in one step.
+    pub deleted_keys: usize,
+    /// The keys that one range sorts.
+    pub sorted_keys: usize,
+    /// The events of one revision for a watcher. They are copied once more when they are sent.
+    pub revision_events: usize,
 }
 
 impl MemoryShares {
@@ -49,6 +58,9 @@ impl MemoryShares {
             watch_feed: parts(1).min(32 * MIB),
             recent_entries: parts(1).min(32 * MIB),
             unflushed_changes: parts(4).min(1024 * MIB),
+            deleted_keys: parts(16),
+            sorted_keys: parts(12),
+            revision_events: parts(6),
         }
     }
 
@@ -86,6 +98,9 @@ mod tests {
                 watch_feed,
                 recent_entries,
                 unflushed_changes,
+                deleted_keys: _,
+                sorted_keys: _,
+                revision_events: _,
             } = MemoryShares::of(memory);
             let of_calls = arriving_messages + gzip_growth + requests + results + unread_responses;
             let of_watches = watchers + queued_events + watch_feed;

@@ -36,10 +36,29 @@ pub enum Notice {
     Canceled {
         compact_revision: i64,
     },
+    /// Canceled because the events of this revision exceed the limit for one response. The client is
+    /// told that it is compacted, so that it lists its keys again and watches from there.
+    TooLarge {
+        revision: i64,
+    },
     /// A creation was refused.
     Rejected(Rejection),
     /// Everything up to the header's revision has been sent.
     Progress,
+}
+
+impl Notice {
+    /// Returns the response's `cancel_reason`, if it has one.
+    pub fn reason(&self) -> Option<&str> {
+        match self {
+            Self::Rejected(rejection) => Some(rejection.reason()),
+            Self::TooLarge { .. } => Some(
+                "quorate: this member has too little memory for the events of one revision; list \
+                 the keys again, or watch without previous values",
+            ),
+            _ => None,
+        }
+    }
 }
 
 /// Why a creation was refused.

@@ -23,34 +23,54 @@ pub(super) struct RevisionEvents<'a> {
     revision: &'a RevisionChanges,
     plain: Vec<Option<Bytes>>,
     with_previous: Vec<Option<Bytes>>,
+    /// How many more bytes may be encoded.
+    bytes_left: usize,
+}
+
+/// The events of a revision for some watchers.
+pub(super) enum Selection {
+    Nothing,
+    /// The events and their number.
+    Events(Events, u64),
+    /// The limit for all events of the revision is reached.
+    OverLimit,
 }
 
 impl<'a> RevisionEvents<'a> {
-    pub(crate) fn new(history: &'a dyn History, revision: &'a RevisionChanges) -> Self {
+    pub(crate) fn new(
+        history: &'a dyn History,
+        revision: &'a RevisionChanges,
+        bytes_max: usize,
+    ) -> Self {
         Self {
             history,
             revision,
             plain: Vec::new(),
             with_previous: Vec::new(),
+            bytes_left: bytes_max,
         }
     }
 
-    /// Returns the events of these changes that `format` includes, and their number. `None` if
-    /// there are none.
+    /// Returns the events of these changes that `format` includes.
     pub(crate) fn select(
         &mut self,
         matched: &[u32],
         format: EventFormat,
-    ) -> Result<Option<(Events, u64)>, WatchFault> {
+    ) -> Result<Selection, WatchFault> {
         let mut parts = Vec::with_capacity(matched.len());
         for &at in matched {
             let at = at as usize;
+            if self.bytes_left == 0 {
+                return Ok(Selection::OverLimit);
+            }
             if format.wants(self.revision.changes[at].kind) {
                 parts.push(self.event(at, format.prev_kv)?);
             }
         }
-        let count = parts.len() as u64;
-        Ok((count > 0).then(|| (parts.into(), count)))
+        Ok(match parts.len() as u64 {
+            0 => Selection::Nothing,
+            count => Selection::Events(parts.into(), count),
+        })
     }
 
     /// Returns the event of the change at position `at`, from the cache if it was encoded before.
@@ -75,6 +95,7 @@ impl<'a> RevisionEvents<'a> {
             self.revision.revision,
             previous.as_ref(),
         );
+        self.bytes_left = self.bytes_left.saturating_sub(encoded.len());
         let encoded = encoded.freeze();
         cache[at] = Some(encoded.clone());
         Ok(encoded)

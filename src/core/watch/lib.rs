@@ -19,8 +19,8 @@
 //! - *behind*: reads history in slices ([`WatchHub::catch_up`]). Many watchers share each slice.
 //! - *blocked*: the [`Outlet`] of its stream is full. When that has capacity again, the watcher is
 //!   *behind*. So a slow client uses a limited amount of memory and delays no other client.
-//! - *compacted*: the history that it needs is gone, and its client was notified. It stays
-//!   registered until the client cancels it.
+//! - *compacted*: the history that it needs is gone or too large, and its client was notified. It
+//!   stays registered until the client cancels it.
 //!
 //! A new revision is matched to *groups* (all watchers of the same keys), not to single watchers.
 //! Its events are encoded once, however many watchers get them.

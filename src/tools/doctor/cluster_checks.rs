@@ -350,8 +350,8 @@ fn alarms(view: &View) -> Verdict {
     )
     .critical_if(
         !alarms.is_empty(),
-        "Run `quorate compaction REVISION`, `quorate defrag --cluster` and `quorate alarm \
-         disarm`.",
+        "Delete keys, and run `quorate compaction REVISION`. If the alarm stays, run `quorate \
+         defrag --cluster` and `quorate alarm disarm`.",
     )
 }
 

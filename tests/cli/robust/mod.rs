@@ -7,6 +7,7 @@
 //! | `slow_reader` | watchers that stop reading |
 //! | `malformed` | invalid HTTP/2 and protobuf |
 //! | `too_large` | requests over the size limits |
+//! | `little_memory` | deletes, leases, sorts and events that the memory cannot hold |
 //! | `within_flags` | extreme requests that the flags allow |
 //! | `leaderless` | members that lose their leader or the quorum |
 //! | `paused` | a leader process that is paused and continued |
@@ -17,6 +18,7 @@ mod honest_clients;
 mod large_answers;
 mod large_ranges;
 mod leaderless;
+mod little_memory;
 mod malformed;
 mod paused;
 mod slow_reader;

@@ -339,6 +339,7 @@ impl KeyWatch {
                 Notice::Canceled { compact_revision } if compact_revision != 0 => {
                     return Err(WatchEnd::Compacted);
                 }
+                Notice::TooLarge { .. } => return Err(WatchEnd::Compacted),
                 Notice::Canceled { .. } | Notice::Rejected(_) => return Err(WatchEnd::Refused),
                 Notice::Created | Notice::Progress => {}
             }

@@ -29,7 +29,7 @@ pub(crate) fn short_read_budget(memory: &Account) -> RangeBudget {
     RangeBudget {
         keys_max: SHORT_READ_KEYS,
         bytes_max: memory.part_bytes().min(SHORT_READ_BYTES),
-        memory_max: usize::MAX,
+        ..RangeBudget::UNLIMITED
     }
 }
 

@@ -5,7 +5,10 @@
 //! others follow [in parts](super::answer).
 
 use quorate_listener::grpc::response_body::UnaryBody;
-use quorate_proto::etcdserverpb::{RangeRequest, range_request::SortTarget};
+use quorate_proto::etcdserverpb::{
+    RangeRequest,
+    range_request::{SortOrder, SortTarget},
+};
 use quorate_runtime::clock;
 use quorate_server::{Account, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Work};
 use quorate_state::{
@@ -23,6 +26,8 @@ use crate::grpc::{
 
 /// A request with more ranges of several keys is a [`Work::LongScan`].
 const RANGES_PER_SCAN_MAX: usize = 4;
+/// So is a sorted range with a higher limit than this.
+const SORTED_KEYS_FEW: i64 = 10_000;
 
 /// A reply, and the pin for its located records if it has any.
 type Found = (RangeReply, Option<PinnedRecords>);
@@ -32,6 +37,7 @@ type Found = (RangeReply, Option<PinnedRecords>);
 /// # Errors
 /// Those of [`validate::range`], "compacted", "future revision", "permission denied", and "not
 /// supported for learner" unless it is serializable. `Unavailable` if no quorum confirms the read.
+/// `ResourceExhausted` if there are too many keys to sort.
 pub(crate) async fn range(
     server: ServerHandle,
     credentials: RequestCredentials,
@@ -82,8 +88,16 @@ pub(super) fn scan_work<'a>(ranges: impl IntoIterator<Item = &'a RangeRequest>) 
         .filter(|range| !range.range_end.is_empty());
     let is_long = scans
         .enumerate()
-        .any(|(at, range)| at >= RANGES_PER_SCAN_MAX || range.sort_target() == SortTarget::Value);
+        .any(|(at, range)| at >= RANGES_PER_SCAN_MAX || may_sort_many_keys(range));
     if is_long { Work::LongScan } else { Work::Scan }
+}
+
+/// Whether a scan may hold the position of very many keys in memory, to sort them.
+fn may_sort_many_keys(range: &RangeRequest) -> bool {
+    let is_sorted =
+        range.sort_target() != SortTarget::Key || range.sort_order() == SortOrder::Descend;
+    let has_low_limit = (1..=SORTED_KEYS_FEW).contains(&range.limit);
+    range.sort_target() == SortTarget::Value || (is_sorted && !has_low_limit)
 }
 
 /// Reads a range of any size on a blocking thread.
@@ -100,13 +114,19 @@ async fn read_long(
     };
     let budget = RangeBudget {
         bytes_max,
+        sort_bytes_max: memory.budget.shares.sorted_keys,
         ..RangeBudget::UNLIMITED
     };
     let work = scan_work([&request]);
     let on_thread = server.clone();
     let scan = move || read(&on_thread, &request, budget);
     let found = run_in_turn(server, memory, work, scan).await?;
-    Ok(found.expect("only the copies are limited"))
+    found.ok_or_else(|| {
+        Status::resource_exhausted(
+            "quorate: this member has too little memory to sort so many keys; set a limit, request \
+             a smaller range, or leave out the order",
+        )
+    })
 }
 
 /// Reads a range. Returns `None` if that takes more than `budget`.

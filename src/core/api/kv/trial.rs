@@ -201,7 +201,10 @@ impl<'a> Trial<'a> {
 }
 
 /// Calls `each` with the operations of all branches, also those of nested transactions.
-fn for_each_operation<'a>(request: &'a TxnRequest, each: &mut impl FnMut(&'a OpRequest)) {
+pub(super) fn for_each_operation<'a>(
+    request: &'a TxnRequest,
+    each: &mut impl FnMut(&'a OpRequest),
+) {
     for op in request.success.iter().chain(&request.failure) {
         match &op.request {
             Some(OpRequest::RequestTxn(nested)) => for_each_operation(nested, each),

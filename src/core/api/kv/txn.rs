@@ -23,7 +23,9 @@ use quorate_state::{
 };
 use tonic::Status;
 
-use super::{answer::answer, range::scan_work, trial, validate, writes::answer_write};
+use super::{
+    answer::answer, delete_limit, range::scan_work, trial, validate, writes::answer_write,
+};
 use crate::grpc::{
     audited::{audited, propose},
     blocking::run_blocking,
@@ -68,6 +70,7 @@ async fn write_txn(
     credentials.wait_for_rate(&server).await?;
     let _space = check_space(&server, txn_cost(&request)).await?;
     check_kept_values(&server, &request).await?;
+    delete_limit::check_txn(&server, &credentials, &request).await?;
     admit_short_read(&server, &credentials).await?;
     let reserved = if trial::is_needed(&request) {
         // The future is boxed, so that it does not enlarge the future of every transaction.
@@ -184,6 +187,7 @@ async fn run_within_limits(
         keys_max: usize::MAX,
         bytes_max: SMALL_BYTES,
         memory_max: memory.budget.scan_bytes(),
+        sort_bytes_max: memory.budget.shares.sorted_keys,
     };
     let is_cancelled = Arc::new(AtomicBool::new(false));
     let reads = Reads::within(budget).until(Arc::clone(&is_cancelled));

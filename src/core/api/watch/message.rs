@@ -91,9 +91,10 @@ impl WatchMessage {
         let notice = &self.delivery.notice;
         // etcd reports a rejected watcher as both created and canceled.
         let created = matches!(notice, Notice::Created | Notice::Rejected(_));
-        let canceled = matches!(notice, Notice::Canceled { .. } | Notice::Rejected(_));
+        let canceled = matches!(notice, Notice::Canceled { .. }) || notice.reason().is_some();
         let compact_revision = match notice {
             Notice::Canceled { compact_revision } => *compact_revision as u64,
+            Notice::TooLarge { revision } => *revision as u64 + 1,
             _ => 0,
         };
         [
@@ -109,8 +110,9 @@ impl WatchMessage {
         let header = numbers_len(&self.header());
         let rest = match &self.delivery.notice {
             Notice::Events(events) => events.encoded_len(),
-            Notice::Rejected(rejection) => delimited_len(rejection.reason().len()),
-            _ => 0,
+            other => other
+                .reason()
+                .map_or(0, |reason| delimited_len(reason.len())),
         };
         let fragment = if self.is_fragment {
             FRAGMENT_FIELD.len()
@@ -127,10 +129,10 @@ impl WatchMessage {
         encode_varint(numbers_len(&header) as u64, out);
         write_numbers(&header, out);
         write_numbers(&self.numbers(), out);
-        if let Notice::Rejected(rejection) = &self.delivery.notice {
+        if let Some(reason) = self.delivery.notice.reason() {
             out.put_u8(CANCEL_REASON);
-            encode_varint(rejection.reason().len() as u64, out);
-            out.put_slice(rejection.reason().as_bytes());
+            encode_varint(reason.len() as u64, out);
+            out.put_slice(reason.as_bytes());
         }
         if self.is_fragment {
             out.put_slice(&FRAGMENT_FIELD);

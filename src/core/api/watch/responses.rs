@@ -128,7 +128,8 @@ impl Stream for ResponseStream {
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         if self.pieces.is_empty() {
             // A response that waits here counts for no limit, so it stays in its queue if possible.
-            ready!(self.poll_memory(Phase::Unread, 0, cx));
+            let bytes = self.responses.queue().next_event_bytes();
+            ready!(self.poll_memory(Phase::Unread, bytes, cx));
             let Poll::Ready(mut delivery) = self.responses.poll_next(cx)? else {
                 self.report();
                 self.resume_refused(cx);
@@ -137,6 +138,13 @@ impl Stream for ResponseStream {
             self.permission
                 .check_delivery(&self.server, &mut delivery)?;
             self.count(&delivery);
+            if let Notice::TooLarge { revision } = delivery.notice {
+                tracing::warn!(
+                    revision,
+                    "canceled a watcher as compacted, because the events of one revision need too \
+                     much memory; delete large ranges in parts"
+                );
+            }
             let may_fragment = delivery.may_fragment;
             let message = WatchMessage::new(self.server.header(), delivery);
             if may_fragment {

@@ -146,6 +146,10 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> GrpcMessages<B> {
             return None;
         }
         let mut message = self.buffer.split_to(end).freeze();
+        if self.buffer.is_empty() {
+            // It would keep the memory of the message for as long as the stream lives.
+            self.buffer = BytesMut::new();
+        }
         message.advance(PREFIX_BYTES);
         Some(message)
     }

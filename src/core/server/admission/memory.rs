@@ -163,6 +163,7 @@ impl MemoryBudget {
             keys_max: 2 * stored_keys + limits::WRITE_TXN_EXTRA_KEYS,
             bytes_max: 0,
             memory_max: (self.bytes_max(Phase::Result) / 2).max(SHARE_BYTES_MIN),
+            sort_bytes_max: self.shares.sorted_keys,
         }
     }
 }
@@ -295,6 +296,7 @@ impl Account {
             keys_max: 2 * self.budget.range_budget_for_trial(stored_keys).keys_max,
             bytes_max: SMALL_BYTES,
             memory_max: 2 * reserved_bytes + left.max(SHARE_BYTES_MIN),
+            sort_bytes_max: 2 * self.budget.shares.sorted_keys,
         }
     }
 

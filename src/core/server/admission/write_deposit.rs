@@ -37,6 +37,7 @@ const TRIAL: RangeBudget = RangeBudget {
     keys_max: 1024,
     bytes_max: 256 * 1024,
     memory_max: 0,
+    ..RangeBudget::UNLIMITED
 };
 
 /// What is known about a write before it is applied.

@@ -186,7 +186,7 @@ impl World {
         let effort = RangeBudget {
             keys_max: self.draw.below(90) as usize,
             bytes_max: self.draw.below(400) as usize,
-            memory_max: usize::MAX,
+            ..RangeBudget::UNLIMITED
         };
         let store = &self.members[at].state.store;
         let present = store.current_revision();

@@ -44,7 +44,7 @@ impl WatchHandle {
             queued: Arc::new(queued),
             thread: Mutex::default(),
         });
-        let hub = WatchHub::new(history, interest);
+        let hub = WatchHub::new(history, interest, shares.revision_events);
         let handle = Self {
             shared: Arc::clone(&shared),
             feed_bytes_max: shares.watch_feed,

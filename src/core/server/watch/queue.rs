@@ -133,6 +133,11 @@ impl WatchQueue {
         state.queue.is_empty() && std::mem::take(&mut state.has_refused)
     }
 
+    /// Returns the bytes of the events in the next response, or 0 if there is none.
+    pub fn next_event_bytes(&self) -> usize {
+        self.state.lock().queue.front().map_or(0, event_bytes)
+    }
+
     /// Takes the next response, or returns the status that ended the stream.
     pub(crate) fn poll_take(&self, cx: &mut Context<'_>) -> Poll<Result<Taken, Status>> {
         let mut state = self.state.lock();

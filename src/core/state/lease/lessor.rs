@@ -12,6 +12,8 @@ use quorate_storage::{
     revision::Revision,
 };
 
+use crate::mvcc::delete_bytes;
+
 /// A granted lease.
 #[derive(Debug, Default)]
 pub struct Lease {
@@ -41,6 +43,11 @@ impl AttachedKeys {
     /// Returns the number of keys.
     pub fn count(&self) -> usize {
         self.read().len()
+    }
+
+    /// Returns whether `key` is one of them.
+    pub fn contains(&self, key: &[u8]) -> bool {
+        self.read().contains_key(key)
     }
 
     /// Returns the first `count_max` keys that begin with `prefix` and end with `suffix`.
@@ -89,6 +96,8 @@ impl Lease {
 #[derive(Debug, Default)]
 pub struct Lessor {
     leases: BTreeMap<i64, Lease>,
+    /// The sum of [`delete_bytes`] over all attached keys.
+    attached_bytes: usize,
 }
 
 impl Lessor {
@@ -119,6 +128,7 @@ impl Lessor {
                 },
             );
         }
+        let mut attached_bytes = 0;
         for row in disk.scan(Table::Attach, &[])? {
             let (key, value) = row?;
             let damaged = || BackendError::damaged(Table::Attach, key);
@@ -127,8 +137,18 @@ impl Lessor {
             let revision = table::from_revision_key(tail).ok_or_else(damaged)?;
             let lease = leases.get_mut(&id).ok_or_else(damaged)?;
             lease.keys.0.write().insert(value.into(), revision);
+            attached_bytes += delete_bytes(value);
         }
-        Ok(Self { leases })
+        Ok(Self {
+            leases,
+            attached_bytes,
+        })
+    }
+
+    /// Returns the memory that the end of all leases would need, in bytes. That is more than their
+    /// keys take until then.
+    pub fn attached_bytes(&self) -> usize {
+        self.attached_bytes
     }
 
     pub fn get(&self, id: i64) -> Option<&Lease> {
@@ -178,6 +198,7 @@ impl Lessor {
         let mut keys = KeyListBuilder::default();
         let mut revisions = Vec::with_capacity(attached.len());
         for (key, revision) in attached {
+            self.attached_bytes -= delete_bytes(&key);
             keys.push(&key);
             revisions.push(revision);
         }
@@ -205,6 +226,8 @@ impl Lessor {
         // memory as long as the lease.
         if let Some(before) = lease.keys.0.write().insert(key.as_ref().into(), revision) {
             out.delete_small(Table::Attach, &table::attach_key(id, before));
+        } else {
+            self.attached_bytes += delete_bytes(key);
         }
         out.put_small(Table::Attach, &table::attach_key(id, revision), key);
     }
@@ -214,6 +237,7 @@ impl Lessor {
         if let Some(lease) = self.leases.get_mut(&id)
             && let Some(revision) = lease.keys.0.write().remove(key)
         {
+            self.attached_bytes -= delete_bytes(key);
             out.delete_attachments(id, &[revision]);
         }
     }
@@ -244,6 +268,7 @@ mod tests {
             .filter(|((table, _), value)| *table == Table::Attach && value.is_some())
             .collect();
         assert_eq!(rows.len(), 1);
+        assert_eq!(lessor.attached_bytes(), delete_bytes(b"k"));
     }
 
     #[test]

@@ -21,6 +21,8 @@ pub struct RangeBudget {
     pub bytes_max: usize,
     /// Bytes of memory besides those copies, mainly for the locations of records.
     pub memory_max: usize,
+    /// Bytes of memory for the keys that one range sorts. They are freed when it ends.
+    pub sort_bytes_max: usize,
 }
 
 impl RangeBudget {
@@ -29,6 +31,7 @@ impl RangeBudget {
         keys_max: usize::MAX,
         bytes_max: usize::MAX,
         memory_max: usize::MAX,
+        sort_bytes_max: usize::MAX,
     };
 
     /// Subtracts bytes of records. If they exceed the limit, it returns `false` and leaves nothing.

@@ -168,8 +168,16 @@ struct Candidate {
     found: Found,
 }
 
+impl Candidate {
+    /// Its memory, with as much again for the growth of the list and for the sort.
+    fn bytes(&self) -> usize {
+        2 * size_of::<Self>() + self.key.len()
+    }
+}
+
 /// Finds the versions that a range returns, and counts its keys. It reads only as many keys as it
-/// returns, unless they must be filtered or sorted. `None` if it runs out of steps.
+/// returns, unless they must be filtered or sorted. `None` if it runs out of steps, or of memory
+/// for sorting.
 fn many_keys(
     view: &View,
     options: &RangeOptions,
@@ -200,6 +208,7 @@ fn many_keys(
     let mut scan = view.scan_within(&scanned, budget.keys_max)?;
     let mut collector = Collector::new(options.shown());
     let mut unsorted = Vec::new();
+    let mut sort_bytes = 0;
     let mut kept = 0;
     while let Some((key, found)) = scan.next_key()? {
         result.count += 1;
@@ -208,11 +217,16 @@ fn many_keys(
         }
         kept += 1;
         if !options.natural_order() {
-            unsorted.push(Candidate {
+            let candidate = Candidate {
                 key: if options.keys_only { key } else { &[] }.into(),
                 key_len: key.len(),
                 found: found.clone(),
-            });
+            };
+            sort_bytes += candidate.bytes();
+            if sort_bytes > budget.sort_bytes_max {
+                return Ok(None);
+            }
+            unsorted.push(candidate);
         } else if kept <= limit {
             collector.push(key, key.len(), found, budget);
         }
@@ -220,8 +234,9 @@ fn many_keys(
             rest = Some(options.range.starting_at(successor(key)));
             break;
         }
-        if unsorted.len() / 2 > limit.max(SORTED_AT_ONCE) {
+        if unsorted.len() / 2 > limit.max(SORTED_AT_ONCE) && options.sort_by != SortBy::Value {
             keep_first(options, &mut unsorted, limit);
+            sort_bytes = unsorted.iter().map(Candidate::bytes).sum();
         }
     }
     budget.keys_max = scan.steps_left();

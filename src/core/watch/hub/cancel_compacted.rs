@@ -22,16 +22,21 @@ impl WatchHub {
             .collect();
         for (from, index) in lost {
             self.behind.remove(&(from, index));
-            let watcher = &mut self.watchers[index];
             let notice = Notice::Canceled {
                 compact_revision: compacted,
             };
-            let notified = watcher.outlet.try_send(watcher.delivery(0, notice));
-            if notified.is_ok() {
-                watcher.state = State::Compacted;
-            } else {
-                self.block(index, from);
-            }
+            self.cancel_lost(index, from, notice);
+        }
+    }
+
+    /// Tells a watcher that it cannot go on at revision `from`, or blocks it if its outlet is full.
+    /// It must be in no list.
+    pub(super) fn cancel_lost(&mut self, index: usize, from: i64, notice: Notice) {
+        let watcher = &mut self.watchers[index];
+        if watcher.outlet.try_send(watcher.delivery(0, notice)).is_ok() {
+            watcher.state = State::Compacted;
+        } else {
+            self.block(index, from);
         }
     }
 }

@@ -16,8 +16,8 @@ use quorate_state::mvcc::{Change, RevisionChanges, Revisions};
 
 use super::WatchHub;
 use crate::{
-    Events, Full, HistoryError, WatchFault, encode::append_event, group::GroupId, ranges::Keys,
-    watcher::EventFormat,
+    Events, Full, HistoryError, Notice, WatchFault, encode::append_event, group::GroupId,
+    ranges::Keys, watcher::EventFormat,
 };
 
 /// A slice ends after about this many bytes of records. A larger revision is still read whole.
@@ -29,7 +29,8 @@ const SLICE_REVISIONS: usize = 1000;
 const SLICE_WATCHERS: usize = 4096;
 /// After this many events, a few milliseconds of work, a slice encodes no further [`Share`].
 const SLICE_EVENTS: usize = 20_000;
-/// After this many encoded bytes, a slice encodes no further [`Share`].
+/// After this many encoded bytes, a slice encodes no further [`Share`], and a share no further
+/// revision.
 const SLICE_ENCODED_BYTES: usize = 8 * 1024 * 1024;
 /// A search for the keys of one watcher costs as much as reading this many revisions.
 const REVISIONS_PER_SEARCH: i64 = 8;
@@ -141,7 +142,7 @@ impl WatchHub {
                 if is_exhausted {
                     return Ok(());
                 }
-                let made = self.encode_share(slice, audience)?;
+                let made = self.encode_share(slice, audience, covered)?;
                 events_made += made.count;
                 bytes_made += made.events.as_ref().map_or(0, Events::encoded_len);
                 share = Some(made);
@@ -149,8 +150,12 @@ impl WatchHub {
 
             let share = share.as_ref().expect("made above");
             self.behind.remove(&(audience.from, index));
-            match self.send_share(index, share, slice, covered) {
-                Ok(()) => self.enlist(index, covered + 1),
+            if let Some(revision) = share.too_large {
+                self.cancel_lost(index, audience.from, Notice::TooLarge { revision });
+                continue;
+            }
+            match self.send_share(index, share, slice) {
+                Ok(()) => self.enlist(index, share.covered + 1),
                 Err(Full) => {
                     full_stream = Some(stream);
                     self.block(index, audience.from);
@@ -162,13 +167,8 @@ impl WatchHub {
 
     /// Sends its events to one watcher. If it gets a large part of all changes, its next slice is
     /// read without a search.
-    fn send_share(
-        &mut self,
-        index: usize,
-        share: &Share,
-        slice: &Slice<'_>,
-        covered: i64,
-    ) -> Result<(), Full> {
+    fn send_share(&mut self, index: usize, share: &Share, slice: &Slice<'_>) -> Result<(), Full> {
+        let covered = share.covered;
         let watcher = &mut self.watchers[index];
         assert!(
             share.audience.from > watcher.sent_to,
@@ -216,36 +216,61 @@ impl WatchHub {
         next
     }
 
-    /// Encodes the events of the slice that `audience` gets.
-    fn encode_share(&self, slice: &Slice<'_>, audience: Audience) -> Result<Share, WatchFault> {
+    /// Encodes the events of the slice that `audience` gets. Previous values may make them far larger
+    /// than the slice, so the share may end before `covered`.
+    fn encode_share(
+        &self,
+        slice: &Slice<'_>,
+        audience: Audience,
+        covered: i64,
+    ) -> Result<Share, WatchFault> {
         let Audience {
             group,
             format,
             from,
         } = audience;
+        let mut share = Share {
+            audience,
+            events: None,
+            count: 0,
+            changes: 0,
+            covered,
+            too_large: None,
+        };
         let mut encoded = BytesMut::new();
-        let mut count = 0;
-        let mut changes = 0;
+        // The revision that is being encoded, and the bytes and the number of the events before it.
+        let (mut current, mut bytes_before, mut count_before) = (0, 0, 0);
         for (revision, change) in slice.of_keys(&self.groups.get(group).keys) {
-            changes += 1;
-            if revision >= from && format.wants(change.kind) {
-                append_event(
-                    &mut encoded,
-                    self.history.as_ref(),
-                    change,
-                    revision,
-                    format,
-                )?;
-                count += 1;
+            share.changes += 1;
+            if revision < from || !format.wants(change.kind) {
+                continue;
+            }
+            if revision != current {
+                (current, bytes_before, count_before) = (revision, encoded.len(), share.count);
+            }
+            append_event(
+                &mut encoded,
+                self.history.as_ref(),
+                change,
+                revision,
+                format,
+            )?;
+            share.count += 1;
+            // A single event always fits, because the flags have allowed its value.
+            if bytes_before == 0 && share.count > 1 && encoded.len() > self.response_bytes_max {
+                share.too_large = Some(revision);
+                return Ok(share);
+            }
+            if bytes_before > 0 && encoded.len() > SLICE_ENCODED_BYTES.min(self.response_bytes_max)
+            {
+                encoded.truncate(bytes_before);
+                share.count = count_before;
+                share.covered = revision - 1;
+                break;
             }
         }
-        let events = (count > 0).then(|| Events::One(encoded.freeze()));
-        Ok(Share {
-            audience,
-            events,
-            count,
-            changes,
-        })
+        share.events = (share.count > 0).then(|| Events::One(encoded.freeze()));
+        Ok(share)
     }
 }
 
@@ -275,6 +300,10 @@ struct Share {
     count: usize,
     /// The changes of its keys, including those that are not sent.
     changes: usize,
+    /// The revision up to which the events are complete.
+    covered: i64,
+    /// The first revision with events, if they alone exceed the limit. The share has none then.
+    too_large: Option<i64>,
 }
 
 /// A part of the history, indexed by key.

@@ -51,6 +51,8 @@ pub struct HubStats {
 pub struct WatchHub {
     history: Arc<dyn History>,
     interest: Arc<Interest>,
+    /// The events of one response take at most about this many bytes.
+    response_bytes_max: usize,
     /// Synced watchers have everything up to this revision. Meaningless without watchers.
     revision: i64,
     /// This map is never iterated, because its order is random.
@@ -94,10 +96,17 @@ struct Stream {
 
 impl WatchHub {
     /// Creates a hub without streams. Revisions are passed to it only while `interest` is set.
-    pub fn new(history: Arc<dyn History>, interest: Arc<Interest>) -> Self {
+    ///
+    /// A watcher is canceled if its events of one revision exceed `response_bytes_max`.
+    pub fn new(
+        history: Arc<dyn History>,
+        interest: Arc<Interest>,
+        response_bytes_max: usize,
+    ) -> Self {
         Self {
             history,
             interest,
+            response_bytes_max,
             revision: 0,
             streams: HashMap::new(),
             watchers: Slab::new(),

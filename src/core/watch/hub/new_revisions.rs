@@ -7,7 +7,7 @@ use quorate_state::mvcc::RevisionChanges;
 use super::WatchHub;
 use crate::{
     WatchFault,
-    encode::RevisionEvents,
+    encode::{RevisionEvents, Selection},
     group::GroupId,
     watcher::{EventFormat, State},
 };
@@ -61,24 +61,28 @@ impl WatchHub {
     /// Sends one revision to the synced watchers.
     fn deliver(&mut self, changes: &RevisionChanges) -> Result<(), WatchFault> {
         let mut touched = std::mem::take(&mut self.touched);
-        let deferred = self.groups.match_changes(changes, &mut touched);
+        let mut deferred = self.groups.match_changes(changes, &mut touched);
         let history = Arc::clone(&self.history);
-        let mut events = RevisionEvents::new(history.as_ref(), changes);
+        let mut events = RevisionEvents::new(history.as_ref(), changes, self.response_bytes_max);
         for id in touched.drain(..) {
-            self.deliver_to_group(id, changes.revision, &mut events)?;
+            if !self.deliver_to_group(id, changes.revision, &mut events)? {
+                deferred.push(id);
+            }
         }
         self.touched = touched;
         self.block_refused(changes.revision);
         self.revision = changes.revision;
 
-        // The revision was too much work for these groups. Their watchers read it from history.
+        // The revision was too much work for these groups. Their other watchers read it from
+        // history.
         let watchers: Vec<usize> = deferred
             .iter()
             .flat_map(|&id| &self.groups.get(id).synced)
             .copied()
             .collect();
         for index in watchers {
-            if self.watchers[index].is_synced_for(changes.revision) {
+            let watcher = &self.watchers[index];
+            if watcher.is_synced_for(changes.revision) && watcher.sent_to < changes.revision {
                 self.unlist(index);
                 self.enlist(index, changes.revision);
             }
@@ -87,17 +91,19 @@ impl WatchHub {
     }
 
     /// Sends the matched events to the synced watchers of one group. A watcher whose outlet is full
-    /// leaves the synced list, and is noted in `self.refused`.
+    /// leaves the synced list, and is noted in `self.refused`. Returns `false` if the events of some
+    /// watchers were over the limit.
     fn deliver_to_group(
         &mut self,
         id: GroupId,
         revision: i64,
         events: &mut RevisionEvents<'_>,
-    ) -> Result<(), WatchFault> {
+    ) -> Result<bool, WatchFault> {
         let group = self.groups.get_mut(id);
         let mut matched = std::mem::take(&mut group.matched);
         let mut synced = std::mem::take(&mut group.synced);
         let mut by_format: [Option<_>; EventFormat::COUNT] = Default::default();
+        let mut is_complete = true;
         let mut slot = 0;
         while slot < synced.len() {
             let index = synced[slot];
@@ -107,9 +113,12 @@ impl WatchHub {
                 Some(known) => known,
                 unknown => unknown.insert(events.select(&matched, format)?),
             };
+            is_complete &= !matches!(wanted, Selection::OverLimit);
             let (wanted, count) = match wanted {
-                Some(selected) if watcher.is_synced_for(revision) => selected,
-                // The watcher filters all these events out, or starts at a later revision.
+                Selection::Events(events, count) if watcher.is_synced_for(revision) => {
+                    (events, count)
+                }
+                // The watcher gets no events now, or starts at a later revision.
                 _ => {
                     slot += 1;
                     continue;
@@ -138,6 +147,6 @@ impl WatchHub {
         let group = self.groups.get_mut(id);
         group.matched = matched;
         group.synced = synced;
-        Ok(())
+        Ok(is_complete)
     }
 }

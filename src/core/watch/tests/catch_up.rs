@@ -3,7 +3,7 @@
 use super::{Rig, on, range, since};
 use crate::{
     Delivery, Notice, StreamId, WatchSpec,
-    testing::{decode, put, show},
+    testing::{decode, delete, put, show},
 };
 
 /// #17529: events were lost when a stream's buffer stayed full.
@@ -189,4 +189,63 @@ fn a_store_fault_stops_the_hub() {
         fault.to_string(),
         "watch history is unreadable: page 7 is torn"
     );
+}
+
+/// A rig whose responses hold two previous values, with three such keys at revision 2.
+fn rig_with_large_values() -> Rig {
+    let mut rig = Rig::with_limit(2500);
+    rig.open(1000);
+    let value = "v".repeat(1000);
+    rig.commit(&["a", "b", "c"].map(|key| put(key, &value)));
+    rig
+}
+
+fn with_previous(spec: WatchSpec) -> WatchSpec {
+    WatchSpec {
+        prev_kv: true,
+        ..spec
+    }
+}
+
+/// Returns the watch id and the header's revision of each response.
+fn heads(rig: &Rig) -> Vec<String> {
+    let lines = rig.sent(0).into_iter();
+    lines.map(|line| line[..3].to_owned()).collect()
+}
+
+/// Regression: the previous values of a large delete took more memory than the member had.
+#[test]
+fn revision_above_the_limit_cancels_only_the_watchers_for_which_it_is_too_large() {
+    let mut rig = rig_with_large_values();
+    rig.hub.create(0, range("a", "z"));
+    rig.hub.create(0, with_previous(range("a", "z")));
+    rig.hub.create(0, with_previous(range("b", "z")));
+    rig.commit(&[put("d", "")]);
+    rig.sent(0);
+    let mut deletes = ["a", "b", "c"].map(delete).to_vec();
+    deletes.push(delete("d"));
+    rig.commit(&deletes);
+    rig.catch_up();
+    rig.commit(&[put("e", "")]);
+    let mut sent = heads(&rig);
+    sent.sort();
+    assert_eq!(sent, ["0@4", "0@5", "1@0", "2@4", "2@5"]);
+
+    rig.hub.create(0, since(3, with_previous(range("a", "z"))));
+    rig.catch_up();
+    let sent = rig.sent(0);
+    assert!(sent[1].starts_with("3@3 "), "{sent:?}");
+    assert_eq!(sent[2..], ["3@0 too large at 4"]);
+}
+
+#[test]
+fn previous_values_of_many_revisions_are_sent_in_several_responses() {
+    let mut rig = rig_with_large_values();
+    for key in ["a", "b", "c"] {
+        rig.commit(&[delete(key)]);
+    }
+    rig.hub.create(0, since(3, with_previous(range("a", "z"))));
+    rig.sent(0);
+    rig.catch_up();
+    assert_eq!(heads(&rig), ["0@4", "0@5"]);
 }

@@ -29,9 +29,13 @@ struct Rig {
 
 impl Rig {
     fn new() -> Self {
+        Self::with_limit(usize::MAX)
+    }
+
+    fn with_limit(response_bytes_max: usize) -> Self {
         let history = Arc::new(MemoryHistory::default());
         let interest = Arc::new(Interest::default());
-        let hub = WatchHub::new(history.clone(), interest.clone());
+        let hub = WatchHub::new(history.clone(), interest.clone(), response_bytes_max);
         Self {
             history,
             interest,
@@ -108,6 +112,7 @@ fn line(delivery: &Delivery) -> String {
             compact_revision: 0,
         } => format!("{head} canceled"),
         Notice::Canceled { compact_revision } => format!("{head} compacted at {compact_revision}"),
+        Notice::TooLarge { revision } => format!("{head} too large at {revision}"),
         Notice::Rejected(rejection) => format!("{head} rejected: {}", rejection.reason()),
         Notice::Progress => format!("{head} progress"),
     }

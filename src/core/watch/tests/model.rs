@@ -66,7 +66,7 @@ impl World {
     fn new(seed: u64) -> Self {
         let history = Arc::new(MemoryHistory::default());
         let interest = Arc::new(Interest::default());
-        let mut hub = WatchHub::new(history.clone(), interest);
+        let mut hub = WatchHub::new(history.clone(), interest, usize::MAX);
         let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
         let streams: Vec<_> = (0..3)
             .map(|_| (MemoryOutlet::new(1 + random.below(12) as usize), Vec::new()))
@@ -255,7 +255,7 @@ impl World {
                 let revision = delivery.revision;
                 self.bookmark(stream, at, revision);
             }
-            Notice::Rejected(_) => panic!("{delivery:?}"),
+            Notice::Rejected(_) | Notice::TooLarge { .. } => panic!("{delivery:?}"),
         }
     }
 

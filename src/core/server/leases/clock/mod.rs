@@ -4,7 +4,10 @@
 
 use std::{
     collections::BTreeSet,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::{Duration, Instant},
 };
 
@@ -59,6 +62,8 @@ pub struct LeaseClock {
     /// What a new leader adds to the TTL of each lease.
     grace: Duration,
     revoked: Notify,
+    /// The last value of [`Lessor::attached_bytes`] that could be read without waiting.
+    attached_bytes: AtomicUsize,
     pub(super) known: Mutex<KnownLeases>,
     pub(super) unapplied: Mutex<Unapplied>,
     /// A permit for each call that waits for the lessor on a blocking thread.
@@ -93,6 +98,7 @@ impl LeaseClock {
             origin: now,
             grace: election_timeout * GRACE_ELECTIONS,
             revoked: Notify::new(),
+            attached_bytes: AtomicUsize::new(0),
             known: Mutex::new(known),
             unapplied: Mutex::default(),
             waiting: Arc::new(Semaphore::new(WAITING_THREADS_MAX)),
@@ -101,6 +107,15 @@ impl LeaseClock {
 
     fn since_origin(&self, now: Instant) -> Duration {
         now.saturating_duration_since(self.origin)
+    }
+
+    /// Returns a recent value of [`Lessor::attached_bytes`], and never waits for a write.
+    pub fn attached_bytes(&self) -> usize {
+        if let Some(lessor) = self.lessor.try_read() {
+            self.attached_bytes
+                .store(lessor.attached_bytes(), Ordering::Relaxed);
+        }
+        self.attached_bytes.load(Ordering::Relaxed)
     }
 
     /// Records a change of leadership.

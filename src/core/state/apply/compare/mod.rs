@@ -31,6 +31,7 @@ const SEPARATE_LIMIT: RangeBudget = RangeBudget {
     keys_max: 50_000,
     bytes_max: 16 * 1024 * 1024,
     memory_max: 0,
+    ..RangeBudget::UNLIMITED
 };
 
 /// Evaluates the compares of one request.

@@ -86,6 +86,7 @@ fn a_sweep_gives_the_same_results_as_separate_compares() {
         keys_max: 0,
         bytes_max: 0,
         memory_max: 0,
+        sort_bytes_max: 0,
     };
     let mut together = Compares {
         budget: none,
