@@ -459,10 +459,11 @@ pub fn cancellation(reply: &WatchResponse) -> Error {
     Error::WatchCanceled(reason(reply).to_owned())
 }
 
-/// Returns why the server has cancelled a watch, in the words of etcd's client.
+/// Returns why the server has cancelled a watch, in the words of etcd's client. That one ignores
+/// the reason for a compaction, which only Quorate gives.
 pub fn reason(reply: &WatchResponse) -> &str {
     match reply.cancel_reason.as_str() {
-        _ if reply.compact_revision != 0 => REQUIRED_COMPACTED,
+        "" if reply.compact_revision != 0 => REQUIRED_COMPACTED,
         "" => REQUIRED_FUTURE,
         reason => reason,
     }

@@ -1,7 +1,12 @@
 //! Checks a member's data before it serves clients, and starts the periodic checks of data and
 //! space.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use quorate_config::ServerConfig;
 use quorate_peer::Outbox;
@@ -18,6 +23,8 @@ use quorate_storage::data_dir::{
 
 /// The pause after an attempt to transfer leadership, because writes wait during each attempt.
 const TRANSFER_PAUSE: Duration = Duration::from_secs(10);
+/// A voter that returns may need a snapshot. Its reports show that after this time at the latest.
+const REPORT_AFTER_RETURN: Duration = Duration::from_secs(5);
 
 /// Checks a member that has caught up, and starts its jobs.
 ///
@@ -74,6 +81,7 @@ pub(crate) async fn start(
 /// Acts on what the pings show: the space on the disks, and a leader to which no voter can connect.
 async fn follow_peers(server: ServerHandle, outbox: Arc<Outbox>) {
     let mut next_transfer = server.clock.now();
+    let mut last_missed = BTreeMap::new();
     loop {
         server.next_check(!outbox.router.is_calm()).await;
         let own = server.identity.member_id;
@@ -85,7 +93,7 @@ async fn follow_peers(server: ServerHandle, outbox: Arc<Outbox>) {
             .map(|voter| voter.id)
             .collect();
         others.retain(|id| *id != own);
-        share_disk_space(&server, &outbox, &others);
+        share_disk_space(&server, &outbox, &others, &mut last_missed);
 
         // Followers renew leases over their own connections to the leader.
         let now = server.clock.now();
@@ -99,17 +107,28 @@ async fn follow_peers(server: ServerHandle, outbox: Arc<Outbox>) {
 }
 
 /// Reports this member's disk space to the `others`, and updates the space of the quorum.
-fn share_disk_space(server: &ServerHandle, outbox: &Outbox, others: &[u64]) {
+/// `last_missed` has the voters that were not reached recently, and when.
+fn share_disk_space(
+    server: &ServerHandle,
+    outbox: &Outbox,
+    others: &[u64],
+    last_missed: &mut BTreeMap<u64, Instant>,
+) {
+    let now = server.clock.now();
+    last_missed.retain(|_, at| now < *at + REPORT_AFTER_RETURN);
     let own = OwnDisk::of(server);
     outbox.router.set_usable_bytes(own.report());
     let disk_of = |&id: &u64| {
         // Members of etcd are not pinged.
         if server.transport.runs_etcd(id) {
             server.transport.active_since(id).map(|_| PeerDisk::OfEtcd)
+        } else if !outbox.router.is_reached(id) {
+            last_missed.insert(id, now);
+            None
         } else {
             let report = outbox.router.usable_bytes_of(id);
-            let disk = report.map_or(PeerDisk::NotReported, PeerDisk::Usable);
-            outbox.router.is_reached(id).then_some(disk)
+            let report = report.filter(|_| !last_missed.contains_key(&id));
+            Some(report.map_or(PeerDisk::NotReported, PeerDisk::Usable))
         }
     };
     let disks: Vec<_> = others.iter().filter_map(disk_of).collect();

@@ -1,5 +1,7 @@
 //! Work that cannot be divided, and exceeds the memory of a member. It is refused, and changes nothing.
 
+use bytes::Bytes;
+use http_body_util::Empty;
 use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, LeaseGrantRequest, PutRequest, request_op::Request,
 };
@@ -7,6 +9,7 @@ use tonic::{Code, Status};
 
 use crate::common::{
     Clients, Cluster,
+    http::{enable_users, read, send},
     storage::{put_op, run, txn},
 };
 
@@ -16,14 +19,14 @@ const MEMORY: &str = "--memory-bytes=67108864";
 const KEY_BYTES: usize = 10_000;
 
 fn long_key(prefix: &str, number: usize) -> String {
-    format!("{prefix}/{number:0KEY_BYTES$}")
+    format!("/d/{prefix}/{number:0KEY_BYTES$}")
 }
 
 fn is_lack_of_memory(status: &Status) -> bool {
     status.code() == Code::ResourceExhausted && status.message().contains("too little memory")
 }
 
-/// Starts a member with this many long keys below each of `a` and `b`.
+/// Starts a member with this many long keys below each of `/d/a` and `/d/b`.
 async fn member_with_long_keys(count: usize) -> (Cluster, Clients) {
     let cluster = Cluster::start(1, &[MEMORY]).await;
     let mut clients = cluster.clients().await;
@@ -34,10 +37,10 @@ async fn member_with_long_keys(count: usize) -> (Cluster, Clients) {
     (cluster, clients)
 }
 
-fn delete(start: &'static str, end: &'static str) -> DeleteRangeRequest {
+fn delete(start: &str, end: &str) -> DeleteRangeRequest {
     DeleteRangeRequest {
-        key: start.into(),
-        range_end: end.into(),
+        key: format!("/d/{start}").into(),
+        range_end: format!("/d/{end}").into(),
         ..Default::default()
     }
 }
@@ -45,12 +48,19 @@ fn delete(start: &'static str, end: &'static str) -> DeleteRangeRequest {
 /// Regression: such a delete was acknowledged, and then ended the member after each start.
 #[tokio::test]
 async fn large_delete_is_refused_and_works_in_parts() {
-    let (_cluster, mut clients) = member_with_long_keys(700).await;
+    let (cluster, mut clients) = member_with_long_keys(700).await;
     let refused = clients.kv.delete_range(delete("a", "c")).await.unwrap_err();
     assert!(is_lack_of_memory(&refused), "{refused}");
     let both = [delete("a", "b"), delete("b", "c")].map(Request::RequestDeleteRange);
     let refused = txn(&mut clients, both).await.unwrap_err();
     assert!(is_lack_of_memory(&refused), "{refused}");
+    let v2 = http::Request::delete("/v2/keys/d?recursive=true").header("host", "member");
+    let v2 = v2.body(Empty::<Bytes>::new()).unwrap();
+    let (_, refused) = read(send(&cluster.members[0].endpoint(), v2).await).await;
+    assert!(
+        refused.to_string().contains("too little memory"),
+        "{refused}"
+    );
 
     let twice = [delete("a", "b"), delete("a", "b")].map(Request::RequestDeleteRange);
     txn(&mut clients, twice).await.unwrap();
@@ -61,7 +71,7 @@ async fn large_delete_is_refused_and_works_in_parts() {
 #[tokio::test]
 async fn large_sort_is_refused_and_works_with_a_limit() {
     let (cluster, _) = member_with_long_keys(1300).await;
-    let sorted = "get a --from-key --keys-only --sort-by=MODIFY";
+    let sorted = "get / --from-key --keys-only --sort-by=MODIFY";
     let refused = run(&cluster, sorted).await.unwrap_err();
     assert!(refused.contains("too little memory to sort"), "{refused}");
     run(&cluster, &format!("{sorted} --limit=10"))
@@ -69,34 +79,52 @@ async fn large_sort_is_refused_and_works_with_a_limit() {
         .unwrap();
 }
 
+fn leased(number: usize, lease: i64) -> PutRequest {
+    PutRequest {
+        key: long_key(&lease.to_string(), number).into(),
+        lease,
+        ..Default::default()
+    }
+}
+
+/// Grants a lease, and returns how many long keys it accepts, up to 1,000.
+async fn fill_lease(clients: &mut Clients, id: i64) -> usize {
+    let grant = LeaseGrantRequest { id, ttl: 3600 };
+    clients.lease.lease_grant(grant).await.unwrap();
+    for number in 0..1000 {
+        if let Err(refused) = clients.kv.put(leased(number, id)).await {
+            assert!(is_lack_of_memory(&refused), "{refused}");
+            return number;
+        }
+    }
+    1000
+}
+
 #[tokio::test]
-async fn keys_with_leases_are_limited_until_a_lease_ends() {
+async fn keys_of_one_lease_and_of_all_leases_are_limited() {
     let mut cluster = Cluster::start(1, &[MEMORY]).await;
     let mut clients = cluster.clients().await;
     for id in [1, 2] {
-        let grant = LeaseGrantRequest { id, ttl: 3600 };
-        clients.lease.lease_grant(grant).await.unwrap();
+        let accepted = fill_lease(&mut clients, id).await;
+        assert!((800..850).contains(&accepted), "{accepted}");
     }
-    let leased = |number, lease| PutRequest {
-        key: long_key("a", number).into(),
-        lease,
-        ..Default::default()
-    };
-    let mut accepted = 0;
-    while accepted < 1000 && clients.kv.put(leased(accepted, 1)).await.is_ok() {
-        accepted += 1;
-    }
-    assert!((800..900).contains(&accepted), "{accepted}");
+    // The keys of two such leases take a quarter of the memory.
+    assert!(fill_lease(&mut clients, 3).await < 50);
 
     cluster.members[0].kill();
     cluster.members[0].restart().await;
     let mut clients = cluster.clients().await;
-    let further = [Request::RequestPut(leased(accepted, 2))];
+    let further = [Request::RequestPut(leased(999, 3))];
     let refused = txn(&mut clients, further.clone()).await.unwrap_err();
     assert!(is_lack_of_memory(&refused), "{refused}");
     clients.kv.put(leased(0, 1)).await.unwrap();
     run(&cluster, "lease revoke 1").await.unwrap();
     txn(&mut clients, further).await.unwrap();
+
+    // Regression: the refusal told any caller which keys a lease has.
+    enable_users(&cluster.members[0].endpoint()).await;
+    let anonymous = clients.kv.put(leased(999, 2)).await.unwrap_err();
+    assert_eq!(anonymous.message(), "etcdserver: user name is empty");
 }
 
 /// Regression: the member held all previous values twice, and was ended by the system.
@@ -105,14 +133,14 @@ async fn watcher_of_too_many_previous_values_is_told_to_list_again() {
     let cluster = Cluster::start(1, &[MEMORY]).await;
     let mut clients = cluster.clients().await;
     for number in 0..14 {
-        let put = put_op(format!("a/{number}"), vec![b'v'; 1 << 20]);
+        let put = put_op(format!("/d/a/{number}"), vec![b'v'; 1 << 20]);
         txn(&mut clients, [put]).await.unwrap();
     }
     let all = Request::RequestDeleteRange(delete("a", "b"));
     let revision = txn(&mut clients, [all]).await.unwrap();
-    let watch = format!("watch a --prefix --prev-kv --rev={revision}");
+    let watch = format!("watch /d --prefix --prev-kv --rev={revision}");
     let ended = run(&cluster, &watch).await.unwrap_err();
-    assert!(ended.contains("compacted"), "{ended}");
+    assert!(ended.contains("too little memory"), "{ended}");
     assert!(
         cluster.members[0]
             .log_text()

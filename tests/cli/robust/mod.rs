@@ -10,7 +10,7 @@
 //! | `little_memory` | deletes, leases, sorts and events that the memory cannot hold |
 //! | `within_flags` | extreme requests that the flags allow |
 //! | `leaderless` | members that lose their leader or the quorum |
-//! | `paused` | a leader process that is paused and continued |
+//! | `paused` | processes that are paused and continued |
 //! | `start_stop` | a second server on the same directory or port, and shutdown |
 
 mod bursts;

@@ -1,9 +1,9 @@
-//! A leader process that is paused and continued must not act on outdated state.
+//! Processes that are paused and continued. A leader must not act on outdated state.
 
 use std::time::Duration;
 
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest,
+    LeaseGrantRequest, LeaseKeepAliveRequest, MoveLeaderRequest, PutRequest, RangeRequest,
 };
 use tokio::time::{sleep, timeout};
 
@@ -136,4 +136,28 @@ async fn paused_leader_does_not_expire_renewed_leases() {
         .unwrap()
         .into_inner();
     assert_eq!(kept.count, 1, "the renewed lease has expired");
+}
+
+/// Regression: writes waited for the paused target, and later the move failed when it was back.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leadership_moves_to_a_paused_member_when_it_continues() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let leader = cluster.leader().await;
+    let target = (leader + 1) % 3;
+    let mut at_target = Clients::to(&cluster.members[target].endpoint()).await;
+    let target_id = at_target.status().await.unwrap().header.unwrap().member_id;
+    let mut at_leader = Clients::to(&cluster.members[leader].endpoint()).await;
+    cluster.members[target].pause();
+    // The target lacks this entry, so it is not told to campaign before it is back.
+    put(&mut at_leader, "a", "").await;
+
+    let mut maintenance = at_leader.maintenance.clone();
+    let request = MoveLeaderRequest { target_id };
+    let moving = tokio::spawn(async move { maintenance.move_leader(request).await });
+    for _ in 0..20 {
+        put(&mut at_leader, "b", "").await;
+    }
+    cluster.members[target].resume();
+    moving.await.unwrap().unwrap();
+    assert_eq!(cluster.leader().await, target);
 }

@@ -1,8 +1,11 @@
 //! Refuses writes that lead to a delete for which this member has too little memory.
 //!
 //! A committed delete cannot be refused or divided any more. It would end each member that applies
-//! it, and again after each start. The end of a lease is such a delete too, so the keys with leases
-//! have the same limit.
+//! it, and again after each start. The end of a lease is such a delete too, so the keys of a lease
+//! have the same limit. The keys of all leases are limited as well, because they stay in memory.
+//!
+//! A caller without permission is not checked, because the result would tell it about the keys. The
+//! state machine refuses it.
 
 use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, PutRequest, TxnRequest, request_op::Request as OpRequest,
@@ -20,34 +23,32 @@ use crate::grpc::{
 /// Checks a put.
 ///
 /// # Errors
-/// `ResourceExhausted` if it would give a lease to a further key, and there are too many of those.
+/// `ResourceExhausted` if it would attach a further key to a lease, and there are too many.
 pub(super) async fn check_put(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     put: &PutRequest,
 ) -> Result<(), Status> {
-    if put.lease == 0 || server.leases.attached_bytes() <= bytes_max(server, credentials) {
+    if !may_exceed_limit(server, credentials, put) {
         return Ok(());
     }
-    let (id, key) = (put.lease, put.key.clone());
-    // The state machine refuses an unknown lease.
-    let adds_key = move |lessor: &Lessor| {
-        let lease = lessor.get(id);
-        lease.is_some_and(|lease| !lease.attached().contains(&key))
+    let check = async {
+        let permitted = credentials.authorize(server, |auth, author| {
+            auth.check_put(author, put, &Lessor::default())
+        });
+        if permitted.await.is_ok() {
+            check_lease(server, credentials, put).await?;
+        }
+        Ok(())
     };
-    if Box::pin(read_lessor(server, None, adds_key)).await? {
-        return Err(Status::resource_exhausted(
-            "quorate: this member has too little memory for more keys with leases; delete some of \
-             them, or give it more memory",
-        ));
-    }
-    Ok(())
+    // The future is boxed, so that it does not enlarge the future of every write.
+    Box::pin(check).await
 }
 
 /// Checks a delete.
 ///
 /// # Errors
-/// `ResourceExhausted` if it has too many keys, and `DataLoss` if the store cannot be read.
+/// Those of [`check_ranges`].
 pub(super) async fn check_delete(
     server: &ServerHandle,
     credentials: &RequestCredentials,
@@ -56,61 +57,111 @@ pub(super) async fn check_delete(
     if delete.range_end.is_empty() {
         return Ok(());
     }
-    // The state machine refuses such a caller. A check would show it how many keys there are.
-    let permitted = credentials.authorize(server, |auth, author| auth.check_delete(author, delete));
-    if permitted.await.is_err() {
-        return Ok(());
-    }
-    let range = KeyRange::new(&delete.key, &delete.range_end);
-    Box::pin(check_ranges(server, credentials, vec![range])).await
+    let check = async {
+        let permitted =
+            credentials.authorize(server, |auth, author| auth.check_delete(author, delete));
+        if permitted.await.is_ok() {
+            let range = KeyRange::new(&delete.key, &delete.range_end);
+            check_ranges(server, credentials, vec![range]).await?;
+        }
+        Ok(())
+    };
+    Box::pin(check).await
 }
 
 /// Checks the puts and deletes of all branches of a transaction together.
 ///
 /// # Errors
-/// Those of [`check_put`] and [`check_delete`].
+/// Those of [`check_put`] and [`check_ranges`].
 pub(super) async fn check_txn(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     txn: &TxnRequest,
 ) -> Result<(), Status> {
-    let mut leased = Vec::new();
+    let mut puts = Vec::new();
     let mut ranges = Vec::new();
     for_each_operation(txn, &mut |op| match op {
-        OpRequest::RequestPut(put) if put.lease != 0 => leased.push(put),
+        OpRequest::RequestPut(put) if may_exceed_limit(server, credentials, put) => puts.push(put),
         OpRequest::RequestDeleteRange(delete) if !delete.range_end.is_empty() => {
             ranges.push(KeyRange::new(&delete.key, &delete.range_end));
         }
         _ => {}
     });
-    for put in leased {
-        check_put(server, credentials, put).await?;
-    }
-    if ranges.is_empty() {
+    if puts.is_empty() && ranges.is_empty() {
         return Ok(());
     }
-    let permitted = credentials.authorize(server, |auth, author| {
-        auth.check_txn(author, txn, &Lessor::default())
-    });
-    if permitted.await.is_err() {
-        return Ok(());
-    }
-    Box::pin(check_ranges(server, credentials, ranges)).await
+    let check = async {
+        let permitted = credentials.authorize(server, |auth, author| {
+            auth.check_txn(author, txn, &Lessor::default())
+        });
+        if permitted.await.is_ok() {
+            for put in puts {
+                check_lease(server, credentials, put).await?;
+            }
+            check_ranges(server, credentials, ranges).await?;
+        }
+        Ok(())
+    };
+    Box::pin(check).await
 }
 
-async fn check_ranges(
+/// Whether a put needs [`check_lease`]. It does not if one lease could have the keys of all.
+fn may_exceed_limit(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    put: &PutRequest,
+) -> bool {
+    put.lease != 0
+        && server.leases.key_totals().delete_bytes()
+            > credentials.memory(server).budget.shares.deleted_keys
+}
+
+async fn check_lease(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    put: &PutRequest,
+) -> Result<(), Status> {
+    let shares = credentials.memory(server).budget.shares;
+    let (id, key) = (put.lease, put.key.clone());
+    let has_too_many = move |lessor: &Lessor| {
+        // The state machine refuses an unknown lease.
+        let lease = lessor.get(id)?;
+        if lease.attached().contains(&key) {
+            None
+        } else if lease.totals().delete_bytes() > shares.deleted_keys {
+            Some("this lease; use several leases")
+        } else if lessor.totals().attached_bytes() > shares.leased_keys {
+            Some("leases; delete some of them")
+        } else {
+            None
+        }
+    };
+    match read_lessor(server, None, has_too_many).await? {
+        Some(which) => Err(Status::resource_exhausted(format!(
+            "quorate: this member has too little memory for more keys with {which}, or give the \
+             member more memory"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Checks the delete of all `ranges` at once, by a caller who may do that.
+///
+/// # Errors
+/// `ResourceExhausted` if they have too many keys, and `DataLoss` if the store cannot be read.
+pub async fn check_ranges(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     ranges: Vec<KeyRange>,
 ) -> Result<(), Status> {
-    let bytes_max = bytes_max(server, credentials);
+    let memory = credentials.memory(server);
+    let bytes_max = memory.budget.shares.deleted_keys;
     let check = move |server: &ServerHandle, steps_max| {
         let read = read_at(server, 0, |view| {
             view.fits_delete(&ranges, bytes_max, steps_max)
         });
         read.map(|(fits, _)| fits)
     };
-    let memory = credentials.memory(server);
     let mut fits = check(server, short_read_budget(memory).keys_max)?;
     if fits.is_none() {
         let on_thread = server.clone();
@@ -126,8 +177,4 @@ async fn check_ranges(
         ));
     }
     Ok(())
-}
-
-fn bytes_max(server: &ServerHandle, credentials: &RequestCredentials) -> usize {
-    credentials.memory(server).budget.shares.deleted_keys
 }

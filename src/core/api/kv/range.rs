@@ -123,8 +123,8 @@ async fn read_long(
     let found = run_in_turn(server, memory, work, scan).await?;
     found.ok_or_else(|| {
         Status::resource_exhausted(
-            "quorate: this member has too little memory to sort so many keys; set a limit, request \
-             a smaller range, or leave out the order",
+            "quorate: this member has too little memory to sort so many keys; request a smaller \
+             range, or leave out the order. A limit helps too, unless the order is by value",
         )
     })
 }

@@ -69,12 +69,20 @@ async fn transfer_leadership(server: ServerHandle, target: u64) -> Result<(), St
         return Err(ApiError::BadLeaderTransferee.into());
     }
     let deadline = now() + server.config.request_timeout();
+    let repeat_until = now() + server.config.election_timeout;
     server.node.transfer_leader(target);
     while server.node.status().leader != target {
         if now() >= deadline {
             return Err(ApiError::TimeoutLeaderTransfer.into());
         }
         tokio::time::sleep(TRANSFER_POLL).await;
+        // A transfer ends when its target is silent. etcd 3.7 waits an election timeout for it.
+        if now() < repeat_until
+            && let Some(followers) = server.node.followers().await
+            && followers.responsive.contains(&target)
+        {
+            server.node.transfer_leader(target);
+        }
     }
     Ok(())
 }

@@ -91,8 +91,8 @@ impl OwnDisk {
 pub enum PeerDisk {
     /// It has reported that it has space for this many bytes of new data.
     Usable(u64),
-    /// It has not caught up since its start, or needs a snapshot. So it cannot take the place of
-    /// another voter.
+    /// It has not caught up since its start, needs a snapshot, or has only just returned. So it cannot
+    /// take the place of another voter.
     NotReported,
     /// etcd never reports its space. Its disk is assumed to be like this member's.
     OfEtcd,

@@ -12,7 +12,7 @@ use quorate_storage::{
     revision::Revision,
 };
 
-use crate::mvcc::delete_bytes;
+use crate::mvcc::KeyTotals;
 
 /// A granted lease.
 #[derive(Debug, Default)]
@@ -22,6 +22,7 @@ pub struct Lease {
     /// Remaining seconds at the leader's last checkpoint. 0 stands for the full TTL.
     pub remaining_secs: i64,
     keys: AttachedKeys,
+    totals: KeyTotals,
 }
 
 /// The keys of a lease, each with the revision of the put that attached it. They are sorted, so
@@ -78,6 +79,11 @@ impl Lease {
             .collect()
     }
 
+    /// Returns the size of the attached keys.
+    pub fn totals(&self) -> KeyTotals {
+        self.totals
+    }
+
     pub fn key_count(&self) -> usize {
         self.keys.read().len()
     }
@@ -96,8 +102,8 @@ impl Lease {
 #[derive(Debug, Default)]
 pub struct Lessor {
     leases: BTreeMap<i64, Lease>,
-    /// The sum of [`delete_bytes`] over all attached keys.
-    attached_bytes: usize,
+    /// The keys of all leases.
+    totals: KeyTotals,
 }
 
 impl Lessor {
@@ -124,11 +130,11 @@ impl Lessor {
                 Lease {
                     granted_secs: int(0)?,
                     remaining_secs: int(8)?,
-                    keys: AttachedKeys::default(),
+                    ..Lease::default()
                 },
             );
         }
-        let mut attached_bytes = 0;
+        let mut totals = KeyTotals::default();
         for row in disk.scan(Table::Attach, &[])? {
             let (key, value) = row?;
             let damaged = || BackendError::damaged(Table::Attach, key);
@@ -137,18 +143,15 @@ impl Lessor {
             let revision = table::from_revision_key(tail).ok_or_else(damaged)?;
             let lease = leases.get_mut(&id).ok_or_else(damaged)?;
             lease.keys.0.write().insert(value.into(), revision);
-            attached_bytes += delete_bytes(value);
+            lease.totals.add(value);
+            totals.add(value);
         }
-        Ok(Self {
-            leases,
-            attached_bytes,
-        })
+        Ok(Self { leases, totals })
     }
 
-    /// Returns the memory that the end of all leases would need, in bytes. That is more than their
-    /// keys take until then.
-    pub fn attached_bytes(&self) -> usize {
-        self.attached_bytes
+    /// Returns the size of the keys of all leases.
+    pub fn totals(&self) -> KeyTotals {
+        self.totals
     }
 
     pub fn get(&self, id: i64) -> Option<&Lease> {
@@ -198,7 +201,7 @@ impl Lessor {
         let mut keys = KeyListBuilder::default();
         let mut revisions = Vec::with_capacity(attached.len());
         for (key, revision) in attached {
-            self.attached_bytes -= delete_bytes(&key);
+            self.totals.remove(&key);
             keys.push(&key);
             revisions.push(revision);
         }
@@ -227,7 +230,8 @@ impl Lessor {
         if let Some(before) = lease.keys.0.write().insert(key.as_ref().into(), revision) {
             out.delete_small(Table::Attach, &table::attach_key(id, before));
         } else {
-            self.attached_bytes += delete_bytes(key);
+            lease.totals.add(key);
+            self.totals.add(key);
         }
         out.put_small(Table::Attach, &table::attach_key(id, revision), key);
     }
@@ -237,7 +241,8 @@ impl Lessor {
         if let Some(lease) = self.leases.get_mut(&id)
             && let Some(revision) = lease.keys.0.write().remove(key)
         {
-            self.attached_bytes -= delete_bytes(key);
+            lease.totals.remove(key);
+            self.totals.remove(key);
             out.delete_attachments(id, &[revision]);
         }
     }
@@ -268,7 +273,7 @@ mod tests {
             .filter(|((table, _), value)| *table == Table::Attach && value.is_some())
             .collect();
         assert_eq!(rows.len(), 1);
-        assert_eq!(lessor.attached_bytes(), delete_bytes(b"k"));
+        assert_eq!(lessor.totals().attached_bytes(), 73);
     }
 
     #[test]

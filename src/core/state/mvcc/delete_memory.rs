@@ -6,10 +6,35 @@ use quorate_storage::backend::Result;
 use super::view::View;
 use crate::key_range::KeyRange;
 
-/// Returns the bytes that the delete of one key needs, with its tombstone, its entry of the index
-/// and its event for a watcher. A key of 60 bytes was measured at 175 bytes without the event.
-pub fn delete_bytes(key: &[u8]) -> usize {
-    256 + 4 * key.len()
+/// The number and the total length of some keys.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct KeyTotals {
+    count: usize,
+    bytes: usize,
+}
+
+impl KeyTotals {
+    pub(crate) fn add(&mut self, key: &[u8]) {
+        self.count += 1;
+        self.bytes += key.len();
+    }
+
+    pub(crate) fn remove(&mut self, key: &[u8]) {
+        self.count -= 1;
+        self.bytes -= key.len();
+    }
+
+    /// Returns the memory that their delete needs: for tombstones, entries of the index and events.
+    /// A key of 60 bytes was measured at 175 bytes without its event.
+    pub fn delete_bytes(self) -> usize {
+        256 * self.count + 4 * self.bytes
+    }
+
+    /// Returns the memory that they take while they have leases. A key of 60 bytes was measured at
+    /// 130 bytes.
+    pub fn attached_bytes(self) -> usize {
+        72 * self.count + self.bytes
+    }
 }
 
 impl View {
@@ -24,13 +49,13 @@ impl View {
         bytes_max: usize,
         steps_max: usize,
     ) -> Result<Option<bool>> {
-        let mut bytes = 0;
+        let mut keys = KeyTotals::default();
         let mut steps_left = steps_max;
         for range in without_overlaps(ranges) {
             let mut scan = self.scan_within(&range, steps_left)?;
             while let Some((key, _)) = scan.next_key()? {
-                bytes += delete_bytes(key);
-                if bytes > bytes_max {
+                keys.add(key);
+                if keys.delete_bytes() > bytes_max {
                     return Ok(Some(false));
                 }
             }

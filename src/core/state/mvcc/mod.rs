@@ -39,7 +39,7 @@ mod write_txn;
 pub(crate) use collect::Collector;
 pub use collect::RangeBudget;
 pub use compact::{SweepPlan, SweepSlice};
-pub use delete_memory::delete_bytes;
+pub use delete_memory::KeyTotals;
 pub use event::{Change, ChangeKind, ChangeList, RevisionChanges};
 pub use flush::Flush;
 pub use hash::{CompactionHash, KvHash, hash_changes, hash_compaction, hash_kv, hash_state};

@@ -144,7 +144,7 @@ impl WatchHub {
                 }
                 let made = self.encode_share(slice, audience, covered)?;
                 events_made += made.count;
-                bytes_made += made.events.as_ref().map_or(0, Events::encoded_len);
+                bytes_made += made.encoded_bytes;
                 share = Some(made);
             }
 
@@ -234,6 +234,7 @@ impl WatchHub {
             events: None,
             count: 0,
             changes: 0,
+            encoded_bytes: 0,
             covered,
             too_large: None,
         };
@@ -256,6 +257,7 @@ impl WatchHub {
                 format,
             )?;
             share.count += 1;
+            share.encoded_bytes = encoded.len();
             // A single event always fits, because the flags have allowed its value.
             if bytes_before == 0 && share.count > 1 && encoded.len() > self.response_bytes_max {
                 share.too_large = Some(revision);
@@ -300,6 +302,8 @@ struct Share {
     count: usize,
     /// The changes of its keys, including those that are not sent.
     changes: usize,
+    /// The bytes that were encoded, including those that are not sent.
+    encoded_bytes: usize,
     /// The revision up to which the events are complete.
     covered: i64,
     /// The first revision with events, if they alone exceed the limit. The share has none then.

@@ -249,3 +249,19 @@ fn previous_values_of_many_revisions_are_sent_in_several_responses() {
     rig.catch_up();
     assert_eq!(heads(&rig), ["0@4", "0@5"]);
 }
+
+/// Regression: one step encoded the revision for all such watchers, and new events waited for it.
+#[test]
+fn one_step_cancels_the_watchers_of_only_one_range_for_a_large_revision() {
+    let mut rig = Rig::with_limit(9 << 20);
+    rig.open(1000);
+    let value = "v".repeat(5 << 20);
+    rig.commit(&["a", "b"].map(|key| put(key, &value)));
+    rig.commit(&["a", "b"].map(delete));
+    for end in ["x", "y", "z"] {
+        rig.hub.create(0, since(3, with_previous(range("a", end))));
+    }
+    rig.sent(0);
+    rig.hub.catch_up().unwrap();
+    assert_eq!(rig.sent(0), ["0@0 too large at 3"]);
+}

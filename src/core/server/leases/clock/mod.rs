@@ -4,10 +4,7 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -17,6 +14,7 @@ use quorate_runtime::clock::Clock;
 use quorate_state::{
     apply::Effect,
     lease::{AttachedKeys, Lessor},
+    mvcc::KeyTotals,
 };
 use tokio::sync::{Notify, Semaphore};
 
@@ -62,8 +60,8 @@ pub struct LeaseClock {
     /// What a new leader adds to the TTL of each lease.
     grace: Duration,
     revoked: Notify,
-    /// The last value of [`Lessor::attached_bytes`] that could be read without waiting.
-    attached_bytes: AtomicUsize,
+    /// The last value of [`Lessor::totals`] that could be read without waiting.
+    totals: Mutex<KeyTotals>,
     pub(super) known: Mutex<KnownLeases>,
     pub(super) unapplied: Mutex<Unapplied>,
     /// A permit for each call that waits for the lessor on a blocking thread.
@@ -98,7 +96,7 @@ impl LeaseClock {
             origin: now,
             grace: election_timeout * GRACE_ELECTIONS,
             revoked: Notify::new(),
-            attached_bytes: AtomicUsize::new(0),
+            totals: Mutex::default(),
             known: Mutex::new(known),
             unapplied: Mutex::default(),
             waiting: Arc::new(Semaphore::new(WAITING_THREADS_MAX)),
@@ -109,13 +107,13 @@ impl LeaseClock {
         now.saturating_duration_since(self.origin)
     }
 
-    /// Returns a recent value of [`Lessor::attached_bytes`], and never waits for a write.
-    pub fn attached_bytes(&self) -> usize {
+    /// Returns a recent value of [`Lessor::totals`], and never waits for a write.
+    pub fn key_totals(&self) -> KeyTotals {
+        let mut totals = self.totals.lock();
         if let Some(lessor) = self.lessor.try_read() {
-            self.attached_bytes
-                .store(lessor.attached_bytes(), Ordering::Relaxed);
+            *totals = lessor.totals();
         }
-        self.attached_bytes.load(Ordering::Relaxed)
+        *totals
     }
 
     /// Records a change of leadership.
