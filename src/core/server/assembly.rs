@@ -207,6 +207,7 @@ impl Assembly {
                 compact_hashes: Arc::clone(&compact_hashes),
                 reserved_space: 0.into(),
                 quorum_space: None.into(),
+                written_since_report: 0.into(),
                 offered_snapshot: 0.into(),
             },
             quorum: QuorumParts {

@@ -112,6 +112,8 @@ pub struct DiskParts {
     pub reserved_space: AtomicU64,
     /// Bytes of new data for which a quorum of disks has space. `None` if no other voter reports it.
     pub quorum_space: AtomicCell<Option<u64>>,
+    /// Bytes of the writes that have passed the check for space since `quorum_space` was set.
+    pub written_since_report: AtomicU64,
     /// The index of the last snapshot that a leader has offered to this member, or 0.
     pub offered_snapshot: AtomicU64,
 }

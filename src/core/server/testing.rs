@@ -118,6 +118,7 @@ pub fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
             sweep,
             reserved_space: 0.into(),
             quorum_space: None.into(),
+            written_since_report: 0.into(),
             offered_snapshot: 0.into(),
         },
         quorum: QuorumParts::default(),

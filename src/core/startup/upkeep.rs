@@ -4,7 +4,7 @@
 use std::{
     collections::BTreeMap,
     path::PathBuf,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
@@ -134,6 +134,7 @@ fn share_disk_space(
     let disks: Vec<_> = others.iter().filter_map(disk_of).collect();
     let space = space_of_quorum(own, &disks, others.len() + 1);
     server.disk.quorum_space.store(space);
+    server.disk.written_since_report.store(0, Ordering::Relaxed);
 }
 
 /// Saves the peers when they change, removes etcd's files when etcd mode has ended, and stops the

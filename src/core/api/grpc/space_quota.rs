@@ -59,7 +59,8 @@ pub async fn check_space(server: &ServerHandle, cost: usize) -> Result<ReservedS
 /// The reason why a write gets no space now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Shortage {
-    /// It depends on the size that reserved writes and the changes in memory will have on disk.
+    /// It depends on the size that reserved writes and the changes in memory will have on disk, or on
+    /// the next report of the other members.
     UnknownUntilFlush,
     QuotaFull,
     DiskFull,
@@ -83,14 +84,15 @@ fn reserve(
     let charged = server.disk.flush.disk_sizes().charged;
     let quota_used = charged.saturating_sub(uncounted as u64);
     let quota_left = server.config.space_quota().saturating_sub(quota_used);
-    let usable = server
-        .disk
-        .quorum_space
-        .load()
-        .unwrap_or(server.disk.flush.usable_bytes());
+    let written = &server.disk.written_since_report;
+    // The others report their space only about once a second, in which a burst could fill a disk.
+    let (usable, unreported) = match server.disk.quorum_space.load() {
+        Some(usable) => (usable, written.load(Ordering::Relaxed)),
+        None => (server.disk.flush.usable_bytes(), 0),
+    };
     let disk_left = usable / DISK_BYTES_PER_BYTE;
     let flush_may_fill_quota = cost + of_others + in_memory * QUOTA_BYTES_PER_BYTE >= quota_left;
-    let flush_may_fill_disk = cost + of_others + in_memory >= disk_left;
+    let flush_may_fill_disk = cost + unreported.max(of_others + in_memory) >= disk_left;
 
     if cost >= quota_left {
         Err(Shortage::QuotaFull)
@@ -99,6 +101,7 @@ fn reserve(
     } else if flush_may_fill_quota || flush_may_fill_disk {
         Err(Shortage::UnknownUntilFlush)
     } else {
+        written.fetch_add(cost, Ordering::Relaxed);
         Ok(reserved)
     }
 }
@@ -199,5 +202,18 @@ mod tests {
         );
         drop(first);
         assert_eq!(reserve(&server, 600_000, 0).err(), None);
+    }
+
+    /// Regression: a burst filled the disk of another member between two of its reports.
+    #[test]
+    fn writes_beyond_the_reported_space_of_the_quorum_wait_for_the_next_report() {
+        let server = ServerHandle::new(isolated_parts(Duration::from_secs(1), Clock::System));
+        let usable = 1_000_000 * DISK_BYTES_PER_BYTE;
+        server.disk.quorum_space.store(Some(usable));
+        assert_eq!(reserve(&server, 600_000, 0).err(), None);
+        assert_eq!(
+            reserve(&server, 600_000, 0).err(),
+            Some(Shortage::UnknownUntilFlush)
+        );
     }
 }
