@@ -330,7 +330,7 @@ impl<'a> Source<'a> {
                 let Some(entry) = cursor.next_at(*main)? else {
                     return Ok(false);
                 };
-                Head::on_disk(&entry, *main)
+                Head::on_disk(entry, *main)
             }
         };
         self.head = head;

@@ -137,6 +137,13 @@ pub enum Item {
     Subtree(Summary),
 }
 
+/// Where a step of a [`Cursor`] has ended.
+enum Reached {
+    Entry,
+    Subtree(Summary),
+    End,
+}
+
 /// Iterates over a range of one tree in its order, and lets the caller leave out subtrees.
 pub struct Cursor<'a> {
     disk: &'a dyn DurableRead,
@@ -157,6 +164,9 @@ pub struct Cursor<'a> {
     low: Vec<u8>,
     /// The key of the last item, unless a leaf of [`IndexTree::Current`] has it.
     key: Vec<u8>,
+    /// The last entry. Scans borrow it, because copying it through each `Result` took most of their
+    /// time.
+    entry: Option<Entry>,
 }
 
 impl<'a> Cursor<'a> {
@@ -196,6 +206,7 @@ impl<'a> Cursor<'a> {
             first_child: None,
             low: Vec::new(),
             key: Vec::new(),
+            entry: None,
         };
         if let Some(root) = root(disk, tree)? {
             cursor.enter(root)?;
@@ -234,22 +245,22 @@ impl<'a> Cursor<'a> {
     /// # Errors
     /// If a node of the index cannot be read, or is damaged or missing.
     #[inline]
-    pub fn next_entry(
-        &mut self,
-        mut wanted: impl FnMut(&Summary) -> bool,
-    ) -> Result<Option<Entry>> {
-        let item = self.next(|subtree| {
+    pub fn next_entry(&mut self, wanted: impl FnMut(&Summary) -> bool) -> Result<Option<Entry>> {
+        let is_found = self.step_to_entry(wanted)?;
+        Ok(self.entry.filter(|_| is_found))
+    }
+
+    /// Moves to the next entry of the `wanted` subtrees. Returns whether there is one.
+    #[inline]
+    fn step_to_entry(&mut self, mut wanted: impl FnMut(&Summary) -> bool) -> Result<bool> {
+        let reached = self.step(|subtree| {
             if wanted(&subtree.summary) {
                 Visit::Enter
             } else {
                 Visit::Skip
             }
         })?;
-        Ok(if let Some(Item::Entry(entry)) = item {
-            Some(entry)
-        } else {
-            None
-        })
+        Ok(matches!(reached, Reached::Entry))
     }
 
     /// Returns the next entry for a scan at a main revision. It skips most entries that are not
@@ -258,17 +269,19 @@ impl<'a> Cursor<'a> {
     /// # Errors
     /// If a node of the index cannot be read, or is damaged or missing.
     #[inline]
-    pub fn next_at(&mut self, main: i64) -> Result<Option<Entry>> {
+    pub fn next_at(&mut self, main: i64) -> Result<Option<&Entry>> {
         let is_current = self.tree == IndexTree::Current;
         let may_be_visible =
             |summary: &Summary| summary.oldest <= main && (is_current || main < summary.newest);
-        while let Some(entry) = self.next_entry(may_be_visible)? {
+        while self.step_to_entry(may_be_visible)?
+            && let Some(entry) = &self.entry
+        {
             let Some(leaf) = self
                 .path
                 .last_mut()
                 .filter(|leaf| leaf.reader.repeats_key && !entry.is_visible_at(main))
             else {
-                return Ok(Some(entry));
+                return Ok(self.entry.as_ref());
             };
             // The key has many versions. Revision 0 sorts after all of them.
             let wanted = if entry.revision.main > main {
@@ -291,7 +304,16 @@ impl<'a> Cursor<'a> {
     /// # Errors
     /// If a node of the index cannot be read, or is damaged or missing.
     #[inline]
-    pub fn next(&mut self, mut choose: impl FnMut(&Subtree<'_>) -> Visit) -> Result<Option<Item>> {
+    pub fn next(&mut self, choose: impl FnMut(&Subtree<'_>) -> Visit) -> Result<Option<Item>> {
+        Ok(match self.step(choose)? {
+            Reached::Entry => self.entry.map(Item::Entry),
+            Reached::Subtree(summary) => Some(Item::Subtree(summary)),
+            Reached::End => None,
+        })
+    }
+
+    #[inline]
+    fn step(&mut self, mut choose: impl FnMut(&Subtree<'_>) -> Visit) -> Result<Reached> {
         while let Some(node) = self.path.last_mut() {
             if let Some(child) = self.first_child.take() {
                 self.visit_child(child, &mut choose)?;
@@ -315,19 +337,21 @@ impl<'a> Cursor<'a> {
                     unescape(&reader.key, &mut self.key);
                 }
                 self.has_returned = true;
-                return Ok(Some(Item::Entry(
-                    Entry::decode(value).ok_or_else(|| damaged(*id))?,
-                )));
+                self.entry = Entry::decode(value);
+                if self.entry.is_none() {
+                    return Err(damaged(*id));
+                }
+                return Ok(Reached::Entry);
             } else {
                 // The key of the next pair is the upper bound of this child.
                 self.low.clone_from(&reader.key);
                 reader.advance().ok_or_else(|| damaged(*id))?;
                 if let Some(summary) = self.visit_child(value, &mut choose)? {
-                    return Ok(Some(Item::Subtree(summary)));
+                    return Ok(Reached::Subtree(summary));
                 }
             }
         }
-        Ok(None)
+        Ok(Reached::End)
     }
 
     /// Offers the child that the last branch has just passed. Returns its summary if `choose` takes

@@ -97,7 +97,7 @@ impl Pair {
             let scans = [IndexTree::Current, IndexTree::History].map(|tree| {
                 let mut cursor = Cursor::new(&*disk, tree, &key, None).unwrap();
                 let entries = std::iter::from_fn(|| {
-                    let entry = cursor.next_at(main).unwrap()?;
+                    let entry = *cursor.next_at(main).unwrap()?;
                     Some((cursor.key().to_vec(), entry))
                 });
                 let visible = entries.filter(|(_, entry)| entry.is_visible_at(main));
@@ -269,7 +269,7 @@ fn mangled_patches_are_refused_without_a_panic() {
         let disk = store.read().unwrap();
         _ = current_entry(&*disk, &key);
         _ = Cursor::new(&*disk, IndexTree::Current, &key, None)
-            .and_then(|mut cursor| cursor.next_at(i64::MAX));
+            .and_then(|mut cursor| cursor.next_at(i64::MAX).map(drop));
         _ = check_all(&*disk);
     });
 }
