@@ -83,6 +83,10 @@ impl Head {
     }
 }
 
+#[expect(
+    clippy::large_enum_variant,
+    reason = "a scan has few sources, and a box would slow each of its steps"
+)]
 enum Keys<'a> {
     /// The versions of a layer, and the one at which it is.
     Memory(
