@@ -15,7 +15,6 @@ use quorate_proto::etcdserverpb::PutRequest;
 use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
     apply::{Applier, Command, Proposal, Reads, SharedState},
-    auth::Author,
     key_range::KeyRange,
     mvcc::{Flush, View},
 };
@@ -85,12 +84,7 @@ fn put(index: u64, key: Bytes) -> Committed {
         index,
         term: 1,
         kind: EntryKind::Proposal,
-        data: Proposal {
-            id: index,
-            author: Author::default(),
-            command,
-        }
-        .encode(),
+        data: Proposal::new(index, command).encode(),
     }
 }
 

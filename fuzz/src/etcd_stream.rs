@@ -18,12 +18,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let entry = Entry {
         index: 4,
         term: 2,
-        data: Proposal {
-            id: 1,
-            author: Default::default(),
-            command: put,
-        }
-        .encode(),
+        data: Proposal::new(1, put).encode(),
         ..Entry::default()
     };
     let append = Message {

@@ -50,12 +50,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         value: "value".into(),
         ..PutRequest::default()
     });
-    let data = Proposal {
-        id: 1,
-        author: Default::default(),
-        command: put,
-    }
-    .encode();
+    let data = Proposal::new(1, put).encode();
     let entries = vec![Entry {
         index: START + 1,
         term: 2,

@@ -215,12 +215,7 @@ fn entry(index: u64, term: u64, rng: &mut StdRng) -> LogEntry {
     let data = if rng.random_bool(0.05) {
         Bytes::new()
     } else {
-        Proposal {
-            id: index,
-            author: Default::default(),
-            command: command(rng, index),
-        }
-        .encode()
+        Proposal::new(index, command(rng, index)).encode()
     };
     LogEntry {
         index,

@@ -2,7 +2,7 @@
 //!
 //! Every limit that grows with the memory comes from [`MemoryShares::of`]. The shares add up to
 //! seven eighths of the memory. The rest is for the program itself, and for queues of a fixed size.
-//! The last four limits are not a part of that sum. They refuse rare work that cannot be divided,
+//! The last three limits are not a part of that sum. They refuse rare work that cannot be divided,
 //! and for which even an otherwise idle member has too little memory.
 //!
 //! `docs/internals/limits.md` explains what happens when a share is used up.
@@ -35,10 +35,9 @@ pub struct MemoryShares {
     pub recent_entries: usize,
     /// Applied changes that are not in the state file yet.
     pub unflushed_changes: usize,
-    /// The keys of one delete, or of one lease. They are deleted in one step.
+    /// The keys of one delete, or of one lease. They are deleted in one step. The keys of all
+    /// leases stay in memory, and may take half as much.
     pub deleted_keys: usize,
-    /// The keys of all leases, which stay in memory.
-    pub leased_keys: usize,
     /// The keys that one range sorts.
     pub sorted_keys: usize,
     /// The events of one revision for a watcher. They are copied once more when they are sent.
@@ -61,7 +60,6 @@ impl MemoryShares {
             recent_entries: parts(1).min(32 * MIB),
             unflushed_changes: parts(4).min(1024 * MIB),
             deleted_keys: parts(16),
-            leased_keys: parts(8),
             sorted_keys: parts(12),
             revision_events: parts(6),
         }
@@ -102,7 +100,6 @@ mod tests {
                 recent_entries,
                 unflushed_changes,
                 deleted_keys: _,
-                leased_keys: _,
                 sorted_keys: _,
                 revision_events: _,
             } = MemoryShares::of(memory);

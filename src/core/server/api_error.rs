@@ -4,7 +4,7 @@
 use quorate_state::{
     apply::Reply,
     mvcc::RevisionRefusal,
-    refusal::{AuthRefusal, QuotaRefusal, Refusal, SitesRefusal},
+    refusal::{AuthRefusal, MemoryRefusal, QuotaRefusal, Refusal, SitesRefusal},
 };
 use quorate_storage::backend::BackendError;
 use tonic::{Code, Status};
@@ -88,6 +88,7 @@ pub enum ApiError {
     Withdrawn,
     ClientGone,
     Quota(QuotaRefusal),
+    Memory(MemoryRefusal),
     Sites(SitesRefusal),
 }
 
@@ -338,6 +339,7 @@ impl ApiError {
                  `quorate migrate finish` ends that",
             ),
             Self::Quota(refusal) => quota_code_and_text(refusal),
+            Self::Memory(refusal) => (ResourceExhausted, memory_text(refusal)),
             Self::Sites(refusal) => (FailedPrecondition, sites_text(refusal)),
         }
     }
@@ -368,6 +370,7 @@ impl From<Refusal> for ApiError {
             Refusal::TooManyLearners => Self::TooManyLearners,
             Refusal::NotEnoughStarted => Self::NotEnoughStarted,
             Refusal::Quota(refusal) => Self::Quota(refusal),
+            Refusal::Memory(refusal) => Self::Memory(refusal),
             Refusal::Sites(refusal) => Self::Sites(refusal),
             Refusal::TooManyDamaged => Self::TooManyDamaged,
             Refusal::SharedTtl => Self::SharedTtl,
@@ -381,6 +384,23 @@ impl From<Refusal> for ApiError {
 impl From<RevisionRefusal> for ApiError {
     fn from(refusal: RevisionRefusal) -> Self {
         Refusal::from(refusal).into()
+    }
+}
+
+const fn memory_text(refusal: MemoryRefusal) -> &'static str {
+    match refusal {
+        MemoryRefusal::Delete => {
+            "quorate: this member has too little memory to delete so many keys at once; nothing \
+             was changed. Delete the range in parts, or give the member more memory"
+        }
+        MemoryRefusal::KeysOfLease => {
+            "quorate: this member has too little memory for more keys with this lease; use \
+             several leases, or give the member more memory"
+        }
+        MemoryRefusal::KeysOfAllLeases => {
+            "quorate: this member has too little memory for more keys with leases; delete some \
+             of them, or give the member more memory"
+        }
     }
 }
 

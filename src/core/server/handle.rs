@@ -24,9 +24,9 @@ use quorate_security::{
 };
 use quorate_state::{
     alarm::AlarmKind,
-    apply::{Command, Proposal, Reply, SharedState},
+    apply::{Command, MemoryLimit, Proposal, Reply, SharedState},
     auth::Author,
-    membership::{Member, MemberChange, Operation},
+    membership::{FORMAT_OF_MEMORY_LIMITS, Member, MemberChange, Operation},
     refusal::Refusal,
 };
 use scopeguard::ScopeGuard;
@@ -222,7 +222,8 @@ impl ServerHandle {
 
         // A write waits in its encoded form. A decoded transaction may take many times as much
         // memory.
-        let encode = Proposal::prepare(author, &command);
+        let memory_limit = self.memory_limit();
+        let encode = Proposal::prepare(author, &command, memory_limit);
         // etcd 3.4 serves clients of the v2 API that have closed their sending side.
         let needs_client = !matches!(command, Command::Tree(_));
         drop(command);
@@ -232,7 +233,8 @@ impl ServerHandle {
         }
         let enqueue = |id| {
             let data = encode(id);
-            self.check_size(&data)?;
+            // A request may be as large as in etcd.
+            self.check_size(data.len() - memory_limit.encoded_len())?;
             self.node.queue_proposal(id, data)
         };
         let mut outcome = self.outcome_of(permit, writer, enqueue).await?;
@@ -272,7 +274,7 @@ impl ServerHandle {
                 change.etcd_data = change.to_etcd();
             }
             let context = Bytes::from(change.encode_to_vec());
-            self.check_size(&context)?;
+            self.check_size(context.len())?;
             self.node.queue_change(id, change.step(), context)
         };
         self.outcome_of(None, Writer::default(), enqueue).await
@@ -462,9 +464,20 @@ impl ServerHandle {
         }
     }
 
+    /// Returns the limit for a proposal of this member. There is none while a member may ignore it.
+    fn memory_limit(&self) -> MemoryLimit {
+        let members = self.state.members.read();
+        if members.format() < FORMAT_OF_MEMORY_LIMITS
+            || members.etcd_mode().allows_only_etcd_entries
+        {
+            return MemoryLimit::NONE;
+        }
+        MemoryLimit::of_bytes(self.admission.memory.budget.shares.deleted_keys)
+    }
+
     /// Checks the size of an encoded proposal.
-    fn check_size(&self, data: &[u8]) -> Result<(), Unavailable> {
-        if data.len() > self.config.max_request_bytes {
+    fn check_size(&self, bytes: usize) -> Result<(), Unavailable> {
+        if bytes > self.config.max_request_bytes {
             Err(Unavailable::TooLarge)
         } else {
             Ok(())
@@ -486,8 +499,8 @@ impl ServerHandle {
             return Ok(None);
         };
         // The size is checked with the longest possible id.
-        let encode = Proposal::prepare(Author::default(), command);
-        self.check_size(&encode(u64::MAX))?;
+        let encode = Proposal::prepare(Author::default(), command, MemoryLimit::NONE);
+        self.check_size(encode(u64::MAX).len())?;
         self.linearizable().await?;
         Ok(self.state.auth.is_enabled().then_some(refusal))
     }

@@ -30,6 +30,8 @@ pub enum Refusal {
     Corrupt,
     #[error(transparent)]
     Quota(#[from] QuotaRefusal),
+    #[error(transparent)]
+    Memory(#[from] MemoryRefusal),
     /// A file and a directory of the tree have the same path, and both would need its TTL.
     #[error("a file and a directory would share a TTL")]
     SharedTtl,
@@ -78,6 +80,17 @@ pub enum SitesRefusal {
     StandbyPromoted,
     #[error("a preferred leader is no full member")]
     CannotLead,
+}
+
+/// Which keys would exceed the [`MemoryLimit`](crate::apply::MemoryLimit) of a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum MemoryRefusal {
+    #[error("too little memory for the deleted keys")]
+    Delete,
+    #[error("too little memory for the keys of the lease")]
+    KeysOfLease,
+    #[error("too little memory for the keys of all leases")]
+    KeysOfAllLeases,
 }
 
 /// Why a write, or a change of a quota, was refused.

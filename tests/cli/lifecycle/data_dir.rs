@@ -200,12 +200,7 @@ async fn export_leaves_no_entry_to_an_etcd_that_misreads_it() {
             .unwrap();
         let log = reopen_log(&dir.log());
         let last = log.state().unwrap().last;
-        let data = Proposal {
-            id: 1,
-            author: Default::default(),
-            command,
-        }
-        .encode();
+        let data = Proposal::new(1, command).encode();
         let entry = LogEntry {
             index: last.index + 1,
             term: last.term,

@@ -1,9 +1,11 @@
 //! Work that cannot be divided, and exceeds the memory of a member. It is refused, and changes nothing.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use http_body_util::Empty;
 use quorate_proto::etcdserverpb::{
-    DeleteRangeRequest, LeaseGrantRequest, PutRequest, request_op::Request,
+    DeleteRangeRequest, LeaseGrantRequest, PutRequest, RequestOp, TxnRequest, request_op::Request,
 };
 use tonic::{Code, Status};
 
@@ -11,6 +13,7 @@ use crate::common::{
     Clients, Cluster,
     http::{enable_users, read, send},
     storage::{put_op, run, txn},
+    wait_for,
 };
 
 /// A delete may then take 32 MiB, a sort 24 MiB, and the events of a revision 12 MiB.
@@ -30,11 +33,15 @@ fn is_lack_of_memory(status: &Status) -> bool {
 async fn member_with_long_keys(count: usize) -> (Cluster, Clients) {
     let cluster = Cluster::start(1, &[MEMORY]).await;
     let mut clients = cluster.clients().await;
+    put_long_keys(&mut clients, count).await;
+    (cluster, clients)
+}
+
+async fn put_long_keys(clients: &mut Clients, count: usize) {
     for number in 0..count {
         let puts = ["a", "b"].map(|prefix| put_op(long_key(prefix, number), ""));
-        txn(&mut clients, puts).await.unwrap();
+        txn(clients, puts).await.unwrap();
     }
-    (cluster, clients)
 }
 
 fn delete(start: &str, end: &str) -> DeleteRangeRequest {
@@ -68,15 +75,53 @@ async fn large_delete_is_refused_and_works_in_parts() {
     assert_eq!(rest.get_ref().deleted, 700);
 }
 
+/// Regression: the deletes of both branches were added up.
+#[tokio::test]
+async fn large_delete_in_a_branch_that_is_not_taken_does_no_harm() {
+    let (_cluster, mut clients) = member_with_long_keys(700).await;
+    let request = Some(Request::RequestDeleteRange(delete("a", "c")));
+    let never = TxnRequest {
+        failure: vec![RequestOp { request }],
+        ..Default::default()
+    };
+    assert!(clients.kv.txn(never).await.unwrap().get_ref().succeeded);
+}
+
+/// Regression: a follower counted only the keys that it had.
+#[tokio::test]
+async fn follower_that_lags_refuses_a_large_delete() {
+    let mut cluster = Cluster::stable(3, &[MEMORY]).await;
+    let leader = cluster.leader().await;
+    let follower = (leader + 1) % 3;
+    let mut at_leader = Clients::to(&cluster.members[leader].endpoint()).await;
+    let mut at_follower = Clients::to(&cluster.members[follower].endpoint()).await;
+    wait_for("the format that has limits", async || {
+        let log = cluster.members[follower].log_text();
+        log.contains("raised the format").then_some(())
+    })
+    .await;
+    cluster.members[follower].pause();
+    put_long_keys(&mut at_leader, 700).await;
+    cluster.members[follower].resume();
+    let deleted = at_follower.kv.delete_range(delete("a", "c")).await;
+    let refused = deleted.unwrap_err();
+    assert!(is_lack_of_memory(&refused), "{refused}");
+}
+
 #[tokio::test]
 async fn large_sort_is_refused_and_works_with_a_limit() {
     let (cluster, _) = member_with_long_keys(1300).await;
-    let sorted = "get / --from-key --keys-only --sort-by=MODIFY";
-    let refused = run(&cluster, sorted).await.unwrap_err();
-    assert!(refused.contains("too little memory to sort"), "{refused}");
-    run(&cluster, &format!("{sorted} --limit=10"))
-        .await
-        .unwrap();
+    for order in ["MODIFY", "VALUE"] {
+        let sorted = format!("--prefix --keys-only --order=ASCEND --sort-by={order}");
+        let refused = run(&cluster, &format!("get /d {sorted}"))
+            .await
+            .unwrap_err();
+        assert!(refused.contains("too little memory to sort"), "{refused}");
+        for (arguments, keys) in [("/d --limit=10", 10), ("/d/a", 1300)] {
+            let found = run(&cluster, &format!("get {arguments} {sorted}")).await;
+            assert_eq!(found.unwrap().matches("/d/").count(), keys);
+        }
+    }
 }
 
 fn leased(number: usize, lease: i64) -> PutRequest {
@@ -98,6 +143,27 @@ async fn fill_lease(clients: &mut Clients, id: i64) -> usize {
         }
     }
     1000
+}
+
+/// Regression: each transaction was compared with the keys that the lease had before all of them.
+#[tokio::test]
+async fn transactions_at_the_same_time_do_not_overfill_a_lease() {
+    let cluster = Cluster::start(1, &[MEMORY]).await;
+    let mut clients = cluster.clients().await;
+    let grant = LeaseGrantRequest { id: 1, ttl: 3600 };
+    clients.lease.lease_grant(grant).await.unwrap();
+    let puts = |numbers: Range<usize>| numbers.map(|number| Request::RequestPut(leased(number, 1)));
+    for first in (0..800).step_by(100) {
+        txn(&mut clients, puts(first..first + 100)).await.unwrap();
+    }
+    let attempts = (800..1000).step_by(20).map(|first| {
+        let mut clients = clients.clone();
+        async move { txn(&mut clients, puts(first..first + 20)).await }
+    });
+    let results = futures_util::future::join_all(attempts).await;
+    let refused: Vec<_> = results.into_iter().filter_map(Result::err).collect();
+    assert_eq!(refused.len(), 9);
+    assert!(refused.iter().all(is_lack_of_memory), "{refused:?}");
 }
 
 #[tokio::test]

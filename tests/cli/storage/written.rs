@@ -26,7 +26,7 @@ use quorate_raft::{
 };
 use quorate_state::{
     apply::{Applier, Command, Proposal, Reads, SharedState},
-    auth::{AuthCommand, Author},
+    auth::AuthCommand,
     mvcc::{Flush, SweepPlan, hash_kv},
 };
 use quorate_storage::{
@@ -129,12 +129,7 @@ impl Written {
                 Command::DeleteRange(delete) => Some((delete.key.clone(), None)),
                 _ => None,
             };
-            let data = Proposal {
-                id: index,
-                author: Author::default(),
-                command,
-            }
-            .encode();
+            let data = Proposal::new(index, command).encode();
             entries.push(LogEntry {
                 index,
                 term: 1,

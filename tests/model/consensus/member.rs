@@ -14,10 +14,7 @@ use quorate_raft::{
     recover, start_after_repair,
 };
 use quorate_server::consensus::node_loop::in_flight::{InFlight, Sent};
-use quorate_state::{
-    apply::{Command, Proposal},
-    auth::Author,
-};
+use quorate_state::apply::{Command, Proposal};
 
 use super::Bug;
 
@@ -357,10 +354,6 @@ impl FullMember {
 }
 
 fn encode(id: u64) -> Bytes {
-    let proposal = Proposal {
-        id,
-        author: Author::default(),
-        command: Command::Nothing,
-    };
+    let proposal = Proposal::new(id, Command::Nothing);
     proposal.encode()
 }

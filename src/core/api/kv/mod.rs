@@ -6,7 +6,6 @@
 //! | [`range_stream`] | `RangeStream` |
 //! | [`writes`] | `Put`, `DeleteRange` and `Compact` |
 //! | [`txn`], [`trial`] | `Txn`, and the check that its ranges can be answered |
-//! | [`delete_limit`] | the check that the memory suffices for a delete, or for the keys of leases |
 //! | [`tree`] | the calls of the service `Storage` for directories and TTLs of the v2 API |
 //! | [`validate`], [`duplicate_keys`] | the checks that need only the request |
 //! | [`encoding`], [`answer`] | the responses, and how large ones are sent in parts |
@@ -27,7 +26,6 @@
 //! - `Unavailable` if the member stops or the request times out. The write may still be applied.
 
 mod answer;
-pub mod delete_limit;
 pub mod duplicate_keys;
 pub mod encoding;
 pub mod local;

@@ -4,6 +4,8 @@
 //! thread, in turns with other reads. In both cases only the first records are copied, and the
 //! others follow [in parts](super::answer).
 
+use std::sync::Arc;
+
 use quorate_listener::grpc::response_body::UnaryBody;
 use quorate_proto::etcdserverpb::{
     RangeRequest,
@@ -26,8 +28,8 @@ use crate::grpc::{
 
 /// A request with more ranges of several keys is a [`Work::LongScan`].
 const RANGES_PER_SCAN_MAX: usize = 4;
-/// So is a sorted range with a higher limit than this.
-const SORTED_KEYS_FEW: i64 = 10_000;
+/// Scans that run beside each other may each take this fraction of the memory for sorts.
+const SMALL_SORTS_PER_SHARE: usize = 64;
 
 /// A reply, and the pin for its located records if it has any.
 type Found = (RangeReply, Option<PinnedRecords>);
@@ -81,23 +83,54 @@ pub(crate) async fn range(
     answer(&server, &credentials, OpReply::Range(reply), pinned)
 }
 
-/// Returns the kind of turn in which these ranges are read together.
-pub(super) fn scan_work<'a>(ranges: impl IntoIterator<Item = &'a RangeRequest>) -> Work {
-    let scans = ranges
-        .into_iter()
-        .filter(|range| !range.range_end.is_empty());
-    let is_long = scans
-        .enumerate()
-        .any(|(at, range)| at >= RANGES_PER_SCAN_MAX || may_sort_many_keys(range));
-    if is_long { Work::LongScan } else { Work::Scan }
+/// The turns in which some ranges are read together.
+#[derive(Clone, Copy)]
+pub(super) struct ScanTurns {
+    first: Work,
+    is_sorted: bool,
 }
 
-/// Whether a scan may hold the position of very many keys in memory, to sort them.
-fn may_sort_many_keys(range: &RangeRequest) -> bool {
-    let is_sorted =
-        range.sort_target() != SortTarget::Key || range.sort_order() == SortOrder::Descend;
-    let has_low_limit = (1..=SORTED_KEYS_FEW).contains(&range.limit);
-    range.sort_target() == SortTarget::Value || (is_sorted && !has_low_limit)
+impl ScanTurns {
+    pub(super) fn of<'a>(ranges: impl IntoIterator<Item = &'a RangeRequest>) -> Self {
+        let mut turns = Self {
+            first: Work::Scan,
+            is_sorted: false,
+        };
+        let scans = ranges
+            .into_iter()
+            .filter(|range| !range.range_end.is_empty());
+        for (at, range) in scans.enumerate() {
+            if at >= RANGES_PER_SCAN_MAX || range.sort_target() == SortTarget::Value {
+                turns.first = Work::LongScan;
+            }
+            turns.is_sorted |=
+                range.sort_target() != SortTarget::Key || range.sort_order() == SortOrder::Descend;
+        }
+        turns
+    }
+
+    /// Runs `scan` on a blocking thread. It gets the bytes that a sort may take, and returns `None`
+    /// if it exceeds a limit. A large sort soon does, and is repeated when no other one runs.
+    ///
+    /// # Errors
+    /// Those of [`run_in_turn`].
+    pub(super) async fn run<T: Send + 'static>(
+        self,
+        server: &ServerHandle,
+        memory: &Account,
+        scan: impl Fn(usize) -> Result<Option<T>, Status> + Send + Sync + 'static,
+    ) -> Result<Option<T>, Status> {
+        let share = memory.budget.shares.sorted_keys;
+        let scan = Arc::new(scan);
+        let first_scan = Arc::clone(&scan);
+        let with_little = move || first_scan(share / SMALL_SORTS_PER_SHARE);
+        match run_in_turn(server, memory, self.first, with_little).await? {
+            None if self.is_sorted => {
+                run_in_turn(server, memory, Work::LargeSort, move || scan(share)).await
+            }
+            found => Ok(found),
+        }
+    }
 }
 
 /// Reads a range of any size on a blocking thread.
@@ -112,19 +145,21 @@ async fn read_long(
     } else {
         SMALL_BYTES
     };
-    let budget = RangeBudget {
-        bytes_max,
-        sort_bytes_max: memory.budget.shares.sorted_keys,
-        ..RangeBudget::UNLIMITED
-    };
-    let work = scan_work([&request]);
+    let turns = ScanTurns::of([&request]);
     let on_thread = server.clone();
-    let scan = move || read(&on_thread, &request, budget);
-    let found = run_in_turn(server, memory, work, scan).await?;
+    let scan = move |sort_bytes_max| {
+        let budget = RangeBudget {
+            bytes_max,
+            sort_bytes_max,
+            ..RangeBudget::UNLIMITED
+        };
+        read(&on_thread, &request, budget)
+    };
+    let found = turns.run(server, memory, scan).await?;
     found.ok_or_else(|| {
         Status::resource_exhausted(
-            "quorate: this member has too little memory to sort so many keys; request a smaller \
-             range, or leave out the order. A limit helps too, unless the order is by value",
+            "quorate: this member has too little memory to sort so many keys; set a limit, \
+             request a smaller range, or leave out the order",
         )
     })
 }

@@ -29,7 +29,7 @@ use quorate_state::{
 };
 use tonic::Status;
 
-use super::{delete_limit, validate};
+use super::validate;
 use crate::grpc::{
     audited::{audited, propose},
     blocking::run_blocking,
@@ -180,7 +180,6 @@ async fn propose_write(
         .filter(|entry| entry.action() != Action::Remove);
     let entries_cost: usize = stored.map(|entry| PUT_COST_BYTES + entry.key.len()).sum();
     let _space = check_space(&server, txn_cost(txn) + entries_cost).await?;
-    delete_limit::check_txn(&server, &credentials, txn).await?;
 
     let caller = credentials.caller(&server).await?;
     server

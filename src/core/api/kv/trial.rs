@@ -19,11 +19,8 @@ use quorate_state::{
 };
 use tonic::Status;
 
-use super::range::scan_work;
-use crate::grpc::{
-    credentials::RequestCredentials,
-    reads::{run_in_turn, short_read_budget},
-};
+use super::range::ScanTurns;
+use crate::grpc::{credentials::RequestCredentials, reads::short_read_budget};
 
 /// This many ranges of single keys need no trial.
 const SINGLE_KEYS_MAX: usize = 128;
@@ -85,11 +82,20 @@ pub(super) async fn try_ranges(
             ranges.push(range);
         }
     });
-    let work = scan_work(ranges);
+    let turns = ScanTurns::of(ranges);
     let on_thread = server.clone();
     let request = request.clone();
-    let long = move || reserve(&on_thread, &request, full);
-    let trial = run_in_turn(server, credentials.memory(server), work, long);
+    let long = move |sort_bytes_max| {
+        reserve(
+            &on_thread,
+            &request,
+            RangeBudget {
+                sort_bytes_max,
+                ..full
+            },
+        )
+    };
+    let trial = turns.run(server, credentials.memory(server), long);
     let reserved = credentials.unless_gone(trial).await??;
     reserved.map(Some).ok_or_else(too_many_keys)
 }
@@ -201,10 +207,7 @@ impl<'a> Trial<'a> {
 }
 
 /// Calls `each` with the operations of all branches, also those of nested transactions.
-pub(super) fn for_each_operation<'a>(
-    request: &'a TxnRequest,
-    each: &mut impl FnMut(&'a OpRequest),
-) {
+fn for_each_operation<'a>(request: &'a TxnRequest, each: &mut impl FnMut(&'a OpRequest)) {
     for op in request.success.iter().chain(&request.failure) {
         match &op.request {
             Some(OpRequest::RequestTxn(nested)) => for_each_operation(nested, each),

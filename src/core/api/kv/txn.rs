@@ -23,14 +23,12 @@ use quorate_state::{
 };
 use tonic::Status;
 
-use super::{
-    answer::answer, delete_limit, range::scan_work, trial, validate, writes::answer_write,
-};
+use super::{answer::answer, range::ScanTurns, trial, validate, writes::answer_write};
 use crate::grpc::{
     audited::{audited, propose},
     blocking::run_blocking,
     credentials::{RequestCredentials, check_auth_unchanged},
-    reads::{admit_short_read, read_at, run_in_turn, short_read_budget},
+    reads::{admit_short_read, read_at, short_read_budget},
     space_quota::{check_space, txn_cost},
     unary::UNCHARGED_BYTES_MAX,
 };
@@ -70,7 +68,6 @@ async fn write_txn(
     credentials.wait_for_rate(&server).await?;
     let _space = check_space(&server, txn_cost(&request)).await?;
     check_kept_values(&server, &request).await?;
-    delete_limit::check_txn(&server, &credentials, &request).await?;
     admit_short_read(&server, &credentials).await?;
     let reserved = if trial::is_needed(&request) {
         // The future is boxed, so that it does not enlarge the future of every transaction.
@@ -166,7 +163,7 @@ async fn run_within_limits(
             .compare
             .iter()
             .all(|compare| compare.range_end.is_empty());
-    let work = scan_work(operations(&request).filter_map(|op| match &op.request {
+    let turns = ScanTurns::of(operations(&request).filter_map(|op| match &op.request {
         Some(OpRequest::RequestRange(range)) => Some(range),
         _ => None,
     }));
@@ -183,16 +180,20 @@ async fn run_within_limits(
             return Ok(found);
         }
     }
-    let budget = RangeBudget {
-        keys_max: usize::MAX,
-        bytes_max: SMALL_BYTES,
-        memory_max: memory.budget.scan_bytes(),
-        sort_bytes_max: memory.budget.shares.sorted_keys,
-    };
+    let memory_max = memory.budget.scan_bytes();
     let is_cancelled = Arc::new(AtomicBool::new(false));
-    let reads = Reads::within(budget).until(Arc::clone(&is_cancelled));
-    let _cancel_on_drop = scopeguard::guard(is_cancelled, |flag| flag.store(true, Relaxed));
-    let found = Box::pin(run_in_turn(server, memory, work, move || run(reads))).await?;
+    let _cancel_on_drop =
+        scopeguard::guard(Arc::clone(&is_cancelled), |flag| flag.store(true, Relaxed));
+    let scan = move |sort_bytes_max| {
+        let budget = RangeBudget {
+            keys_max: usize::MAX,
+            bytes_max: SMALL_BYTES,
+            memory_max,
+            sort_bytes_max,
+        };
+        run(Reads::within(budget).until(Arc::clone(&is_cancelled)))
+    };
+    let found = Box::pin(turns.run(server, memory, scan)).await?;
     found.ok_or_else(trial::too_many_keys)
 }
 

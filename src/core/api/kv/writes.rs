@@ -17,7 +17,7 @@ use quorate_state::{
 };
 use tonic::Status;
 
-use super::{answer::answer, delete_limit, validate};
+use super::{answer::answer, validate};
 use crate::grpc::{
     audited::{propose, propose_for_verdict},
     credentials::RequestCredentials,
@@ -31,9 +31,9 @@ impl PlainResponse for CompactionResponse {}
 /// Serves `Put`.
 ///
 /// # Errors
-/// Those of [`validate::put`], "no space", too many keys with leases, and
-/// [those of all writes](super#errors). When it is applied: "lease not found", and "key not found"
-/// with `ignore_value` or `ignore_lease`.
+/// Those of [`validate::put`], "no space", and [those of all writes](super#errors). When it is
+/// applied: "lease not found", too many keys with leases, and "key not found" with `ignore_value`
+/// or `ignore_lease`.
 pub async fn put(
     server: ServerHandle,
     credentials: RequestCredentials,
@@ -42,7 +42,6 @@ pub async fn put(
     validate::put(&request)?;
     credentials.wait_for_rate(&server).await?;
     let _space = check_space(&server, put_cost(&request)).await?;
-    delete_limit::check_put(&server, &credentials, &request).await?;
     let mut pinned = None;
     if request.prev_kv {
         admit_short_read(&server, &credentials).await?;
@@ -72,7 +71,6 @@ pub async fn delete_range(
 ) -> Result<UnaryBody, Status> {
     validate::delete_range(&request)?;
     credentials.wait_for_rate(&server).await?;
-    delete_limit::check_delete(&server, &credentials, &request).await?;
     let mut pinned = None;
     if request.prev_kv {
         admit_short_read(&server, &credentials).await?;

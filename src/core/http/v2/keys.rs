@@ -10,7 +10,6 @@ use quorate_server::{
 };
 use quorate_state::{
     apply::{Command, Reply},
-    key_range::KeyRange,
     tree::{Action, Event, Node, Reader, Scope, TreeRefusal, TreeReply, TreeWrite, path},
 };
 use quorate_storage::backend::BackendError;
@@ -31,7 +30,6 @@ use quorate_api::grpc::{
     reads::{admit_short_read, run_in_turn},
     space_quota::{PUT_COST_BYTES, ReservedSpace, check_space},
 };
-use quorate_api::kv::delete_limit::check_ranges;
 
 /// Bytes of a listing. A larger one is refused.
 const LISTING_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -131,7 +129,7 @@ async fn propose(
     }
 }
 
-/// Checks permission, space and memory for a write, and returns its caller and its space.
+/// Checks permission and space for a write, and returns its caller and its space.
 async fn check_write<'a>(
     server: &'a ServerHandle,
     credentials: &RequestCredentials,
@@ -143,11 +141,6 @@ async fn check_write<'a>(
     let caller = credentials
         .authorize(server, |auth, author| write.scope(auth, author).map(drop))
         .await?;
-    if write.recursive && write.action().deletes() {
-        let (start, end) = path::range_below(&write.path);
-        let below = vec![KeyRange::Between(start, end)];
-        Box::pin(check_ranges(server, credentials, below)).await?;
-    }
     let space = check_space(server, cost(write)).await?;
     admit_short_read(server, credentials).await?;
     Ok((caller, space))

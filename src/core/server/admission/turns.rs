@@ -20,13 +20,15 @@ pub enum Work {
     Scan,
     /// Scans many ranges, or sorts by value. That may take as long as hundreds of scans.
     LongScan,
+    /// Sorts so many keys that it may take all the memory for sorts.
+    LargeSort,
     /// Reads the next part of a response, of this many bytes.
     Part(usize),
     /// Builds a large piece of JSON.
     Json,
 }
 
-const KINDS: usize = 5;
+const KINDS: usize = 6;
 
 impl Work {
     pub(super) fn index(self) -> usize {
@@ -34,8 +36,9 @@ impl Work {
             Self::Decode => 0,
             Self::Scan => 1,
             Self::LongScan => 2,
-            Self::Part(_) => 3,
-            Self::Json => 4,
+            Self::LargeSort => 3,
+            Self::Part(_) => 4,
+            Self::Json => 5,
         }
     }
 }
@@ -45,7 +48,7 @@ pub(super) struct Turns([Arc<Semaphore>; KINDS]);
 
 impl Turns {
     pub(super) fn of_member() -> Self {
-        Self::new([1, SCANS_MAX, 2, SCANS_MAX, 2])
+        Self::new([1, SCANS_MAX, 2, 1, SCANS_MAX, 2])
     }
 
     fn new(counts: [usize; KINDS]) -> Self {
@@ -78,7 +81,7 @@ pub(super) struct ConnectionTurns {
 impl Default for ConnectionTurns {
     fn default() -> Self {
         Self {
-            running: Turns::new([1, 2, 1, 4, 1]),
+            running: Turns::new([1, 2, 1, 1, 4, 1]),
             spare_part: Arc::new(Semaphore::new(1)),
             first: Default::default(),
             first_short_read: Mutex::default(),

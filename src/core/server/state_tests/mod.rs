@@ -61,12 +61,7 @@ impl World {
 
     fn commit(&mut self, command: Command) {
         let index = self.log.len() as u64 + 1;
-        let data = Proposal {
-            id: index,
-            author: Default::default(),
-            command: command.clone(),
-        }
-        .encode();
+        let data = Proposal::new(index, command.clone()).encode();
         let entry = Committed {
             index,
             term: 1 + index / 50,

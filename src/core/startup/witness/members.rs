@@ -9,7 +9,7 @@ use quorate_config::ServerConfig;
 use quorate_peer::{Outbox, Transport, message_type::PROPOSE};
 use quorate_proto::peer as wire;
 use quorate_server::{CHECK_INTERVAL, attributes_command};
-use quorate_state::{apply::Proposal, auth::Author};
+use quorate_state::apply::Proposal;
 use tokio::time::{sleep, timeout};
 
 use super::handler::WitnessHandler;
@@ -74,11 +74,7 @@ async fn update(
 
 /// Returns the proposal of this witness's name. It has no client URLs, so no client dials it.
 fn publication(config: &ServerConfig, own: u64, leader: u64) -> wire::Message {
-    let proposal = Proposal {
-        id: 0,
-        author: Author::default(),
-        command: attributes_command(own, config.name.clone(), Vec::new()),
-    };
+    let proposal = Proposal::new(0, attributes_command(own, config.name.clone(), Vec::new()));
     wire::Message {
         r#type: PROPOSE,
         from: own,

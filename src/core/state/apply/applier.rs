@@ -18,6 +18,7 @@ use super::{
     command::Command,
     etcd_mode::EtcdSettings,
     kv, leases, members,
+    memory_limit::MemoryLimit,
     outcome::{Applied, Effect, OpReply, Reply},
     proposal::{Proposal, UnknownCommand},
     reads::Reads,
@@ -207,15 +208,16 @@ impl Applier {
             id,
             author,
             command,
+            memory_limit,
         } = proposal;
         let before = self.state.store.current_revision();
-        let mut done = self.command(command, author, entry, reads)?;
+        let mut done = self.command(command, author, *memory_limit, entry, reads)?;
         if done.outcome.is_err()
             && let Some(writes) = self.state.writes_despite_refusal(command)
         {
             // Members that run etcd 3.5 or 3.6 apply these writes, so this one must do the same.
             // The refused attempt has changed nothing.
-            done = self.command(&writes, author, entry, reads)?;
+            done = self.command(&writes, author, *memory_limit, entry, reads)?;
         }
 
         let added = self.state.store.current_revision() - before;
@@ -269,6 +271,7 @@ impl Applier {
         &mut self,
         command: &Command,
         author: &Author,
+        limit: MemoryLimit,
         entry: &Committed,
         reads: &mut Reads,
     ) -> Result<Applied, Fault> {
@@ -278,11 +281,11 @@ impl Applier {
             return Ok(Applied::refused(refusal));
         }
         match command {
-            Command::Put(request) => self.put(request, reads),
-            Command::DeleteRange(request) => self.delete_range(request, reads),
-            Command::Txn(request) => self.txn(request, reads),
-            Command::Tree(write) => self.tree(write, author, reads),
-            Command::TreeTxn(write) => self.tree_txn(write, reads),
+            Command::Put(request) => self.put(request, limit, reads),
+            Command::DeleteRange(request) => self.delete_range(request, limit, reads),
+            Command::Txn(request) => self.txn(request, limit, reads),
+            Command::Tree(write) => self.tree(write, author, limit, reads),
+            Command::TreeTxn(write) => self.tree_txn(write, limit, reads),
             Command::Compact(request) => Ok(self.compact(request)),
             Command::LeaseGrant(request) => {
                 Ok(leases::grant(&self.state, self.etcd_settings, request))
@@ -351,7 +354,12 @@ impl Applier {
         }
     }
 
-    fn put(&mut self, request: &PutRequest, reads: &mut Reads) -> Result<Applied, Fault> {
+    fn put(
+        &mut self,
+        request: &PutRequest,
+        limit: MemoryLimit,
+        reads: &mut Reads,
+    ) -> Result<Applied, Fault> {
         let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
         let mut lessor = self.state.lessor.write();
         if let Err(refusal) = kv::check_put(&txn, &lessor, request)? {
@@ -363,6 +371,11 @@ impl Applier {
         {
             return Ok(Applied::refused(refusal));
         }
+        let mut memory = limit.begin_check();
+        memory.add_put(request, &lessor);
+        if let Err(refusal) = memory.finish(&txn)? {
+            return Ok(Applied::refused(refusal));
+        }
         let reply = kv::put(&mut txn, &mut lessor, request, reads)?;
         Ok(Applied::op(OpReply::Put(reply), reads, txn.end()))
     }
@@ -370,20 +383,32 @@ impl Applier {
     fn delete_range(
         &mut self,
         request: &DeleteRangeRequest,
+        limit: MemoryLimit,
         reads: &mut Reads,
     ) -> Result<Applied, Fault> {
         let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
+        let mut memory = limit.begin_check();
+        memory.add_delete(request);
+        if let Err(refusal) = memory.finish(&txn)? {
+            return Ok(Applied::refused(refusal));
+        }
         let reply = kv::delete_range(&mut txn, &mut self.state.lessor.write(), request, reads)?;
         Ok(Applied::op(OpReply::Delete(reply), reads, txn.end()))
     }
 
-    fn tree_txn(&mut self, write: &WriteTreeRequest, reads: &mut Reads) -> Result<Applied, Fault> {
+    fn tree_txn(
+        &mut self,
+        write: &WriteTreeRequest,
+        limit: MemoryLimit,
+        reads: &mut Reads,
+    ) -> Result<Applied, Fault> {
         let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
         match tree::transaction(
             &self.state,
             &mut txn,
             &mut self.state.lessor.write(),
             write,
+            limit,
             reads,
         )? {
             Ok(reply) => Ok(Applied::op(OpReply::Txn(reply), reads, txn.end())),
@@ -419,7 +444,12 @@ impl Applier {
         Applied::done(reply, Vec::new())
     }
 
-    fn txn(&mut self, request: &TxnRequest, reads: &mut Reads) -> Result<Applied, Fault> {
+    fn txn(
+        &mut self,
+        request: &TxnRequest,
+        limit: MemoryLimit,
+        reads: &mut Reads,
+    ) -> Result<Applied, Fault> {
         reads.keys_have_leases = self.state.etcd_mode().keys_have_leases;
         let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
         let mut lessor = self.state.lessor.write();
@@ -437,6 +467,9 @@ impl Applier {
         {
             return Ok(Applied::refused(refusal));
         }
+        if let Err(refusal) = checked.check_memory(&txn, &lessor, request, limit)? {
+            return Ok(Applied::refused(refusal));
+        }
         let reply = txn::run_txn(&mut txn, &mut lessor, request, &checked, reads)?;
         Ok(Applied::op(OpReply::Txn(reply), reads, txn.end()))
     }
@@ -445,6 +478,7 @@ impl Applier {
         &mut self,
         write: &TreeWrite,
         author: &Author,
+        limit: MemoryLimit,
         reads: &mut Reads,
     ) -> Result<Applied, Fault> {
         let scope = match write.scope(&self.state.auth.read(), author) {
@@ -453,7 +487,15 @@ impl Applier {
         };
         let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
         let mut lessor = self.state.lessor.write();
-        let reply = match tree::write(&self.state, &mut txn, &mut lessor, write, scope, reads)? {
+        let reply = match tree::write(
+            &self.state,
+            &mut txn,
+            &mut lessor,
+            write,
+            scope,
+            limit,
+            reads,
+        )? {
             Ok(reply) => Reply::Tree(Box::new(reply)),
             Err(refusal) => return Ok(Applied::refused(refusal)),
         };

@@ -202,6 +202,7 @@ impl Command {
             20_010 => Self::EndEtcdMode,
             20_011 => Self::TreeTxn(Message::decode(body)?),
             20_012 => Self::PreferLeaders(Message::decode(body)?),
+            // 20,013 is the memory limit of a proposal.
             // A range, reads of users and roles, and an entry for etcd's tests.
             3 | 1013 | 1102 | 1106 | 1107 | 1202 | 9900 => Self::Nothing,
             1302 => Self::Downgrade(Message::decode(body)?),

@@ -217,9 +217,8 @@ impl World {
     fn apply(&mut self, author: Author, command: Command, out: &mut String) {
         let index = self.applier.applied().index + 1;
         let data = Proposal {
-            id: index,
             author,
-            command,
+            ..Proposal::new(index, command)
         }
         .encode();
         let entry = Committed {

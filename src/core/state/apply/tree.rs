@@ -9,16 +9,18 @@ use quorate_storage::backend::BackendError;
 
 use super::{
     super::{
+        key_range::KeyRange,
         lease::Lessor,
         mvcc::WriteTxn,
         refusal::Refusal,
         tree::{
-            Event, KeyChange, Reader, Records, Scope, TreeRefusal, TreeReply, TreeWrite, entries,
-            path, plan,
+            Action, Event, KeyChange, Reader, Records, Scope, TreeRefusal, TreeReply, TreeWrite,
+            entries, path, plan,
             records::{DIRECTORY, Record, is_record},
         },
     },
     kv,
+    memory_limit::MemoryLimit,
     outcome::TxnReply,
     reads::Reads,
     shared_state::SharedState,
@@ -33,6 +35,7 @@ pub(crate) fn write(
     lessor: &mut Lessor,
     write: &TreeWrite,
     scope: Scope,
+    limit: MemoryLimit,
     reads: &mut Reads,
 ) -> Result<Result<TreeReply, Refusal>, BackendError> {
     let planned = plan(
@@ -50,6 +53,12 @@ pub(crate) fn write(
                     Ok(changes) => changes,
                     Err(refusal) => return Ok(Err(refusal)),
                 };
+            // Nobody could repeat a refused expiry in parts.
+            if write.action() != Action::Expire
+                && let Err(refusal) = changes.check_memory(txn, limit)?
+            {
+                return Ok(Err(refusal));
+            }
             changes.apply(state, txn, lessor, reads)?;
             Ok(plan.event)
         }
@@ -70,6 +79,7 @@ pub(crate) fn transaction(
     txn: &mut WriteTxn<'_>,
     lessor: &mut Lessor,
     write: &WriteTreeRequest,
+    limit: MemoryLimit,
     reads: &mut Reads,
 ) -> Result<Result<TxnReply, Refusal>, BackendError> {
     let empty = TxnRequest::default();
@@ -78,6 +88,9 @@ pub(crate) fn transaction(
         Ok(checked) => checked,
         Err(refusal) => return Ok(Err(refusal)),
     };
+    if let Err(refusal) = checked.check_memory(txn, lessor, request, limit)? {
+        return Ok(Err(refusal));
+    }
     let writes = checked.planned_writes(request);
     // Directories change only if the compares hold. The TTL of a file follows its put in any
     // branch.
@@ -137,6 +150,22 @@ impl Changes {
                 .read()
                 .check(&state.store, planned_writes, &directories(&versions))?;
         Ok(verdict.map(|()| Self { of_keys, versions }))
+    }
+
+    /// Checks that the deletes of directories fit into `limit`.
+    fn check_memory(
+        &self,
+        txn: &WriteTxn<'_>,
+        limit: MemoryLimit,
+    ) -> Result<Result<(), Refusal>, BackendError> {
+        let mut memory = limit.begin_check();
+        for change in &self.of_keys {
+            if let KeyChange::DeleteBelow(directory) = change {
+                let (start, end) = path::range_below(directory);
+                memory.add_range(KeyRange::Between(start, end));
+            }
+        }
+        memory.finish(txn)
     }
 
     /// Carries them out. Files that `txn` has changed before lose their old TTLs.

@@ -15,6 +15,7 @@ use super::{
     },
     compare::Compares,
     kv,
+    memory_limit::MemoryLimit,
     outcome::{OpReply, TxnReply},
     reads::Reads,
     shared_state::SharedState,
@@ -40,28 +41,49 @@ impl CheckedTxn {
     /// Returns the puts and the deletes of single keys in the chosen branches, for prefix quotas.
     pub(crate) fn planned_writes(&self, request: &TxnRequest) -> PlannedWrites {
         let mut writes = PlannedWrites::new();
-        plan_writes(request, &mut self.path.iter(), &mut writes);
+        for_each_chosen(request, &mut self.path.iter(), &mut |op| match op {
+            Request::RequestPut(put) => writes.extend(kv::planned_write(put)),
+            Request::RequestDeleteRange(delete) if delete.range_end.is_empty() => {
+                writes.insert(delete.key.clone(), None);
+            }
+            _ => {}
+        });
         writes
+    }
+
+    /// Checks that the puts and deletes of the chosen branches together fit into `limit`.
+    pub(super) fn check_memory(
+        &self,
+        txn: &WriteTxn<'_>,
+        lessor: &Lessor,
+        request: &TxnRequest,
+        limit: MemoryLimit,
+    ) -> Result<std::result::Result<(), Refusal>> {
+        let mut memory = limit.begin_check();
+        for_each_chosen(request, &mut self.path.iter(), &mut |op| match op {
+            Request::RequestPut(put) => memory.add_put(put, lessor),
+            Request::RequestDeleteRange(delete) => memory.add_delete(delete),
+            Request::RequestRange(_) | Request::RequestTxn(_) => {}
+        });
+        memory.finish(txn)
     }
 }
 
-/// Collects the puts and single-key deletes of the chosen branches. Range deletes are left out.
-fn plan_writes(
+/// Calls `each` with the operations of the chosen branches, with those of nested transactions in
+/// their place.
+fn for_each_chosen(
     request: &TxnRequest,
     path: &mut std::slice::Iter<'_, bool>,
-    writes: &mut PlannedWrites,
+    each: &mut impl FnMut(&Request),
 ) {
     let holds = *path
         .next()
         .expect("the path has a verdict for each transaction on it");
     for op in chosen_branch(request, holds) {
         match &op.request {
-            Some(Request::RequestPut(put)) => writes.extend(kv::planned_write(put)),
-            Some(Request::RequestDeleteRange(delete)) if delete.range_end.is_empty() => {
-                writes.insert(delete.key.clone(), None);
-            }
-            Some(Request::RequestTxn(nested)) => plan_writes(nested, path, writes),
-            _ => {}
+            Some(Request::RequestTxn(nested)) => for_each_chosen(nested, path, each),
+            Some(op) => each(op),
+            None => {}
         }
     }
 }

@@ -7,12 +7,11 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 use quorate_storage::{
     backend::{
-        BackendError, DurableRead, Generation, KeyList, KeyListBuilder, Result, Table, table,
+        BackendError, DurableRead, Generation, KeyList, KeyListBuilder, KeyTotals, Result, Table,
+        table,
     },
     revision::Revision,
 };
-
-use crate::mvcc::KeyTotals;
 
 /// A granted lease.
 #[derive(Debug, Default)]
@@ -80,7 +79,7 @@ impl Lease {
     }
 
     /// Returns the size of the attached keys.
-    pub fn totals(&self) -> KeyTotals {
+    pub(crate) fn totals(&self) -> KeyTotals {
         self.totals
     }
 
@@ -143,14 +142,14 @@ impl Lessor {
             let revision = table::from_revision_key(tail).ok_or_else(damaged)?;
             let lease = leases.get_mut(&id).ok_or_else(damaged)?;
             lease.keys.0.write().insert(value.into(), revision);
-            lease.totals.add(value);
-            totals.add(value);
+            lease.totals += KeyTotals::of(value);
+            totals += KeyTotals::of(value);
         }
         Ok(Self { leases, totals })
     }
 
     /// Returns the size of the keys of all leases.
-    pub fn totals(&self) -> KeyTotals {
+    pub(crate) fn totals(&self) -> KeyTotals {
         self.totals
     }
 
@@ -201,7 +200,7 @@ impl Lessor {
         let mut keys = KeyListBuilder::default();
         let mut revisions = Vec::with_capacity(attached.len());
         for (key, revision) in attached {
-            self.totals.remove(&key);
+            self.totals -= KeyTotals::of(&key);
             keys.push(&key);
             revisions.push(revision);
         }
@@ -230,8 +229,8 @@ impl Lessor {
         if let Some(before) = lease.keys.0.write().insert(key.as_ref().into(), revision) {
             out.delete_small(Table::Attach, &table::attach_key(id, before));
         } else {
-            lease.totals.add(key);
-            self.totals.add(key);
+            lease.totals += KeyTotals::of(key);
+            self.totals += KeyTotals::of(key);
         }
         out.put_small(Table::Attach, &table::attach_key(id, revision), key);
     }
@@ -241,8 +240,8 @@ impl Lessor {
         if let Some(lease) = self.leases.get_mut(&id)
             && let Some(revision) = lease.keys.0.write().remove(key)
         {
-            lease.totals.remove(key);
-            self.totals.remove(key);
+            lease.totals -= KeyTotals::of(key);
+            self.totals -= KeyTotals::of(key);
             out.delete_attachments(id, &[revision]);
         }
     }
@@ -273,7 +272,7 @@ mod tests {
             .filter(|((table, _), value)| *table == Table::Attach && value.is_some())
             .collect();
         assert_eq!(rows.len(), 1);
-        assert_eq!(lessor.totals().attached_bytes(), 73);
+        assert_eq!(lessor.totals(), KeyTotals { count: 1, bytes: 1 });
     }
 
     #[test]

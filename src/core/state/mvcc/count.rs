@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use quorate_storage::backend::{
-    Result,
+    KeyTotals, Result,
     index::{self, Cursor, IndexTree, Item, Subtree, Visit},
 };
 
@@ -25,11 +25,16 @@ impl View {
     /// # Errors
     /// If the state file cannot be read, or its index is damaged.
     pub fn count(&self, range: &KeyRange, steps_left: &mut usize) -> Result<i64> {
+        Ok(self.totals(range, steps_left)?.count)
+    }
+
+    /// Like [`Self::count`], but also adds up the lengths of the keys.
+    pub(crate) fn totals(&self, range: &KeyRange, steps_left: &mut usize) -> Result<KeyTotals> {
         let disk = self.disk()?;
         let main = self.upper().main;
         let end = range.end();
         let flushed = index::newest_revision(disk)?;
-        let mut count = 0;
+        let mut totals = KeyTotals::default();
         for &tree in IndexTree::needed_at(main, flushed) {
             let mut cursor = Cursor::new(disk, tree, range.start(), end.as_deref())?;
             let mut choose = |subtree: &Subtree<'_>| {
@@ -47,21 +52,28 @@ impl View {
             };
             while let Some(item) = cursor.next(&mut choose)? {
                 match item {
-                    Item::Entry(entry) if entry.counts_at(main) => count += 1,
+                    Item::Entry(entry) if entry.counts_at(main) => {
+                        totals += KeyTotals::of(cursor.key());
+                    }
                     Item::Entry(_) => {}
-                    Item::Subtree(summary) => count += summary.entries.cast_signed(),
+                    Item::Subtree(summary) => {
+                        totals += KeyTotals {
+                            count: summary.entries.cast_signed(),
+                            bytes: summary.key_bytes.cast_signed(),
+                        };
+                    }
                 }
             }
         }
         for generation in self.generations() {
             let (added, visited) =
                 generation.added_keys(range.start(), end.as_ref(), flushed, self.upper());
-            count += added;
+            totals += added;
             let steps = visited / CHANGES_PER_STEP;
             *steps_left = steps_left.saturating_sub(steps);
             generation.add_read_steps(steps);
         }
-        Ok(count)
+        Ok(totals)
     }
 
     /// Returns a short end of `range` that has at least its last `keys` keys.

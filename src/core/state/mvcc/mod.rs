@@ -14,7 +14,6 @@
 mod collect;
 mod compact;
 mod count;
-mod delete_memory;
 mod event;
 mod fetch;
 mod flush;
@@ -39,7 +38,6 @@ mod write_txn;
 pub(crate) use collect::Collector;
 pub use collect::RangeBudget;
 pub use compact::{SweepPlan, SweepSlice};
-pub use delete_memory::KeyTotals;
 pub use event::{Change, ChangeKind, ChangeList, RevisionChanges};
 pub use flush::Flush;
 pub use hash::{CompactionHash, KvHash, hash_changes, hash_compaction, hash_kv, hash_state};

@@ -210,9 +210,11 @@ impl World {
             (expected.len() as i64, expected.len() > limit),
             "at {main}: {options:?}"
         );
+        let totals = view.totals(&range, &mut { usize::MAX }).unwrap();
+        let key_bytes: usize = expected.iter().map(|(key, _)| key.len()).sum();
         assert_eq!(
-            view.count(&range, &mut { usize::MAX }).unwrap(),
-            found.count
+            (totals.count, totals.bytes),
+            (found.count, key_bytes as i64)
         );
         match order {
             1 => expected.reverse(),

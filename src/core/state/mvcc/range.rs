@@ -209,6 +209,7 @@ fn many_keys(
     let mut collector = Collector::new(options.shown());
     let mut unsorted = Vec::new();
     let mut sort_bytes = 0;
+    let mut sort_steps_left = budget.keys_max;
     let mut kept = 0;
     while let Some((key, found)) = scan.next_key()? {
         result.count += 1;
@@ -234,22 +235,25 @@ fn many_keys(
             rest = Some(options.range.starting_at(successor(key)));
             break;
         }
-        if unsorted.len() / 2 > limit.max(SORTED_AT_ONCE) && options.sort_by != SortBy::Value {
-            keep_first(options, &mut unsorted, limit);
+        if unsorted.len() / 2 > limit.max(SORTED_AT_ONCE) {
+            keep_first(view, options, &mut unsorted, limit, &mut sort_steps_left)?;
             sort_bytes = unsorted.iter().map(Candidate::bytes).sum();
         }
     }
-    budget.keys_max = scan.steps_left();
+    keep_first(view, options, &mut unsorted, limit, &mut sort_steps_left)?;
+    let sort_steps = budget.keys_max - sort_steps_left;
+    budget.keys_max = scan.steps_left().saturating_sub(sort_steps);
     result.more = kept > limit;
     if let Some(rest) = rest {
         result.count += view.count(&rest, &mut budget.keys_max)?;
     }
-    keep_first(options, &mut unsorted, limit);
-    let order = final_order(view, options, &unsorted, &mut budget.keys_max)?;
     if budget.keys_max == 0 {
         return Ok(None);
     }
-    for next in order.into_iter().take(limit).map(|at| &unsorted[at]) {
+    if descends_by_key {
+        unsorted.reverse();
+    }
+    for next in &unsorted {
         collector.push(&next.key, next.key_len, &next.found, budget);
     }
     result.kvs = collector.finish(view)?;
@@ -294,19 +298,32 @@ fn single_key(
     Ok(result)
 }
 
-/// Keeps the `limit` keys that come first in the reply. They are sorted, unless the order is by key
-/// or by value. Equal ones stay in key order, also when descending.
-fn keep_first(options: &RangeOptions, keys: &mut Vec<Candidate>, limit: usize) {
+/// Keeps the `limit` keys that come first in the reply. They are sorted, unless the order is by
+/// key. Equal ones stay in key order, also when descending. Reading values uses up `steps_left`.
+fn keep_first(
+    view: &View,
+    options: &RangeOptions,
+    keys: &mut Vec<Candidate>,
+    limit: usize,
+    steps_left: &mut usize,
+) -> Result<()> {
     let rank: fn(&Found) -> i64 = match options.sort_by {
         SortBy::Key if options.descend => {
             keys.drain(..keys.len().saturating_sub(limit));
-            return;
+            return Ok(());
         }
         SortBy::Key => {
             keys.truncate(limit);
-            return;
+            return Ok(());
         }
-        SortBy::Value => return,
+        SortBy::Value => {
+            let versions: Vec<_> = keys.iter().map(|key| &key.found).collect();
+            let order = order_by_value(view, &versions, options.descend, steps_left)?;
+            let mut unsorted: Vec<_> = std::mem::take(keys).into_iter().map(Some).collect();
+            let first = order.into_iter().take(limit);
+            keys.extend(first.filter_map(|at| unsorted[at].take()));
+            return Ok(());
+        }
         SortBy::Version => |found| found.version.version,
         SortBy::Create => |found| found.version.create,
         SortBy::Mod => |found| found.revision.main,
@@ -317,21 +334,5 @@ fn keep_first(options: &RangeOptions, keys: &mut Vec<Candidate>, limit: usize) {
         keys.sort_by_key(|key| rank(&key.found));
     }
     keys.truncate(limit);
-}
-
-/// Returns the positions of the keys that [`keep_first`] has left, in the order of the reply.
-fn final_order(
-    view: &View,
-    options: &RangeOptions,
-    keys: &[Candidate],
-    steps_left: &mut usize,
-) -> Result<Vec<usize>> {
-    match options.sort_by {
-        SortBy::Value => {
-            let versions: Vec<_> = keys.iter().map(|key| &key.found).collect();
-            order_by_value(view, &versions, options.descend, steps_left)
-        }
-        SortBy::Key if options.descend => Ok((0..keys.len()).rev().collect()),
-        _ => Ok((0..keys.len()).collect()),
-    }
+    Ok(())
 }

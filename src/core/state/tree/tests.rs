@@ -18,7 +18,6 @@ use super::{
 };
 use crate::{
     apply::{Applier, ClosedGeneration, Command, Fault, Proposal, Reads, Reply, SharedState},
-    auth::Author,
     membership::{FORMAT, FormatChange, Member, OLDEST_FORMAT},
     mvcc::{Flush, View, hash_state},
     prefix_quota::PrefixQuotaChange,
@@ -46,12 +45,7 @@ impl World {
     }
 
     fn try_apply(&mut self, command: Command) -> Result<Result<Reply, Refusal>, Fault> {
-        let data = Proposal {
-            id: 1,
-            author: Author::default(),
-            command,
-        }
-        .encode();
+        let data = Proposal::new(1, command).encode();
         let entry = Committed {
             index: self.applier.applied().index + 1,
             term: 1,

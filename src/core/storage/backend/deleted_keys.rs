@@ -9,6 +9,7 @@ use bytes::Bytes;
 use prost::Message;
 use quorate_proto::mvccpb::KeyValue;
 
+use super::KeyTotals;
 use crate::revision::Revision;
 
 /// Keys in ascending order, in one buffer. Clones share it.
@@ -47,8 +48,27 @@ impl KeyList {
     }
 
     fn span(&self, at: usize) -> Range<usize> {
-        let start = at.checked_sub(1).map_or(0, |before| self.ends[before]);
-        start..self.ends[at]
+        self.bytes_before(at)..self.ends[at]
+    }
+
+    /// Returns the length of the first `count` keys together.
+    fn bytes_before(&self, count: usize) -> usize {
+        count.checked_sub(1).map_or(0, |last| self.ends[last])
+    }
+
+    /// Returns the numbers of the keys in `[start, end)`.
+    fn numbers_in(&self, start: &[u8], end: Option<&[u8]>) -> Range<usize> {
+        let first = self.count_below(start);
+        first..end.map_or(self.len(), |end| self.count_below(end).max(first))
+    }
+
+    /// Returns the size of the keys in `[start, end)`.
+    pub(super) fn totals_in(&self, start: &[u8], end: Option<&[u8]>) -> KeyTotals {
+        let numbers = self.numbers_in(start, end);
+        KeyTotals {
+            count: numbers.len() as i64,
+            bytes: (self.bytes_before(numbers.end) - self.bytes_before(numbers.start)) as i64,
+        }
     }
 
     /// Returns the number of keys below `key`.
@@ -145,13 +165,9 @@ impl RangeDelete {
     }
 
     /// Returns the revisions of the tombstones of the deleted keys in `[start, end)`.
-    pub fn revisions_in(
-        &self,
-        start: &[u8],
-        end: Option<&[u8]>,
-    ) -> impl ExactSizeIterator<Item = Revision> {
-        let end = end.map_or(self.keys.len(), |end| self.keys.count_below(end));
-        (self.keys.count_below(start)..end).map(|at| self.revision_of(at))
+    pub fn revisions_in(&self, start: &[u8], end: Option<&[u8]>) -> impl Iterator<Item = Revision> {
+        let numbers = self.keys.numbers_in(start, end);
+        numbers.map(|at| self.revision_of(at))
     }
 
     /// Returns the deleted keys whose tombstones have revision `from` or a later one, each with

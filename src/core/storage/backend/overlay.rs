@@ -19,7 +19,7 @@ use crossbeam_skiplist::SkipMap;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use super::{
-    RangeDelete, Table, Version, deleted_keys::tombstone_record, index::KeyVersion,
+    KeyTotals, RangeDelete, Table, Version, deleted_keys::tombstone_record, index::KeyVersion,
     table::attach_key,
 };
 use crate::revision::Revision;
@@ -317,7 +317,7 @@ impl Generation {
         newest
     }
 
-    /// Returns by how many the keys in `[start, end)` have grown in the revisions `(after, to]`.
+    /// Returns by how much the keys in `[start, end)` have grown in the revisions `(after, to]`.
     /// Both must be the last revision of a transaction, or beyond it. Also returns the number of
     /// changes that this has visited.
     pub fn added_keys(
@@ -326,12 +326,12 @@ impl Generation {
         end: Option<&Bytes>,
         after: Revision,
         to: Revision,
-    ) -> (i64, usize) {
+    ) -> (KeyTotals, usize) {
+        let mut added = KeyTotals::default();
         if end.is_some_and(|end| end <= start) {
-            return (0, 0);
+            return (added, 0);
         }
         let is_wanted = |revision| after < revision && revision <= to;
-        let mut added = 0;
         let mut visited = 0;
         let position = |key: &Bytes| IndexKey::new(key.clone(), to);
         let positions = (
@@ -341,13 +341,14 @@ impl Generation {
         for (position, difference) in self.counted.read().range(positions) {
             visited += 1;
             if is_wanted(position.revision) {
-                added += i64::from(*difference);
+                let count = i64::from(*difference);
+                let bytes = count * position.key.len() as i64;
+                added += KeyTotals { count, bytes };
             }
         }
         for delete in self.deletes() {
             if is_wanted(delete.first) {
-                let deleted = delete.revisions_in(start, end.map(|end| &end[..])).len();
-                added -= deleted.cast_signed() as i64;
+                added -= delete.keys.totals_in(start, end.map(|end| &end[..]));
             }
         }
         (added, visited)

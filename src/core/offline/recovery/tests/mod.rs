@@ -99,12 +99,7 @@ fn craft(root: &Path, cluster: u64, of: &Crafted) {
     )
     .unwrap();
     let entry = |(index, &term): (u64, &u64)| {
-        let data = Proposal {
-            id: index,
-            author: Default::default(),
-            command: command(index),
-        }
-        .encode();
+        let data = Proposal::new(index, command(index)).encode();
         LogEntry {
             index,
             term,

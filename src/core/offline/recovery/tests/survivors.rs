@@ -158,12 +158,7 @@ fn a_torn_last_record_is_not_repaired_on_disk() {
     let dir = &places[0].data_dir;
     {
         let log = reopen_log(&DataDir::open(dir, None).unwrap().log());
-        let data = Proposal {
-            id: 9,
-            author: Default::default(),
-            command: command(9),
-        }
-        .encode();
+        let data = Proposal::new(9, command(9)).encode();
         let entry = LogEntry {
             index: 9,
             term: 1,

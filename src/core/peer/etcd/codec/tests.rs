@@ -9,12 +9,7 @@ fn entry(index: u64, command: Command) -> wire::Entry {
     wire::Entry {
         term: 3,
         index,
-        data: Proposal {
-            id: index,
-            author: Default::default(),
-            command,
-        }
-        .encode(),
+        data: Proposal::new(index, command).encode(),
         ..Default::default()
     }
 }

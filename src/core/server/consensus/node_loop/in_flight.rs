@@ -123,7 +123,7 @@ impl InFlight {
 mod tests {
     use quorate_proto::etcdserverpb::PutRequest;
     use quorate_raft::EntryKind;
-    use quorate_state::{apply::Command, auth::Author};
+    use quorate_state::apply::Command;
 
     use super::*;
 
@@ -132,7 +132,7 @@ mod tests {
             key: key.into(),
             ..PutRequest::default()
         });
-        Proposal::prepare(Author::default(), &command)(id)
+        Proposal::new(id, command).encode()
     }
 
     /// Proposals 1 to 4 of term 5.

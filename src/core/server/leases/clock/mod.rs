@@ -14,7 +14,6 @@ use quorate_runtime::clock::Clock;
 use quorate_state::{
     apply::Effect,
     lease::{AttachedKeys, Lessor},
-    mvcc::KeyTotals,
 };
 use tokio::sync::{Notify, Semaphore};
 
@@ -60,8 +59,6 @@ pub struct LeaseClock {
     /// What a new leader adds to the TTL of each lease.
     grace: Duration,
     revoked: Notify,
-    /// The last value of [`Lessor::totals`] that could be read without waiting.
-    totals: Mutex<KeyTotals>,
     pub(super) known: Mutex<KnownLeases>,
     pub(super) unapplied: Mutex<Unapplied>,
     /// A permit for each call that waits for the lessor on a blocking thread.
@@ -96,7 +93,6 @@ impl LeaseClock {
             origin: now,
             grace: election_timeout * GRACE_ELECTIONS,
             revoked: Notify::new(),
-            totals: Mutex::default(),
             known: Mutex::new(known),
             unapplied: Mutex::default(),
             waiting: Arc::new(Semaphore::new(WAITING_THREADS_MAX)),
@@ -105,15 +101,6 @@ impl LeaseClock {
 
     fn since_origin(&self, now: Instant) -> Duration {
         now.saturating_duration_since(self.origin)
-    }
-
-    /// Returns a recent value of [`Lessor::totals`], and never waits for a write.
-    pub fn key_totals(&self) -> KeyTotals {
-        let mut totals = self.totals.lock();
-        if let Some(lessor) = self.lessor.try_read() {
-            *totals = lessor.totals();
-        }
-        *totals
     }
 
     /// Records a change of leadership.

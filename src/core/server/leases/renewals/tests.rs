@@ -59,7 +59,7 @@ fn lead(server: &ServerHandle) {
 
 /// Commits `command` as the entry 1.
 fn commit(server: &ServerHandle, command: Command) {
-    let data = Proposal::prepare(Default::default(), &command)(1);
+    let data = Proposal::new(1, command).encode();
     let entry = Committed {
         index: 1,
         term: 0,

@@ -7,15 +7,17 @@ use prost::{
     DecodeError, Message,
     encoding::{
         DecodeContext, WireType, decode_key, decode_varint, encode_key, encode_varint,
-        encoded_len_varint, key_len, skip_field,
+        encoded_len_varint, key_len, skip_field, uint32,
     },
 };
 use quorate_proto::{etcdserverpb::RequestHeader, nested_txn::encode_txn};
 
-use super::{command::Command, v2_request::V2Request};
+use super::{command::Command, memory_limit::MemoryLimit, v2_request::V2Request};
 use crate::auth::Author;
 
 const TAG_HEADER: u32 = 100;
+/// A field that etcd does not have. It is left out if there is no limit.
+const TAG_MEMORY_LIMIT: u32 = 20_013;
 /// The tags of the commands that grant, revoke and expire a lease.
 const TAGS_OF_LEASES: [u32; 3] = [8, 9, 20_002];
 /// The tags of the commands of etcd's Auth service.
@@ -30,17 +32,33 @@ pub struct Proposal {
     /// and for commands of the members themselves.
     pub author: Author,
     pub command: Command,
+    /// The limit of the proposing member.
+    pub memory_limit: MemoryLimit,
 }
 
 impl Proposal {
+    /// Creates a proposal without a user and without a limit.
+    pub fn new(id: u64, command: Command) -> Self {
+        Self {
+            id,
+            author: Author::default(),
+            command,
+            memory_limit: MemoryLimit::NONE,
+        }
+    }
+
     /// Encodes a proposal for the log, in one allocation.
     pub fn encode(&self) -> Bytes {
-        Self::prepare(self.author.clone(), &self.command)(self.id)
+        Self::prepare(self.author.clone(), &self.command, self.memory_limit)(self.id)
     }
 
     /// Encodes a proposal whose id is not known yet. The result adds the id, without copying the
     /// command.
-    pub fn prepare(author: Author, command: &Command) -> impl FnOnce(u64) -> Bytes + use<> {
+    pub fn prepare(
+        author: Author,
+        command: &Command,
+        memory_limit: MemoryLimit,
+    ) -> impl FnOnce(u64) -> Bytes + use<> {
         let framed = |tag, len: usize| key_len(tag) + encoded_len_varint(len as u64) + len;
         let mut header = RequestHeader {
             id: u64::MAX,
@@ -51,13 +69,18 @@ impl Proposal {
         // end of that space, and the rest is cut off.
         let header_max = framed(TAG_HEADER, Message::encoded_len(&header));
         let body_len = command.body_len();
-        let mut out = Vec::with_capacity(header_max + framed(command.tag(), body_len));
+        let mut out = Vec::with_capacity(
+            header_max + framed(command.tag(), body_len) + memory_limit.encoded_len(),
+        );
         out.resize(header_max, 0);
         encode_key(command.tag(), WireType::LengthDelimited, &mut out);
         encode_varint(body_len as u64, &mut out);
         match command {
             Command::Txn(txn) => encode_txn(txn, &mut out),
             _ => command.body().encode_to(&mut out),
+        }
+        if memory_limit != MemoryLimit::NONE {
+            uint32::encode(TAG_MEMORY_LIMIT, &memory_limit.mebibytes, &mut out);
         }
         move |id| {
             header.id = id;
@@ -108,17 +131,20 @@ impl Proposal {
     /// entry must not be skipped then, since other members may have applied it.
     pub fn decode(mut bytes: Bytes) -> Result<Self, UnknownCommand> {
         if let Some(request) = V2Request::of(&bytes) {
-            return Ok(Self {
-                id: 0,
-                author: Author::default(),
-                command: request.command(),
-            });
+            return Ok(Self::new(0, request.command()));
         }
         let damaged = |error: DecodeError| UnknownCommand(error.to_string());
         let mut header = RequestHeader::default();
         let mut command = None;
+        let mut memory_limit = MemoryLimit::NONE;
         while !bytes.is_empty() {
             let (tag, wire_type) = decode_key(&mut bytes).map_err(damaged)?;
+            if tag == TAG_MEMORY_LIMIT {
+                let context = DecodeContext::default();
+                uint32::merge(wire_type, &mut memory_limit.mebibytes, &mut bytes, context)
+                    .map_err(damaged)?;
+                continue;
+            }
             if wire_type != WireType::LengthDelimited {
                 skip_field(wire_type, tag, &mut bytes, DecodeContext::default())
                     .map_err(damaged)?;
@@ -148,7 +174,19 @@ impl Proposal {
             id,
             author: Author { user, revision },
             command,
+            memory_limit,
         })
+    }
+}
+
+impl MemoryLimit {
+    /// Returns the bytes that it adds to an encoded proposal.
+    pub fn encoded_len(self) -> usize {
+        if self == Self::NONE {
+            0
+        } else {
+            uint32::encoded_len(TAG_MEMORY_LIMIT, &self.mebibytes)
+        }
     }
 }
 

@@ -26,6 +26,7 @@ fn the_encoding_is_that_of_the_internal_raft_request() {
         id: u64::MAX,
         author,
         command: Command::Put(put.clone()),
+        memory_limit: MemoryLimit::NONE,
     };
     let bytes = proposal.encode();
     let theirs = InternalRaftRequest::decode(bytes.clone()).unwrap();
@@ -51,6 +52,7 @@ fn headers_of_any_length_leave_no_gap() {
                 id,
                 author,
                 command: Command::LeaseRevoke(LeaseRevokeRequest { id: 5 }),
+                memory_limit: MemoryLimit::of_bytes(id as usize),
             };
             assert_eq!(Proposal::decode(proposal.encode()).unwrap(), proposal);
         }
@@ -114,6 +116,7 @@ fn mangled_entries_never_panic() {
                 revision: 2,
             },
             command,
+            memory_limit: MemoryLimit::of_bytes(1 << 30),
         }
         .encode()
         .to_vec()

@@ -16,10 +16,7 @@ use quorate_raft::{
     AppliedState, Configuration, LogStore, LogWrite, MembershipChange, Role, bootstrap,
 };
 use quorate_runtime::clock::Clock;
-use quorate_state::{
-    apply::{Command, Proposal},
-    auth::Author,
-};
+use quorate_state::apply::{Command, Proposal};
 use quorate_testing::{MemoryLog, SimulatedClock};
 
 use super::options;
@@ -267,12 +264,7 @@ fn large_puts() -> Vec<Bytes> {
             value: vec![7; 700_000].into(),
             ..PutRequest::default()
         };
-        Proposal {
-            id,
-            author: Author::default(),
-            command: Command::Put(put),
-        }
-        .encode()
+        Proposal::new(id, Command::Put(put)).encode()
     };
     (1..=64).map(put).collect()
 }

@@ -121,12 +121,7 @@ fn defragment(flusher: &Flusher) -> std::result::Result<(), String> {
 }
 
 fn entry(index: u64, command: Command) -> Committed {
-    let data = Proposal {
-        id: index,
-        author: Default::default(),
-        command,
-    }
-    .encode();
+    let data = Proposal::new(index, command).encode();
     Committed {
         index,
         term: 1,

@@ -1,0 +1,166 @@
+//! Refuses writes that lead to a delete for which the members have too little memory.
+//!
+//! A delete is applied and flushed in one step. One that exceeds the memory would end each member,
+//! and again after each start. The end of a lease is such a delete too, so the keys of a lease have
+//! the same limit. The keys of all leases are limited as well, because they stay in memory.
+//!
+//! The proposing member writes its limit into the entry. So all members reach the same verdict,
+//! about exactly the keys that the write would meet.
+
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::{DeleteRangeRequest, PutRequest};
+use quorate_storage::backend::{KeyTotals, Result};
+
+use crate::{
+    key_range::KeyRange,
+    lease::Lessor,
+    mvcc::WriteTxn,
+    refusal::{MemoryRefusal, Refusal},
+};
+
+/// The memory that the keys of one delete may take. The keys of all leases may take half as much.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MemoryLimit {
+    /// 0 stands for no limit.
+    pub(super) mebibytes: u32,
+}
+
+impl MemoryLimit {
+    /// No limit, as in the entries of etcd.
+    pub const NONE: Self = Self { mebibytes: 0 };
+
+    /// Returns a limit of this many bytes, rounded up to whole MiB.
+    pub fn of_bytes(bytes: usize) -> Self {
+        Self {
+            mebibytes: u32::try_from(bytes.div_ceil(1 << 20)).unwrap_or(u32::MAX),
+        }
+    }
+
+    /// Begins to check the operations of one command.
+    pub(super) fn begin_check(self) -> MemoryCheck {
+        MemoryCheck {
+            bytes_max: (self != Self::NONE).then(|| i64::from(self.mebibytes) << 20),
+            attached: KeyTotals::default(),
+            deleted: Vec::new(),
+            refusal: None,
+        }
+    }
+}
+
+/// Returns the memory that a delete of `keys` needs: for tombstones, entries of the index and
+/// events. A key of 60 bytes was measured at 175 bytes without its event.
+fn memory_to_delete(keys: KeyTotals) -> i64 {
+    256 * keys.count + 4 * keys.bytes
+}
+
+/// Returns the memory that `keys` take while they have leases. A key of 60 bytes was measured at
+/// 130 bytes.
+fn memory_to_attach(keys: KeyTotals) -> i64 {
+    72 * keys.count + keys.bytes
+}
+
+/// Adds up the operations of one command, before any of them runs.
+pub(super) struct MemoryCheck {
+    bytes_max: Option<i64>,
+    /// The keys that the command attaches, to whichever lease.
+    attached: KeyTotals,
+    deleted: Vec<KeyRange>,
+    refusal: Option<MemoryRefusal>,
+}
+
+impl MemoryCheck {
+    pub(super) fn add_put(&mut self, put: &PutRequest, lessor: &Lessor) {
+        if put.lease == 0 {
+            return;
+        }
+        let (Some(bytes_max), Some(lease)) = (self.bytes_max, lessor.get(put.lease)) else {
+            return;
+        };
+        if lease.attached().contains(&put.key) {
+            return;
+        }
+        self.attached += KeyTotals::of(&put.key);
+        if memory_to_delete(lease.totals() + self.attached) > bytes_max {
+            self.refusal = Some(MemoryRefusal::KeysOfLease);
+        } else if memory_to_attach(lessor.totals() + self.attached) > bytes_max / 2 {
+            self.refusal = Some(MemoryRefusal::KeysOfAllLeases);
+        }
+    }
+
+    /// Single keys do not count, because the size of a request limits them.
+    pub(super) fn add_delete(&mut self, delete: &DeleteRangeRequest) {
+        if !delete.range_end.is_empty() {
+            self.add_range(KeyRange::new(&delete.key, &delete.range_end));
+        }
+    }
+
+    pub(super) fn add_range(&mut self, range: KeyRange) {
+        self.deleted.push(range);
+    }
+
+    /// Returns whether the operations fit. `txn` must not have changed anything yet.
+    ///
+    /// # Errors
+    /// The inner error is [`Refusal::Memory`]. The outer error is a fault: the state file cannot be
+    /// read, or its index is damaged.
+    pub(super) fn finish(self, txn: &WriteTxn<'_>) -> Result<std::result::Result<(), Refusal>> {
+        if let Some(refusal) = self.refusal {
+            return Ok(Err(refusal.into()));
+        }
+        let Some(bytes_max) = self.bytes_max.filter(|_| !self.deleted.is_empty()) else {
+            return Ok(Ok(()));
+        };
+        let view = txn.view();
+        let mut deleted = KeyTotals::default();
+        for range in without_overlaps(self.deleted) {
+            deleted += view.totals(&range, &mut { usize::MAX })?;
+        }
+        if memory_to_delete(deleted) > bytes_max {
+            return Ok(Err(MemoryRefusal::Delete.into()));
+        }
+        Ok(Ok(()))
+    }
+}
+
+/// Returns ranges with the same keys, in which each key occurs once.
+fn without_overlaps(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
+    ranges.sort_unstable_by(|a, b| a.start().cmp(b.start()));
+    let mut disjoint = Vec::new();
+    let mut covered_to = Bytes::new();
+    for range in ranges {
+        let rest = range.starting_at(range.start().max(&covered_to).clone());
+        if rest.is_empty() {
+            continue;
+        }
+        let end = rest.end();
+        disjoint.push(rest);
+        let Some(end) = end else { break };
+        covered_to = covered_to.max(end);
+    }
+    disjoint
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overlapping_ranges_count_each_key_once() {
+        let between =
+            |start: &'static str, end: &'static str| KeyRange::Between(start.into(), end.into());
+        let ranges = vec![
+            between("x", "z"),
+            between("a", "e"),
+            between("b", "c"),
+            between("d", "g"),
+            between("q", "k"),
+            KeyRange::From("m".into()),
+        ];
+        let expected = [
+            between("a", "e"),
+            between("e", "g"),
+            KeyRange::From("m".into()),
+        ];
+        assert_eq!(without_overlaps(ranges), expected);
+    }
+}
