@@ -202,6 +202,31 @@ impl Level {
     }
 }
 
+/// Appends the JSON of a whole message. Decoding it at once could take ten times its size.
+///
+/// # Errors
+/// If the message is malformed.
+pub(super) fn append_json(
+    kind: MessageType,
+    mut message: Bytes,
+    json: &mut Vec<u8>,
+) -> Result<(), Status> {
+    let mut levels = vec![Level::new(kind, message.len())];
+    while let Some(mut level) = levels.pop() {
+        if level.bytes_left == 0 {
+            level.end(json);
+            continue;
+        }
+        let field = field_at(&message)
+            .filter(|field| field.length <= level.bytes_left)
+            .ok_or_else(|| undecodable("a response has an incomplete field"))?;
+        let deeper = level.convert(field, &mut message, json)?;
+        levels.push(level);
+        levels.extend(deeper);
+    }
+    Ok(())
+}
+
 impl<B: Body<Data = Bytes, Error = Status> + Unpin> LargeResponse<B> {
     /// `first` is the beginning of the message.
     pub(crate) fn new(kind: MessageType, first: Bytes, rest: B, memory: Arc<Account>) -> Self {
@@ -367,6 +392,10 @@ mod tests {
                 .decode(&*range, Style::Gateway)
                 .unwrap();
             let whole = serde_json::to_string(&whole).unwrap();
+            let mut at_once = Vec::new();
+            let kind = MessageType::named("etcdserverpb.RangeResponse");
+            append_json(kind, range.clone().into(), &mut at_once).unwrap();
+            assert_eq!(at_once, whole.as_bytes());
             for size in [1000, 70_000, usize::MAX] {
                 let (pieces, json) = convert("etcdserverpb.RangeResponse", &range, size)
                     .await

@@ -14,14 +14,14 @@ use bytes::Bytes;
 use futures_util::{FutureExt, future::BoxFuture};
 use http_body::{Body as HttpBody, Frame};
 use quorate_listener::{body::BoxError, grpc::call_metrics::ResponseBody};
-use quorate_proto::json::{MessageType, Style};
+use quorate_proto::json::MessageType;
 use quorate_server::{Account, Phase, ServerHandle, Work};
 use tokio::{sync::oneshot, task::JoinSet, time::Sleep};
 use tonic::Status;
 
 use super::{
     errors::{ErrorFormat, undecodable},
-    large_responses::PIECE_BYTES,
+    large_responses::{PIECE_BYTES, append_json},
     metadata,
     requests::{self, JsonMessages},
     responses::GrpcMessages,
@@ -148,9 +148,10 @@ impl Lines {
 
 /// Converts a message to the line `{"result":…}`.
 fn line(kind: &MessageType, message: Bytes) -> Result<Bytes, Status> {
-    let json = kind.decode(message, Style::Gateway).map_err(undecodable)?;
-    let mut line = b"{\"result\":".to_vec();
-    serde_json::to_writer(&mut line, &json).map_err(undecodable)?;
+    // Base64 makes keys and values a third longer.
+    let mut line = Vec::with_capacity(message.len() + message.len() / 2);
+    line.extend_from_slice(b"{\"result\":");
+    append_json(kind.clone(), message, &mut line)?;
     line.extend_from_slice(b"}\n");
     Ok(line.into())
 }
