@@ -100,10 +100,11 @@ fn space(member: &Facts) -> Option<Verdict> {
     let free = free.filter(|free| *free >= 0.0);
     let usable = metrics.value("quorate_disk_usable_bytes");
     let disk = free
-        .map(|free| format!(", {} free", bytes(free)))
+        .map(|free| format!("; the disk has {} free", bytes(free)))
         .unwrap_or_default();
     let verdict = Verdict::ok(format!(
-        "{} of {limit}, {} in use{disk}",
+        "{} of {limit}; the file has {}, with {} in use{disk}",
+        bytes(counted),
         bytes(size),
         bytes(in_use)
     ))

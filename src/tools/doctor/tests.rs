@@ -362,6 +362,18 @@ fn scarce_resources_are_found() {
     );
 }
 
+/// Regression: the size of the file stood beside the quota, as in "1.2 GB of 1.0 GB".
+#[test]
+fn quota_is_shown_with_the_size_that_counts_for_it() {
+    let mut members = quorate(1);
+    members[0].status.db_size = 1_200_000_000;
+    members[0].status.db_size_in_use = 900_000_000;
+    let findings = diagnose(&mut view(&members), &members);
+    let space = findings.iter().find(|it| it.check == "space").unwrap();
+    let evidence = &space.verdict.evidence;
+    assert!(evidence.starts_with("900 MB of 1.0 GB;"), "{evidence}");
+}
+
 #[test]
 fn free_pages_count_for_the_space_quota_of_etcd_only() {
     let quorate = |in_use| {

@@ -17,8 +17,9 @@ use std::{
 use anyhow::{Context, bail};
 use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use prost::Message;
 use quorate_proto::etcdserverpb::{
-    PutRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion,
+    PutRequest, WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
 };
 
 use crate::{
@@ -29,6 +30,7 @@ use crate::{
         pool::Pool,
         streams::{Incoming, Outgoing},
         template::Template,
+        watch_stream::why_canceled,
     },
     data::{
         keys::{KeySpace, Order},
@@ -80,7 +82,6 @@ pub struct WatchLoad {
     pub value_size: usize,
 }
 
-const CANCELED: &str = "the server cancelled a watcher";
 const WATCHED_KEYS_MAX: usize = 100_000_000;
 
 /// How often the run checks, at its end, whether the last events have arrived.
@@ -276,7 +277,7 @@ impl Stream {
             let mut each = |message: &[u8]| match scan(message, |_| ()) {
                 Ok(MessageKind::Created) => created = true,
                 Ok(MessageKind::Events) => {}
-                Ok(MessageKind::Canceled) => broken = Some(CANCELED.to_owned()),
+                Ok(MessageKind::Canceled) => broken = Some(cancellation(message)),
                 Err(error) => broken = Some(error.to_string()),
             };
             let received = tokio::time::timeout(limit, self.incoming.receive(&mut each)).await;
@@ -310,7 +311,7 @@ impl Stream {
                     last_event.set(now);
                 });
                 match kind {
-                    Ok(MessageKind::Canceled) => broken = Some(CANCELED.to_owned()),
+                    Ok(MessageKind::Canceled) => broken = Some(cancellation(message)),
                     Ok(MessageKind::Created | MessageKind::Events) => {}
                     Err(e) => broken = Some(e.to_string()),
                 }
@@ -396,4 +397,9 @@ impl Operation for WatchedPuts<'_> {
             self.expected += self.watchers.get(&self.in_flight[client]).unwrap_or(&0);
         }
     }
+}
+
+/// Describes an encoded response that ends a watcher.
+fn cancellation(message: &[u8]) -> String {
+    WatchResponse::decode(message).map_or_else(|error| error.to_string(), |it| why_canceled(&it))
 }
