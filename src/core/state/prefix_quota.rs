@@ -254,9 +254,10 @@ impl PrefixQuotas {
         let state = store.backend().state();
         let view = View::new(state.clone(), *revision);
         let keys: BTreeSet<_> = changes
-            .keys()
+            .single()
+            .iter()
+            .map(|change| &change.key)
             .filter(|key| self.covering(key).next().is_some())
-            .map(Bytes::copy_from_slice)
             .collect();
         let mut changed = BTreeSet::new();
         for key in &keys {
@@ -269,6 +270,18 @@ impl PrefixQuotas {
             {
                 add(quota, key, before, after);
                 changed.insert(quota.prefix.clone());
+            }
+        }
+        let before = View::new(state.clone(), revision - 1);
+        for deleted in changes.large_deletes() {
+            for (prefix, quota) in &mut self.0 {
+                // The other keys were counted above.
+                let only_deleted = deleted
+                    .with_prefix(prefix)
+                    .filter(|key| !keys.contains(key));
+                if subtract_keys(quota, &before, only_deleted)? {
+                    changed.insert(prefix.clone());
+                }
             }
         }
         for prefix in &changed {
@@ -326,6 +339,31 @@ fn size_at(view: &View, key: &Bytes, main: i64) -> Result<Option<usize>> {
     Ok(view
         .get_at(key, main)?
         .map(|found| found.version.value_bytes as usize))
+}
+
+/// Takes ascending keys, which exist in `view`, out of the usage. Returns whether there were any.
+/// One scan finds them, because a lookup for each of a million keys would take more than a second.
+fn subtract_keys(
+    quota: &mut Quota,
+    view: &View,
+    keys: impl Iterator<Item = Bytes>,
+) -> Result<bool> {
+    let mut keys = keys.peekable();
+    let Some(first) = keys.peek() else {
+        return Ok(false);
+    };
+    let mut scan = view.scan(&KeyRange::From(first.clone()))?;
+    for key in keys {
+        while let Some((next, found)) = scan.next_key()? {
+            if *next >= *key {
+                assert!(*next == *key, "a deleted key has existed");
+                add(quota, &key, Some(found.version.value_bytes as usize), None);
+                break;
+            }
+            scan.skip_to(&key)?;
+        }
+    }
+    Ok(true)
 }
 
 fn add_directory(quota: &mut Quota, path: &[u8], is_created: bool) {

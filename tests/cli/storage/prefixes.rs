@@ -1,6 +1,9 @@
 //! `du` and the quotas of prefixes.
 
-use quorate_proto::storage::{ActivityRequest, storage_client::StorageClient};
+use quorate_proto::{
+    etcdserverpb::{DeleteRangeRequest, LeaseGrantRequest, PutRequest, request_op::Request},
+    storage::{ActivityRequest, storage_client::StorageClient},
+};
 use serde_json::Value;
 
 use crate::common::{
@@ -101,6 +104,55 @@ async fn quota_refuses_growth_and_impossible_settings() {
     run(&cluster, "quota remove /a/").await.unwrap();
     refused("quota remove /a/", "has no quota").await;
     run(&cluster, "put /a/4 v").await.unwrap();
+}
+
+#[tokio::test]
+async fn usage_of_quotas_is_exact_after_large_deletes() {
+    let cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    for prefix in ["/a/", "/a/1", "/b/"] {
+        run(&cluster, &format!("quota set {prefix} --keys=9000"))
+            .await
+            .unwrap();
+    }
+    let grant = LeaseGrantRequest { id: 1, ttl: 3600 };
+    clients.lease.lease_grant(grant).await.unwrap();
+    // Every second key has the lease. Each of the others counts as 10 bytes.
+    for first in (0..5000).step_by(100) {
+        let puts = (first..first + 100).map(|number| {
+            Request::RequestPut(PutRequest {
+                key: format!("/a/{number:04}").into(),
+                value: if number % 2 == 0 { "vvv" } else { "v" }.into(),
+                lease: number % 2,
+                ..Default::default()
+            })
+        });
+        txn(&mut clients, puts).await.unwrap();
+    }
+    let usage = async || -> Vec<(i64, i64)> {
+        let listed = run(&cluster, "quota list -o json").await.unwrap();
+        let listed: Vec<Value> = serde_json::from_str(&listed).unwrap();
+        let number = |value: &Value| value.as_i64().unwrap();
+        let of_quota = |quota: &Value| (number(&quota["keys"]), number(&quota["bytes"]));
+        listed.iter().map(of_quota).collect()
+    };
+    run(&cluster, "lease revoke 1").await.unwrap();
+    assert_eq!(usage().await, [(2500, 25_000), (500, 5000), (0, 0)]);
+
+    // A transaction may put keys before and after a delete that has no end.
+    let delete = Request::RequestDeleteRange(DeleteRangeRequest {
+        key: "/a/0100".into(),
+        range_end: vec![0].into(),
+        ..Default::default()
+    });
+    let writes = [
+        put_op("/a/1001", "new"),
+        put_op("/a/1002", ""),
+        delete,
+        put_op("/a/1004", ""),
+    ];
+    txn(&mut clients, writes).await.unwrap();
+    assert_eq!(usage().await, [(51, 507), (1, 7), (0, 0)]);
 }
 
 #[tokio::test]

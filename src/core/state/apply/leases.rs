@@ -76,9 +76,9 @@ pub(super) fn revoke(
     let Some(keys) = lessor.remove(id, txn.generation()) else {
         return Ok(Applied::refused(Refusal::LeaseNotFound));
     };
-    for at in 0..keys.len().min(CHECKED_KEYS_MAX) {
+    for key in keys.iter().take(CHECKED_KEYS_MAX) {
         assert!(
-            txn.get(&keys.key(at))?
+            txn.get(&key)?
                 .is_some_and(|found| found.version.lease == id),
             "an attached key exists and names its lease"
         );

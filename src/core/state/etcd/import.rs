@@ -120,7 +120,7 @@ fn add_to_hash(hash: u32, key: &[u8], record: &[u8]) -> u32 {
 pub fn add_empty_record(batch: &mut dyn Batch, revision: i64) -> backend::Result<()> {
     let revision = Revision::new(revision, 0);
     batch.append(Table::Record, revision.record_key(false).as_ref(), &[])?;
-    index::add_versions(batch, &[(b"", revision, Version::default())])
+    index::add_versions(batch, [(b"", revision, Version::default())])
 }
 
 /// Returns the compact revision, or -1.
@@ -286,11 +286,10 @@ impl Unindexed {
         self.versions
             .sort_unstable_by_key(|(place, revision, _)| (key(place), *revision));
         for versions in self.versions.chunks(VERSIONS_PER_COMMIT) {
-            let versions: Vec<_> = versions
+            let versions = versions
                 .iter()
-                .map(|(place, revision, version)| (key(place), *revision, *version))
-                .collect();
-            store.commit(&mut |batch| index::add_versions(batch, &versions))?;
+                .map(|(place, revision, version)| (key(place), *revision, *version));
+            store.commit(&mut |batch| index::add_versions(batch, versions.clone()))?;
         }
         self.keys.clear();
         self.versions.clear();

@@ -83,17 +83,17 @@ impl ChangeList {
 
     /// Returns the number of changes.
     pub(crate) fn count(&self) -> usize {
-        let deleted: usize = self.deletes().iter().map(|(_, keys)| keys.len()).sum();
+        let deleted: usize = self.large_deletes().map(KeyList::len).sum();
         self.single.len() + deleted
     }
 
     /// Returns about the bytes of the keys and records.
     pub fn bytes(&self) -> usize {
         let single = self.single.iter();
-        let deletes = self.deletes().iter();
+        let deletes = self.large_deletes();
         single
             .map(|change| change.key.len() + change.record.len())
-            .chain(deletes.map(|(_, keys)| 2 * keys.key_bytes()))
+            .chain(deletes.map(|keys| 2 * keys.totals().bytes as usize))
             .sum()
     }
 
@@ -104,11 +104,21 @@ impl ChangeList {
     }
 
     /// Returns the key of each change, in order.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &[u8]> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = Bytes> {
         self.runs().flat_map(|(single, deleted)| {
-            let single = single.iter().map(|change| &change.key[..]);
+            let single = single.iter().map(|change| change.key.clone());
             single.chain(deleted.into_iter().flat_map(KeyList::iter))
         })
+    }
+
+    /// Returns the changes that are not part of a large delete, in order.
+    pub(crate) fn single(&self) -> &[Change] {
+        &self.single
+    }
+
+    /// Returns the keys of each large delete.
+    pub(crate) fn large_deletes(&self) -> impl Iterator<Item = &KeyList> {
+        self.deletes().iter().map(|(_, keys)| keys)
     }
 
     fn deletes(&self) -> &[(usize, KeyList)] {
@@ -129,7 +139,7 @@ impl ChangeList {
         for (single, deleted) in self.runs() {
             all.extend_from_slice(single);
             let deleted = deleted.into_iter().flat_map(KeyList::iter);
-            all.extend(deleted.map(|key| Change::delete(key, main, &mut encoder)));
+            all.extend(deleted.map(|key| Change::delete(&key, main, &mut encoder)));
         }
         all
     }
@@ -173,7 +183,7 @@ mod tests {
         assert_eq!(list.keys().collect::<Vec<_>>().concat(), b"abcdef");
         assert_eq!((list.count(), list.len()), (6, 6));
         for (change, key) in list.iter().zip(list.keys()) {
-            assert_eq!(change.record, single(key).record);
+            assert_eq!(change.record, single(&key).record);
         }
     }
 }

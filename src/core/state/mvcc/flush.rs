@@ -73,7 +73,7 @@ fn write_generation(batch: &mut dyn Batch, generation: &Generation) -> Result<()
             &row.record,
         )?;
     }
-    index::add_versions(batch, &generation.sorted_versions())?;
+    index::add_versions(batch, generation.sorted_versions())?;
     for ((table, key), value) in generation.small().iter() {
         match value {
             Some(value) => batch.put(*table, key, value)?,

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crossbeam_skiplist::{SkipMap, map::Entry};
 use quorate_storage::{
     backend::{
-        DurableRead, Found, Generation, IndexKey, OverlayVersion, RangeDelete, Result,
+        DurableRead, Found, Generation, IndexKey, OverlayVersion, RangeDelete, Result, Version,
         index::{self, Cursor, IndexTree},
     },
     revision::Revision,
@@ -46,41 +46,20 @@ struct Bounds<'a> {
 struct Source<'a> {
     keys: Keys<'a>,
     head: Head,
+    /// Valid with [`Head::Found`]. It is overwritten in place, because moving it slows each step.
+    found: Found,
     /// How many of [`Bounds::deletes`] are newer than this source.
     deletes: usize,
 }
 
 /// What a source knows about the key at which it is.
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Head {
-    Found(Found),
+    Found,
     Deleted,
     /// The version is of another revision. The source stops at it nevertheless: its next visible
     /// version may be far beyond the last key that the caller wants.
     Invisible,
-}
-
-impl Head {
-    #[inline]
-    fn in_memory(revision: Revision, version: &OverlayVersion, main: i64) -> Self {
-        if revision.main > main {
-            return Self::Invisible;
-        }
-        version
-            .found_at(revision)
-            .map_or(Self::Deleted, Self::Found)
-    }
-
-    #[inline]
-    fn on_disk(entry: &index::Entry, main: i64) -> Self {
-        if !entry.is_visible_at(main) {
-            return Self::Invisible;
-        }
-        Self::Found(Found {
-            revision: entry.revision,
-            version: entry.version,
-            record: None,
-        })
-    }
 }
 
 #[expect(
@@ -128,11 +107,7 @@ impl View {
         for generation in self.generations() {
             for layer in generation.layers().collect::<Vec<_>>().into_iter().rev() {
                 if !layer.versions.is_empty() {
-                    sources.push(Source {
-                        keys: Keys::Memory(&layer.versions, None),
-                        head: Head::Invisible,
-                        deletes: bounds.deletes.len(),
-                    });
+                    sources.push(Source::new(Keys::Memory(&layer.versions, None), &bounds));
                 }
                 bounds.deletes.extend(
                     layer
@@ -144,11 +119,7 @@ impl View {
         }
         let flushed = index::newest_revision(bounds.disk)?;
         for &tree in IndexTree::needed_at(main, flushed) {
-            sources.push(Source {
-                keys: Keys::Disk(tree, None),
-                head: Head::Invisible,
-                deletes: bounds.deletes.len(),
-            });
+            sources.push(Source::new(Keys::Disk(tree, None), &bounds));
         }
         let mut scan = Scan {
             bounds,
@@ -202,23 +173,19 @@ impl<'a> Scan<'a> {
             match self.current {
                 None => return Ok(None),
                 Some(first) => match self.sources[first].head {
-                    Head::Found(_) => break &self.sources[first],
+                    Head::Found => break &self.sources[first],
                     Head::Deleted => self.active.add_read_steps(1),
                     Head::Invisible => {}
                 },
             }
         };
-        Ok(if let Head::Found(found) = &current.head {
-            Some((current.key(), found))
-        } else {
-            None
-        })
+        Ok(Some((current.key(), &current.found)))
     }
 
     /// Moves a source on. If its version is visible, the older sources also move past its key.
     #[inline]
     fn pass(&mut self, current: usize) -> Result<()> {
-        let mut older = if matches!(self.sources[current].head, Head::Invisible) {
+        let mut older = if self.sources[current].head == Head::Invisible {
             self.sources.len()
         } else {
             current + 1
@@ -251,6 +218,20 @@ impl<'a> Scan<'a> {
 }
 
 impl<'a> Source<'a> {
+    /// Creates a source that is older than all deletes in `bounds`, and is not at a key yet.
+    fn new(keys: Keys<'a>, bounds: &Bounds<'a>) -> Self {
+        Self {
+            keys,
+            head: Head::Invisible,
+            found: Found {
+                revision: Revision::default(),
+                version: Version::default(),
+                record: None,
+            },
+            deletes: bounds.deletes.len(),
+        }
+    }
+
     #[inline]
     fn key(&self) -> &[u8] {
         match &self.keys {
@@ -294,7 +275,7 @@ impl<'a> Source<'a> {
         if *steps_left == 0 {
             return Ok(false);
         }
-        let head = match &mut self.keys {
+        match &mut self.keys {
             Keys::Memory(versions, at) => {
                 let upper = Revision::new(*main, u32::MAX);
                 let seek = |key: &Bytes, revision| {
@@ -321,7 +302,15 @@ impl<'a> Source<'a> {
                 {
                     *entry = older;
                 }
-                Head::in_memory(entry.key().revision, entry.value(), *main)
+                let revision = entry.key().revision;
+                self.head = if revision > upper {
+                    Head::Invisible
+                } else if let Some(found) = entry.value().found_at(revision) {
+                    self.found = found;
+                    Head::Found
+                } else {
+                    Head::Deleted
+                };
             }
             Keys::Disk(tree, cursor) => {
                 if let Some(start) = start {
@@ -334,10 +323,15 @@ impl<'a> Source<'a> {
                 let Some(entry) = cursor.next_at(*main)? else {
                     return Ok(false);
                 };
-                Head::on_disk(entry, *main)
+                self.head = if entry.is_visible_at(*main) {
+                    Head::Found
+                } else {
+                    Head::Invisible
+                };
+                self.found.revision = entry.revision;
+                self.found.version = entry.version;
             }
-        };
-        self.head = head;
+        }
         Ok(true)
     }
 }

@@ -266,13 +266,7 @@ impl<'a> WriteTxn<'a> {
         let mut scan = view.scan(range)?;
         while let Some((key, found)) = scan.next_key()? {
             each(key, found);
-            if keys.push(key) == LAYER_STEPS_MIN {
-                // Growing in steps would touch twice the memory. A count that gives up is only a
-                // worse guess.
-                let mut steps_left = LAYER_STEPS_MIN;
-                let expected = view.count(range, &mut steps_left)?;
-                keys.reserve(expected.max(0) as usize);
-            }
+            keys.push(key);
         }
         let keys = keys.finish();
         let steps_taken = usize::MAX - scan.steps_left();
@@ -295,7 +289,7 @@ impl<'a> WriteTxn<'a> {
 
     fn delete_each(&mut self, keys: &KeyList) {
         for key in keys.iter() {
-            self.delete(key);
+            self.delete(&key);
         }
     }
 

@@ -138,18 +138,18 @@ impl Records {
 
     /// Deletes the TTLs of the files that a v3 command has changed at revision `main`. They have no
     /// effect any more, so readers may already see that revision.
-    pub(crate) fn remove_ttls<'k>(
+    pub(crate) fn remove_ttls(
         &mut self,
         main: i64,
-        changed: impl Iterator<Item = &'k [u8]>,
+        changed: impl Iterator<Item = Bytes>,
         out: &Generation,
     ) {
         for key in changed {
-            if self.has_ttl_of_file(key) {
+            if self.has_ttl_of_file(&key) {
                 self.add(
                     main,
                     &Record {
-                        name: path::concat(EXPIRY, key),
+                        name: path::concat(EXPIRY, &key),
                         ..Record::default()
                     },
                     out,

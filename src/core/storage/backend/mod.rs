@@ -25,6 +25,7 @@ mod dictionaries;
 mod durable;
 mod error;
 pub mod index;
+mod key_list;
 mod key_totals;
 mod lmdb;
 mod node_cache;
@@ -38,11 +39,12 @@ pub use compression::{
     Compressor, append_record_crc, unpack_record, unpack_record_to, unpacked_len,
 };
 pub use copy::StoreCopy;
-pub use deleted_keys::{KeyList, KeyListBuilder, RangeDelete};
+pub use deleted_keys::RangeDelete;
 pub use dictionaries::Dictionaries;
 pub use durable::{Batch, Durable, DurableRead, Row, Rows, Sizes};
 pub use error::{BackendError, DAMAGE_REMEDY, OLD_DATA_REMEDY, Result};
 pub use index::Version;
+pub use key_list::{KeyList, KeyListBuilder};
 pub use key_totals::KeyTotals;
 pub use lmdb::{Lmdb, Preload, SizeEstimate, etcd_record_bytes};
 pub use node_cache::NodeCache;

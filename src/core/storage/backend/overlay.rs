@@ -16,6 +16,7 @@ use std::{
 
 use bytes::Bytes;
 use crossbeam_skiplist::SkipMap;
+use itertools::{Either, Itertools};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use super::{
@@ -26,7 +27,8 @@ use crate::revision::Revision;
 
 /// Memory of a version besides its record, in bytes.
 const VERSION_BYTES: usize = 290;
-/// Memory of a key of a [`RangeDelete`] besides its bytes. Most of it is needed during the flush.
+/// What a key of a [`RangeDelete`] counts besides its bytes. It takes less memory, but its flush is
+/// as much work as that of a version.
 const DELETED_KEY_BYTES: usize = 100;
 /// Further memory of a version that creates or deletes its key.
 const COUNTED_BYTES: usize = 140;
@@ -111,6 +113,22 @@ pub struct Layer {
     pub delete: Option<RangeDelete>,
     pub versions: SkipMap<IndexKey, OverlayVersion>,
     next: OnceLock<Box<Layer>>,
+}
+
+impl Layer {
+    /// Returns its versions without the delete, sorted by key and then by revision.
+    fn sorted_versions(&self) -> Vec<KeyVersion<Bytes>> {
+        let mut all = Vec::with_capacity(self.versions.len());
+        all.extend(self.versions.iter().map(|entry| {
+            let IndexKey { key, revision, .. } = entry.key();
+            (key.clone(), *revision, entry.value().version)
+        }));
+        // A layer has the versions of a key from newest to oldest.
+        for of_key in all.chunk_by_mut(|a, b| a.0 == b.0) {
+            of_key.reverse();
+        }
+        all
+    }
 }
 
 /// Changed rows of the small tables, meaning all tables but those of records and their index.
@@ -207,7 +225,7 @@ impl Generation {
     /// Adds the delete of a range. Its revisions must be greater than all earlier ones.
     pub fn delete_range(&self, delete: RangeDelete) {
         let keys = &delete.keys;
-        let bytes = keys.key_bytes() + keys.len() * DELETED_KEY_BYTES;
+        let bytes = keys.totals().bytes as usize + keys.len() * DELETED_KEY_BYTES;
         self.bytes.fetch_add(bytes, Atomic::Relaxed);
         self.deleted_keys.fetch_add(keys.len(), Atomic::Relaxed);
         let added = self.last_layer().next.set(Box::new(Layer {
@@ -265,32 +283,16 @@ impl Generation {
     }
 
     /// Returns all versions, sorted by key and then by revision.
-    pub fn sorted_versions(&self) -> Vec<KeyVersion<Bytes>> {
-        let mut all = Vec::with_capacity(self.len());
-        for layer in self.layers() {
-            let deleted = layer
-                .delete
-                .iter()
-                .flat_map(|delete| delete.keys_from(delete.first));
-            all.extend(deleted.map(|(key, revision)| (key, revision, Version::TOMBSTONE)));
-            let first = all.len();
-            all.extend(layer.versions.iter().map(|entry| {
-                (
-                    entry.key().key.clone(),
-                    entry.key().revision,
-                    entry.value().version,
-                )
-            }));
-            // A layer has the versions of a key from newest to oldest.
-            for of_key in all[first..].chunk_by_mut(|a, b| a.0 == b.0) {
-                of_key.reverse();
-            }
-        }
-        if self.first.next.get().is_some() {
-            // The sort is stable, so the versions of older layers stay first.
-            all.sort_by(|a, b| a.0.cmp(&b.0));
-        }
-        all
+    pub fn sorted_versions(&self) -> impl Iterator<Item = KeyVersion<Bytes>> {
+        let written = self.layers().map(Layer::sorted_versions);
+        // The keys of deletes are copied only when their turn comes.
+        let deleted = self.deletes().map(|delete| {
+            let keys = delete.keys_from(delete.first);
+            keys.map(|(key, revision)| (key, revision, Version::TOMBSTONE))
+        });
+        let runs = written.map(|run| Either::Left(run.into_iter()));
+        runs.chain(deleted.map(Either::Right))
+            .kmerge_by(|a, b| (&a.0, a.1) < (&b.0, b.1))
     }
 
     /// Returns the version that `key` has at a main revision. `Some(None)` if it is deleted, and
@@ -348,7 +350,7 @@ impl Generation {
         }
         for delete in self.deletes() {
             if is_wanted(delete.first) {
-                added -= delete.keys.totals_in(start, end.map(|end| &end[..]));
+                added -= delete.totals_in(start, end.map(|end| &end[..]));
             }
         }
         (added, visited)

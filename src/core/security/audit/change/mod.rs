@@ -226,7 +226,7 @@ impl Change {
         match reply {
             Reply::LeaseRevoked { keys, .. } => {
                 for key in keys.iter() {
-                    change.add("delete", key, &[]);
+                    change.add("delete", &key, &[]);
                 }
             }
             Reply::UsersChanged { auth_revision, .. } => {

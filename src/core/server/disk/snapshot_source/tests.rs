@@ -160,7 +160,7 @@ fn reading_resumes_after_any_row() {
             .zip(keys)
             .map(|(main, key)| (key, Revision::new(main, 0), version(main)))
             .collect();
-        index::add_versions(batch, &versions)?;
+        index::add_versions(batch, versions.iter().copied())?;
         for table in [Table::Record, Table::Lease, Table::Meta] {
             (0..3u8).try_for_each(|key| batch.append(table, &[b'k', key], b"value"))?;
         }

@@ -445,7 +445,7 @@ pub(super) fn first_key(node: &[u8]) -> &[u8] {
 
 /// Returns the number of bytes at the start of `a` and `b` that are equal.
 #[inline]
-pub(super) fn common_prefix(a: &[u8], b: &[u8]) -> usize {
+pub(crate) fn common_prefix(a: &[u8], b: &[u8]) -> usize {
     // Words of eight bytes are compared first, because that is faster.
     let (words_of_a, _) = a.as_chunks::<8>();
     let (words_of_b, _) = b.as_chunks::<8>();

@@ -143,7 +143,7 @@ pub fn replace_trees(
             versions.push((key, revision, version));
         }
         versions.sort_unstable_by_key(|&(key, revision, _)| (key, revision));
-        add_versions(batch, &versions)?;
+        add_versions(batch, versions)?;
     }
     Ok(())
 }

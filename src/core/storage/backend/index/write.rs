@@ -28,6 +28,8 @@ const PACKED_BYTES: usize = NODE_BYTES / 16 * 15;
 const CHILDREN_MIN: usize = 4;
 /// Versions that are added in one pass over the trees. The next pass reuses their memory.
 const VERSIONS_PER_PASS: usize = 4096;
+/// A pass also ends when its keys have this many bytes, because it copies each several times.
+const KEY_BYTES_PER_PASS: usize = 1 << 20;
 
 /// A version of a key.
 pub type KeyVersion<K> = (K, Revision, Version);
@@ -39,9 +41,11 @@ pub type KeyVersion<K> = (K, Revision, Version);
 /// If a node of the index is damaged or missing, or `batch` cannot be read or written.
 pub fn add_versions<K: AsRef<[u8]>>(
     batch: &mut dyn Batch,
-    versions: &[KeyVersion<K>],
+    versions: impl IntoIterator<Item = KeyVersion<K>>,
 ) -> Result<()> {
-    for versions in versions.chunks(VERSIONS_PER_PASS) {
+    let mut rest = versions.into_iter().peekable();
+    while rest.peek().is_some() {
+        let versions = next_pass(&mut rest);
         let mut writer = Writer::open(batch)?;
         let by_key: Vec<_> = versions
             .chunk_by(|a, b| a.0.as_ref() == b.0.as_ref())
@@ -83,6 +87,20 @@ pub fn add_versions<K: AsRef<[u8]>>(
         writer.close()?;
     }
     Ok(())
+}
+
+/// Takes the versions of one pass.
+fn next_pass<K: AsRef<[u8]>>(rest: impl Iterator<Item = KeyVersion<K>>) -> Vec<KeyVersion<K>> {
+    let mut versions = Vec::new();
+    let mut key_bytes = 0;
+    for version in rest.take(VERSIONS_PER_PASS) {
+        key_bytes += version.0.as_ref().len();
+        versions.push(version);
+        if key_bytes >= KEY_BYTES_PER_PASS {
+            break;
+        }
+    }
+    versions
 }
 
 /// Removes versions from [`IndexTree::History`]. They must be in the order of that tree.

@@ -59,7 +59,7 @@ fn write(store: &MemoryStore, numbers: &[u32], step: usize, is_delete: bool) {
         }
         versions.sort_by(|a, b| a.0.cmp(&b.0));
         store
-            .commit(&mut |batch| add_versions(batch, &versions))
+            .commit(&mut |batch| add_versions(batch, versions.iter().cloned()))
             .unwrap();
     }
 }
@@ -155,7 +155,7 @@ fn lookups_and_sizes_are_right_for_keys_that_begin_with_each_other() {
             .map(|(key, sub)| (key, Revision::new(main, sub), put(main)))
             .collect();
         store
-            .commit(&mut |batch| add_versions(batch, &versions))
+            .commit(&mut |batch| add_versions(batch, versions.iter().copied()))
             .unwrap();
     }
     let disk = store.read().unwrap();
@@ -291,7 +291,7 @@ fn index_without_its_branches_is_rebuilt() {
         .map(|main| (b"a\0", Revision::new(main, 0), update(main)))
         .collect();
     store
-        .commit(&mut |batch| add_versions(batch, &hot))
+        .commit(&mut |batch| add_versions(batch, hot.iter().copied()))
         .unwrap();
     write(&store, &[1, 2, 3], 3, false);
     write(&store, &[2], 1, true);
@@ -334,7 +334,7 @@ fn leaves_restore_the_records_of_tombstones() {
     let key = [b'k'; 600];
     let revision = Revision::new(3, 0);
     store
-        .commit(&mut |batch| add_versions(batch, &[(key, revision, Version::TOMBSTONE)]))
+        .commit(&mut |batch| add_versions(batch, [(key, revision, Version::TOMBSTONE)]))
         .unwrap();
     let expected = versions(&store);
     rebuild_from_leaves(&store);

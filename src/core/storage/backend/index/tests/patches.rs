@@ -67,7 +67,7 @@ impl Pair {
         changes.sort_by(|a, b| a.0.cmp(&b.0));
         for store in &self.stores {
             store
-                .commit(&mut |batch| add_versions(batch, &changes))
+                .commit(&mut |batch| add_versions(batch, changes.iter().cloned()))
                 .unwrap();
         }
     }
@@ -146,7 +146,7 @@ fn tombstone_that_is_added_again_counts_once() {
         )
     };
     let add = |store: &MemoryStore, main| {
-        let added = store.commit(&mut |batch| add_versions(batch, &[tombstone(main)]));
+        let added = store.commit(&mut |batch| add_versions(batch, [tombstone(main)]));
         added.unwrap();
     };
     pair.main = 1;
@@ -188,7 +188,7 @@ fn key_before_all_others_keeps_the_patch_of_the_first_leaf() {
             .map(|(sub, key)| (key, Revision::new(main, sub), update(main)))
             .collect();
         store
-            .commit(&mut |batch| add_versions(batch, &versions))
+            .commit(&mut |batch| add_versions(batch, versions.iter().copied()))
             .unwrap();
     };
     let keys: Vec<_> = (0..4000).map(|number| format!("/m/{number:04}")).collect();
@@ -199,7 +199,7 @@ fn key_before_all_others_keeps_the_patch_of_the_first_leaf() {
         .map(|(key, sub)| (key, Revision::new(2, sub), Version::TOMBSTONE))
         .collect();
     store
-        .commit(&mut |batch| add_versions(batch, &deleted))
+        .commit(&mut |batch| add_versions(batch, deleted.iter().copied()))
         .unwrap();
     add(3, &keys[2001..2002]);
     add(4, &["/a".to_owned()]);
@@ -249,7 +249,7 @@ fn key_that_is_created_again_is_written_to_its_leaf() {
         (&key, Revision::new(1002, 0), put(1002)),
     ];
     store
-        .commit(&mut |batch| add_versions(batch, &changes))
+        .commit(&mut |batch| add_versions(batch, changes.iter().copied()))
         .unwrap();
     assert_eq!(patched_leaves(&store), 0);
 }
