@@ -26,14 +26,14 @@ use crate::connection::{
     streams::{Incoming, Outgoing},
 };
 
-/// Describes a response that ends a watcher, with the reason that the server gives.
-pub(crate) fn why_canceled(response: &WatchResponse) -> String {
+/// Returns the failure for a response that ends a watcher, with the reason that the server gives.
+pub(crate) fn why_canceled(response: &WatchResponse) -> Failure {
     let reason = match response.cancel_reason.as_str() {
         "" if response.compact_revision > 0 => "its revision is compacted",
         "" => "no reason is given",
         reason => reason,
     };
-    format!("the server cancelled a watcher: {reason}")
+    Failure::Other(format!("the server cancelled a watcher: {reason}"))
 }
 
 /// One stream with any number of watchers.
@@ -104,7 +104,7 @@ impl WatchStream {
             let response = WatchResponse::decode(message)
                 .map_err(|error| Failure::Protocol(error.to_string()))?;
             if response.canceled {
-                return Err(Failure::Other(why_canceled(&response)));
+                return Err(why_canceled(&response));
             }
             if response.created {
                 self.watchers += 1;

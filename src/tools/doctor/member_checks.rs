@@ -75,8 +75,8 @@ fn space(member: &Facts) -> Option<Verdict> {
     let (counted, shrink) = if is_quorate {
         // It charges less than its pages if the data would be smaller in etcd.
         let charged = metrics
-            .value("quorate_quota_used_percent")
-            .map_or(in_use, |percent| percent / 100.0 * quota);
+            .value("etcd_mvcc_db_total_size_in_use_in_bytes")
+            .unwrap_or(in_use);
         (
             charged,
             "Delete keys (see `quorate du`) and run `quorate compaction REVISION`, or raise \

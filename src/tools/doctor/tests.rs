@@ -367,7 +367,11 @@ fn scarce_resources_are_found() {
 fn quota_is_shown_with_the_size_that_counts_for_it() {
     let mut members = quorate(1);
     members[0].status.db_size = 1_200_000_000;
-    members[0].status.db_size_in_use = 900_000_000;
+    members[0].status.db_size_in_use = 1_100_000_000;
+    set(
+        &mut members[0],
+        "etcd_mvcc_db_total_size_in_use_in_bytes 9e+08",
+    );
     let findings = diagnose(&mut view(&members), &members);
     let space = findings.iter().find(|it| it.check == "space").unwrap();
     let evidence = &space.verdict.evidence;

@@ -278,12 +278,12 @@ impl Stream {
                 Ok(MessageKind::Created) => created = true,
                 Ok(MessageKind::Events) => {}
                 Ok(MessageKind::Canceled) => broken = Some(cancellation(message)),
-                Err(error) => broken = Some(error.to_string()),
+                Err(error) => broken = Some(Failure::Protocol(error.to_string())),
             };
             let received = tokio::time::timeout(limit, self.incoming.receive(&mut each)).await;
             received.map_err(|_| Failure::Timeout(limit))??;
-            if let Some(reason) = broken {
-                return Err(Failure::Protocol(reason));
+            if let Some(failure) = broken {
+                return Err(failure);
             }
         }
         Ok(())
@@ -313,14 +313,14 @@ impl Stream {
                 match kind {
                     Ok(MessageKind::Canceled) => broken = Some(cancellation(message)),
                     Ok(MessageKind::Created | MessageKind::Events) => {}
-                    Err(e) => broken = Some(e.to_string()),
+                    Err(e) => broken = Some(Failure::Protocol(e.to_string())),
                 }
             };
             if let Err(failure) = self.incoming.receive(&mut each).await {
                 return failure;
             }
-            if let Some(reason) = broken {
-                return Failure::Protocol(reason);
+            if let Some(failure) = broken {
+                return failure;
             }
         }
     }
@@ -399,7 +399,10 @@ impl Operation for WatchedPuts<'_> {
     }
 }
 
-/// Describes an encoded response that ends a watcher.
-fn cancellation(message: &[u8]) -> String {
-    WatchResponse::decode(message).map_or_else(|error| error.to_string(), |it| why_canceled(&it))
+/// Returns the failure for an encoded response that ends a watcher.
+fn cancellation(message: &[u8]) -> Failure {
+    match WatchResponse::decode(message) {
+        Ok(response) => why_canceled(&response),
+        Err(error) => Failure::Protocol(error.to_string()),
+    }
 }
