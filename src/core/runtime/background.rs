@@ -38,12 +38,17 @@ pub fn set_memory_collector(collect: fn()) {
 /// Returns this thread's free memory to the system, unless it has just done so.
 pub fn return_free_memory() {
     thread_local!(static DUE: Cell<Option<Instant>> = const { Cell::new(None) });
-    let Some(collect) = MEMORY_COLLECTOR.get() else {
-        return;
-    };
     let now = clock::now();
     if DUE.get().is_none_or(|due| due <= now) {
         DUE.set(Some(now + RETURN_INTERVAL));
+        return_free_memory_now();
+    }
+}
+
+/// Returns this thread's free memory to the system. A thread must do that after large work, if it
+/// may then be idle.
+pub fn return_free_memory_now() {
+    if let Some(collect) = MEMORY_COLLECTOR.get() {
         collect();
     }
 }

@@ -11,7 +11,7 @@ use quorate_proto::etcdserverpb::{
     RangeRequest,
     range_request::{SortOrder, SortTarget},
 };
-use quorate_runtime::clock;
+use quorate_runtime::{background::return_free_memory_now, clock};
 use quorate_server::{Account, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Work};
 use quorate_state::{
     apply::{OpReply, RangeReply, range_options},
@@ -28,8 +28,10 @@ use crate::grpc::{
 
 /// A request with more ranges of several keys is a [`Work::LongScan`].
 const RANGES_PER_SCAN_MAX: usize = 4;
-/// Scans that run beside each other may each take this fraction of the memory for sorts.
-const SMALL_SORTS_PER_SHARE: usize = 64;
+/// The turns for a sort, each with the fraction of the memory for sorts that it may take there. The
+/// more it may take, the fewer run at a time.
+const SORT_TURNS: [(Work, usize); 3] =
+    [(Work::Scan, 64), (Work::LongScan, 8), (Work::LargeSort, 1)];
 
 /// A reply, and the pin for its located records if it has any.
 type Found = (RangeReply, Option<PinnedRecords>);
@@ -86,23 +88,21 @@ pub(crate) async fn range(
 /// The turns in which some ranges are read together.
 #[derive(Clone, Copy)]
 pub(super) struct ScanTurns {
-    first: Work,
+    is_long: bool,
     is_sorted: bool,
 }
 
 impl ScanTurns {
     pub(super) fn of<'a>(ranges: impl IntoIterator<Item = &'a RangeRequest>) -> Self {
         let mut turns = Self {
-            first: Work::Scan,
+            is_long: false,
             is_sorted: false,
         };
         let scans = ranges
             .into_iter()
             .filter(|range| !range.range_end.is_empty());
         for (at, range) in scans.enumerate() {
-            if at >= RANGES_PER_SCAN_MAX || range.sort_target() == SortTarget::Value {
-                turns.first = Work::LongScan;
-            }
+            turns.is_long |= at >= RANGES_PER_SCAN_MAX || range.sort_target() == SortTarget::Value;
             turns.is_sorted |=
                 range.sort_target() != SortTarget::Key || range.sort_order() == SortOrder::Descend;
         }
@@ -110,7 +110,7 @@ impl ScanTurns {
     }
 
     /// Runs `scan` on a blocking thread. It gets the bytes that a sort may take, and returns `None`
-    /// if it exceeds a limit. A large sort soon does, and is repeated when no other one runs.
+    /// if it exceeds a limit. A sort then begins again, in the next of [`SORT_TURNS`].
     ///
     /// # Errors
     /// Those of [`run_in_turn`].
@@ -120,16 +120,24 @@ impl ScanTurns {
         memory: &Account,
         scan: impl Fn(usize) -> Result<Option<T>, Status> + Send + Sync + 'static,
     ) -> Result<Option<T>, Status> {
-        let share = memory.budget.shares.sorted_keys;
         let scan = Arc::new(scan);
-        let first_scan = Arc::clone(&scan);
-        let with_little = move || first_scan(share / SMALL_SORTS_PER_SHARE);
-        match run_in_turn(server, memory, self.first, with_little).await? {
-            None if self.is_sorted => {
-                run_in_turn(server, memory, Work::LargeSort, move || scan(share)).await
+        for &(work, fraction) in &SORT_TURNS[usize::from(self.is_long)..] {
+            let scan = Arc::clone(&scan);
+            let sort_bytes_max = memory.budget.shares.sorted_keys / fraction;
+            let attempt = move || {
+                let found = scan(sort_bytes_max);
+                if self.is_sorted && work != Work::Scan {
+                    // The next sort may run on another thread, and could not use this memory.
+                    return_free_memory_now();
+                }
+                found
+            };
+            let found = run_in_turn(server, memory, work, attempt).await?;
+            if found.is_some() || !self.is_sorted {
+                return Ok(found);
             }
-            found => Ok(found),
         }
+        Ok(None)
     }
 }
 

@@ -18,7 +18,7 @@ pub enum Work {
     Decode,
     /// Visits many keys or leases.
     Scan,
-    /// Scans many ranges, or sorts by value. That may take as long as hundreds of scans.
+    /// Scans many ranges, or sorts by value or many keys. That may take as long as hundreds of scans.
     LongScan,
     /// Sorts so many keys that it may take all the memory for sorts.
     LargeSort,
