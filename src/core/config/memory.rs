@@ -11,6 +11,8 @@ const MIB: usize = 1 << 20;
 
 /// Shares are given in these parts of the memory.
 const PARTS: usize = 32;
+/// What even a small member holds just after many writes.
+const BUSY_BYTES: usize = 64 * MIB;
 
 /// The limits in bytes, for all clients together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,7 +61,7 @@ impl MemoryShares {
             watch_feed: parts(1).min(32 * MIB),
             recent_entries: parts(1).min(32 * MIB),
             unflushed_changes: parts(4).min(1024 * MIB),
-            deleted_keys: parts(16),
+            deleted_keys: (memory_bytes.saturating_sub(BUSY_BYTES) / 2).max(parts(8)),
             sorted_keys: parts(12),
             revision_events: parts(6),
         }

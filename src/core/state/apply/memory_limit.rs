@@ -47,10 +47,10 @@ impl MemoryLimit {
     }
 }
 
-/// Returns the memory that a delete of `keys` needs: for tombstones, entries of the index and
-/// events. A key of 60 bytes was measured at 175 bytes without its event.
+/// Returns the memory that a delete of `keys` may need. The flush and the event for a watcher copy
+/// each key several times, and the next delete may begin before they have ended.
 fn memory_to_delete(keys: KeyTotals) -> i64 {
-    256 * keys.count + 4 * keys.bytes
+    128 * keys.count + 8 * keys.bytes
 }
 
 /// Returns the memory that `keys` take while they have leases. A key of 60 bytes was measured at
