@@ -319,9 +319,8 @@ fn keep_first(
         SortBy::Value => {
             let versions: Vec<_> = keys.iter().map(|key| &key.found).collect();
             let order = order_by_value(view, &versions, options.descend, steps_left)?;
-            let mut unsorted: Vec<_> = std::mem::take(keys).into_iter().map(Some).collect();
-            let first = order.into_iter().take(limit);
-            keys.extend(first.filter_map(|at| unsorted[at].take()));
+            reorder(keys, &order);
+            keys.truncate(limit);
             return Ok(());
         }
         SortBy::Version => |found| found.version.version,
@@ -335,4 +334,19 @@ fn keep_first(
     }
     keys.truncate(limit);
     Ok(())
+}
+
+/// Moves the item at `order[0]` to the front, and so on. It needs no second list of the items.
+fn reorder<T>(items: &mut [T], order: &[usize]) {
+    let mut targets = vec![0; order.len()];
+    for (target, at) in order.iter().enumerate() {
+        targets[*at] = target;
+    }
+    for at in 0..items.len() {
+        while targets[at] != at {
+            let target = targets[at];
+            items.swap(at, target);
+            targets.swap(at, target);
+        }
+    }
 }
