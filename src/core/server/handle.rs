@@ -238,6 +238,9 @@ impl ServerHandle {
             self.node.queue_proposal(id, data)
         };
         let mut outcome = self.outcome_of(permit, writer, enqueue).await?;
+        if let Err(Refusal::Memory(_)) = outcome {
+            self.metrics.writes_refused_for_memory.inc();
+        }
         if let Ok(reply) = &mut outcome {
             timer.succeeded(clock::now());
             // The reply must have the shape of the request before it was adapted to etcd.

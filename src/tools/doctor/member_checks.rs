@@ -90,9 +90,9 @@ fn space(member: &Facts) -> Option<Verdict> {
         )
     };
     let (share, limit) = if quota > 0.0 {
-        (counted / quota, bytes(quota))
+        (counted / quota, format!("of {}", bytes(quota)))
     } else {
-        (0.0, "no limit".to_owned())
+        (0.0, "without a quota".to_owned())
     };
     let free = metrics
         .value("quorate_state_disk_available_bytes")
@@ -103,7 +103,7 @@ fn space(member: &Facts) -> Option<Verdict> {
         .map(|free| format!("; the disk has {} free", bytes(free)))
         .unwrap_or_default();
     let verdict = Verdict::ok(format!(
-        "{} of {limit}; the file has {}, with {} in use{disk}",
+        "{} {limit}; the file has {}, with {} in use{disk}",
         bytes(counted),
         bytes(size),
         bytes(in_use)

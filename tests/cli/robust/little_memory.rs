@@ -11,14 +11,14 @@ use tonic::{Code, Status};
 
 use crate::common::{
     Clients, Cluster,
-    http::{enable_users, read, send},
+    http::{enable_users, get, read, send},
     storage::{put_op, run, txn},
     wait_for,
 };
 
 /// A delete may then take 16 MiB, a sort 24 MiB, and the events of a revision 12 MiB.
 const MEMORY: &str = "--memory-bytes=67108864";
-/// The delete of such a key counts as 80 kB, so 209 of them fit.
+/// The delete of such a key counts as 40 kB, so 416 of them fit.
 const KEY_BYTES: usize = 10_000;
 
 fn long_key(prefix: &str, number: usize) -> String {
@@ -55,7 +55,7 @@ fn delete(start: &str, end: &str) -> DeleteRangeRequest {
 /// Regression: such a delete was acknowledged, and then ended the member after each start.
 #[tokio::test]
 async fn large_delete_is_refused_and_works_in_parts() {
-    let (cluster, mut clients) = member_with_long_keys(150).await;
+    let (cluster, mut clients) = member_with_long_keys(300).await;
     let refused = clients.kv.delete_range(delete("a", "c")).await.unwrap_err();
     assert!(is_lack_of_memory(&refused), "{refused}");
     let both = [delete("a", "b"), delete("b", "c")].map(Request::RequestDeleteRange);
@@ -72,13 +72,13 @@ async fn large_delete_is_refused_and_works_in_parts() {
     let twice = [delete("a", "b"), delete("a", "b")].map(Request::RequestDeleteRange);
     txn(&mut clients, twice).await.unwrap();
     let rest = clients.kv.delete_range(delete("a", "c")).await.unwrap();
-    assert_eq!(rest.get_ref().deleted, 150);
+    assert_eq!(rest.get_ref().deleted, 300);
 }
 
 /// Regression: the deletes of both branches were added up.
 #[tokio::test]
 async fn large_delete_in_a_branch_that_is_not_taken_does_no_harm() {
-    let (_cluster, mut clients) = member_with_long_keys(150).await;
+    let (_cluster, mut clients) = member_with_long_keys(300).await;
     let request = Some(Request::RequestDeleteRange(delete("a", "c")));
     let never = TxnRequest {
         failure: vec![RequestOp { request }],
@@ -101,7 +101,7 @@ async fn follower_that_lags_refuses_a_large_delete() {
     })
     .await;
     cluster.members[follower].pause();
-    put_long_keys(&mut at_leader, 200).await;
+    put_long_keys(&mut at_leader, 400).await;
     cluster.members[follower].resume();
     let deleted = at_follower.kv.delete_range(delete("a", "c")).await;
     let refused = deleted.unwrap_err();
@@ -153,16 +153,16 @@ async fn transactions_at_the_same_time_do_not_overfill_a_lease() {
     let grant = LeaseGrantRequest { id: 1, ttl: 3600 };
     clients.lease.lease_grant(grant).await.unwrap();
     let puts = |numbers: Range<usize>| numbers.map(|number| Request::RequestPut(leased(number, 1)));
-    for first in (0..200).step_by(100) {
+    for first in (0..400).step_by(100) {
         txn(&mut clients, puts(first..first + 100)).await.unwrap();
     }
-    let attempts = (200..250).step_by(5).map(|first| {
+    let attempts = (400..450).step_by(5).map(|first| {
         let mut clients = clients.clone();
         async move { txn(&mut clients, puts(first..first + 5)).await }
     });
     let results = futures_util::future::join_all(attempts).await;
     let refused: Vec<_> = results.into_iter().filter_map(Result::err).collect();
-    assert_eq!(refused.len(), 9);
+    assert_eq!(refused.len(), 6);
     assert!(refused.iter().all(is_lack_of_memory), "{refused:?}");
 }
 
@@ -170,20 +170,30 @@ async fn transactions_at_the_same_time_do_not_overfill_a_lease() {
 async fn keys_of_one_lease_and_of_all_leases_are_limited() {
     let mut cluster = Cluster::start(1, &[MEMORY]).await;
     let mut clients = cluster.clients().await;
-    for id in 1..=4 {
+    for id in [1, 2] {
         let accepted = fill_lease(&mut clients, id).await;
-        assert!((200..210).contains(&accepted), "{accepted}");
+        assert!((410..420).contains(&accepted), "{accepted}");
     }
-    // The keys of four such leases take half of the limit.
-    assert!(fill_lease(&mut clients, 5).await < 10);
+    // The keys of two such leases take half of the limit.
+    assert!(fill_lease(&mut clients, 3).await < 10);
 
     cluster.members[0].kill();
     cluster.members[0].restart().await;
     let mut clients = cluster.clients().await;
-    let further = [Request::RequestPut(leased(999, 5))];
+    let further = [Request::RequestPut(leased(999, 3))];
     let refused = txn(&mut clients, further.clone()).await.unwrap_err();
     assert!(is_lack_of_memory(&refused), "{refused}");
+    let (_, metrics) = get(&cluster.members[0].endpoint(), "/metrics").await;
+    let metrics = metrics.as_str().unwrap();
+    assert!(metrics.contains("quorate_writes_refused_for_memory_total 1\n"));
     clients.kv.put(leased(0, 1)).await.unwrap();
+    // Regression: full leases stopped all locks, and keys that only changed their lease.
+    run(&cluster, "lock name true").await.unwrap();
+    let moved = PutRequest {
+        lease: 3,
+        ..leased(0, 1)
+    };
+    clients.kv.put(moved).await.unwrap();
     run(&cluster, "lease revoke 1").await.unwrap();
     txn(&mut clients, further).await.unwrap();
 

@@ -18,6 +18,10 @@ use crate::{
     refusal::{MemoryRefusal, Refusal},
 };
 
+/// A lease whose keys take at most this much memory may always get them. Otherwise one client could
+/// stop all locks and elections.
+const SMALL_LEASE_BYTES: i64 = 1024;
+
 /// The memory that the keys of one delete may take. The keys of all leases may take half as much.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemoryLimit {
@@ -42,15 +46,16 @@ impl MemoryLimit {
             bytes_max: (self != Self::NONE).then(|| i64::from(self.mebibytes) << 20),
             attached: KeyTotals::default(),
             deleted: Vec::new(),
-            refusal: None,
+            has_full_lease: false,
+            beyond_all_leases: Vec::new(),
         }
     }
 }
 
 /// Returns the memory that a delete of `keys` may need. The flush and the event for a watcher copy
-/// each key several times, and the next delete may begin before they have ended.
+/// each key several times. Larger factors would refuse deletes that etcd 3.7.5 survives.
 fn memory_to_delete(keys: KeyTotals) -> i64 {
-    128 * keys.count + 8 * keys.bytes
+    256 * keys.count + 4 * keys.bytes
 }
 
 /// Returns the memory that `keys` take while they have leases. A key of 60 bytes was measured at
@@ -65,10 +70,14 @@ pub(super) struct MemoryCheck {
     /// The keys that the command attaches, to whichever lease.
     attached: KeyTotals,
     deleted: Vec<KeyRange>,
-    refusal: Option<MemoryRefusal>,
+    has_full_lease: bool,
+    /// The keys that it attaches to large leases, although all leases together are over their limit.
+    beyond_all_leases: Vec<Bytes>,
 }
 
 impl MemoryCheck {
+    /// The last command that is accepted may exceed a limit of leases. So one that moves keys within
+    /// a lease is never refused while that lease is within its limit.
     pub(super) fn add_put(&mut self, put: &PutRequest, lessor: &Lessor) {
         if put.lease == 0 {
             return;
@@ -80,10 +89,10 @@ impl MemoryCheck {
             return;
         }
         self.attached += KeyTotals::of(&put.key);
-        if memory_to_delete(lease.totals() + self.attached) > bytes_max {
-            self.refusal = Some(MemoryRefusal::KeysOfLease);
-        } else if memory_to_attach(lessor.totals() + self.attached) > bytes_max / 2 {
-            self.refusal = Some(MemoryRefusal::KeysOfAllLeases);
+        self.has_full_lease |= memory_to_delete(lease.totals()) > bytes_max;
+        let is_small = memory_to_attach(lease.totals() + self.attached) <= SMALL_LEASE_BYTES;
+        if !is_small && memory_to_attach(lessor.totals()) > bytes_max / 2 {
+            self.beyond_all_leases.push(put.key.clone());
         }
     }
 
@@ -104,8 +113,14 @@ impl MemoryCheck {
     /// The inner error is [`Refusal::Memory`]. The outer error is a fault: the state file cannot be
     /// read, or its index is damaged.
     pub(super) fn finish(self, txn: &WriteTxn<'_>) -> Result<std::result::Result<(), Refusal>> {
-        if let Some(refusal) = self.refusal {
-            return Ok(Err(refusal.into()));
+        if self.has_full_lease {
+            return Ok(Err(MemoryRefusal::KeysOfLease.into()));
+        }
+        for key in &self.beyond_all_leases {
+            // A key that only changes its lease needs no further memory.
+            if txn.get(key)?.is_none_or(|found| found.version.lease == 0) {
+                return Ok(Err(MemoryRefusal::KeysOfAllLeases.into()));
+            }
         }
         let Some(bytes_max) = self.bytes_max.filter(|_| !self.deleted.is_empty()) else {
             return Ok(Ok(()));

@@ -190,6 +190,8 @@ metrics! {
         "Writes that wait for capacity";
     writes_refused: IntCounter("quorate_writes_refused_total"),
         "Writes that were refused because the member is overloaded";
+    writes_refused_for_memory: IntCounter("quorate_writes_refused_for_memory_total"),
+        "Deletes, and puts with leases, that were refused because the member has too little memory";
 
     // Proposals.
     proposals_committed: IntGauge("etcd_server_proposals_committed_total"),
