@@ -390,8 +390,8 @@ impl From<RevisionRefusal> for ApiError {
 const fn memory_text(refusal: MemoryRefusal) -> &'static str {
     match refusal {
         MemoryRefusal::Delete => {
-            "quorate: this member has too little memory to delete so many keys at once; nothing \
-             was changed. Delete the range in parts, or give the member more memory"
+            "quorate: this member has too little memory to delete all these keys at once; \
+             nothing was changed. Delete the range in parts, or give the member more memory"
         }
         MemoryRefusal::KeysOfLease => {
             "quorate: this member has too little memory for more keys with this lease; use \

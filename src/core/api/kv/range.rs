@@ -166,8 +166,8 @@ async fn read_long(
     let found = turns.run(server, memory, scan).await?;
     found.ok_or_else(|| {
         Status::resource_exhausted(
-            "quorate: this member has too little memory to sort so many keys; set a limit, \
-             request a smaller range, or leave out the order",
+            "quorate: this member has too little memory to sort the keys of this range; set a \
+             limit, request a smaller range, or leave out the order",
         )
     })
 }

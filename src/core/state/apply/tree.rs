@@ -53,7 +53,7 @@ pub(crate) fn write(
                     Ok(changes) => changes,
                     Err(refusal) => return Ok(Err(refusal)),
                 };
-            // Nobody could repeat a refused expiry in parts.
+            // An expiry is never refused, because no client would repeat it in parts.
             if write.action() != Action::Expire
                 && let Err(refusal) = changes.check_memory(txn, limit)?
             {
