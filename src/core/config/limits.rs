@@ -38,7 +38,7 @@ pub(crate) const CATCH_UP_ENTRIES: u64 = 5000;
 /// history later. Source: etcd 3.7, `server/storage/mvcc/watchable_store.go`.
 pub const WATCH_QUEUE_RESPONSES: usize = 128;
 /// Bytes of events queued for one watch stream, which bounds the cost of a client that does not
-/// read. An empty queue also accepts a single larger response.
+/// read. The last response that a queue accepts may exceed it.
 pub const WATCH_QUEUE_BYTES: usize = 8 * 1024 * 1024;
 /// Unanswered requests of one watch stream. Further requests are not read, so HTTP/2 flow control
 /// slows the client.

@@ -1,6 +1,8 @@
 //! Encodes events as `events` fields of a `WatchResponse`, from stored records and without decoding
 //! them.
 
+use std::collections::BTreeMap;
+
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::encoding::{encode_varint, encoded_len_varint};
 use quorate_state::mvcc::{Change, ChangeKind, RevisionChanges};
@@ -16,13 +18,18 @@ const KV_MOD_REVISION: u8 = 3 << 3;
 /// The value of the field `type` in the event of a delete. That of a put is 0, which is omitted.
 const TYPE_DELETE: u8 = 1;
 
+/// A new revision is encoded at once up to this many bytes: a few tenths of a second of work.
+const AT_ONCE_BYTES: usize = 32 * 1024 * 1024;
+/// Each event counts as this many bytes more, for the time and the memory that it takes.
+const EVENT_OVERHEAD_BYTES: usize = 200;
+
 /// The events of one revision. Each is encoded at most once without and once with its previous
 /// value.
 pub(super) struct RevisionEvents<'a> {
     history: &'a dyn History,
     revision: &'a RevisionChanges,
-    plain: Vec<Option<Bytes>>,
-    with_previous: Vec<Option<Bytes>>,
+    /// By the position of the change, and by whether the event has a previous value.
+    encoded: BTreeMap<(usize, bool), Bytes>,
     /// How many more bytes may be encoded.
     bytes_left: usize,
 }
@@ -37,6 +44,7 @@ pub(super) enum Selection {
 }
 
 impl<'a> RevisionEvents<'a> {
+    /// The events take at most about `bytes_max` of memory.
     pub(crate) fn new(
         history: &'a dyn History,
         revision: &'a RevisionChanges,
@@ -45,26 +53,30 @@ impl<'a> RevisionEvents<'a> {
         Self {
             history,
             revision,
-            plain: Vec::new(),
-            with_previous: Vec::new(),
-            bytes_left: bytes_max,
+            encoded: BTreeMap::new(),
+            bytes_left: bytes_max.min(AT_ONCE_BYTES),
         }
     }
 
     /// Returns the events of these changes that `format` includes.
     pub(crate) fn select(
         &mut self,
-        matched: &[u32],
+        matched: &[usize],
         format: EventFormat,
     ) -> Result<Selection, WatchFault> {
+        // The attempt would leave nothing for the watchers of fewer keys.
+        let new_events = matched.len().saturating_sub(self.encoded.len());
+        if new_events * EVENT_OVERHEAD_BYTES > self.bytes_left {
+            return Ok(Selection::OverLimit);
+        }
         let mut parts = Vec::with_capacity(matched.len());
         for &at in matched {
-            let at = at as usize;
             if self.bytes_left == 0 {
                 return Ok(Selection::OverLimit);
             }
-            if format.wants(self.revision.changes[at].kind) {
-                parts.push(self.event(at, format.prev_kv)?);
+            let change = self.revision.changes.get(at);
+            if format.wants(change.kind) {
+                parts.push(self.event(at, &change, format.prev_kv)?);
             }
         }
         Ok(match parts.len() as u64 {
@@ -74,17 +86,9 @@ impl<'a> RevisionEvents<'a> {
     }
 
     /// Returns the event of the change at position `at`, from the cache if it was encoded before.
-    fn event(&mut self, at: usize, prev_kv: bool) -> Result<Bytes, WatchFault> {
-        let change = &self.revision.changes[at];
-        let cache = if prev_kv && !change.creates {
-            &mut self.with_previous
-        } else {
-            &mut self.plain
-        };
-        if cache.is_empty() {
-            cache.resize(self.revision.changes.len(), None);
-        }
-        if let Some(done) = &cache[at] {
+    fn event(&mut self, at: usize, change: &Change, prev_kv: bool) -> Result<Bytes, WatchFault> {
+        let slot = (at, prev_kv && !change.creates);
+        if let Some(done) = self.encoded.get(&slot) {
             return Ok(done.clone());
         }
         let mut encoded = BytesMut::new();
@@ -95,9 +99,10 @@ impl<'a> RevisionEvents<'a> {
             self.revision.revision,
             previous.as_ref(),
         );
-        self.bytes_left = self.bytes_left.saturating_sub(encoded.len());
+        let cost = encoded.len() + EVENT_OVERHEAD_BYTES;
+        self.bytes_left = self.bytes_left.saturating_sub(cost);
         let encoded = encoded.freeze();
-        cache[at] = Some(encoded.clone());
+        self.encoded.insert(slot, encoded.clone());
         Ok(encoded)
     }
 }

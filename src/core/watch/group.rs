@@ -9,9 +9,9 @@ use slab::Slab;
 
 use super::ranges::{Keys, RangeIndex};
 
-/// Limits the work for one revision, counted in pairs of a change and a group that it matches.
-/// Beyond it, only groups that match at most [`FEW_MATCHES`] changes get the revision at once. The
-/// watchers of the other groups fall behind, and read it from history in slices.
+/// Limits the work for one revision, counted in changes, or in pairs of a change and a group that
+/// it matches. Beyond it, only groups that match at most [`FEW_MATCHES`] changes get the revision at
+/// once. The watchers of the other groups fall behind, and read it from history.
 const MATCHES_MAX: usize = 500_000;
 const FEW_MATCHES: usize = 8;
 
@@ -22,7 +22,7 @@ pub(super) struct Group {
     /// Its synced watchers, in any order.
     pub synced: Vec<usize>,
     /// The positions of the matching changes while a revision is delivered, otherwise empty.
-    pub matched: Vec<u32>,
+    pub matched: Vec<usize>,
     /// Number of watchers in any state.
     members: usize,
 }
@@ -86,6 +86,9 @@ impl Groups {
         revision: &RevisionChanges,
         touched: &mut Vec<GroupId>,
     ) -> Vec<GroupId> {
+        if revision.changes.count() > MATCHES_MAX {
+            return self.match_few(revision, touched);
+        }
         let mut matches = 0;
         let Self {
             groups,
@@ -105,9 +108,7 @@ impl Groups {
                 if group.matched.is_empty() {
                     touched.push(id);
                 }
-                group
-                    .matched
-                    .push(u32::try_from(at).expect("a revision's changes fit one request"));
+                group.matched.push(at);
             };
             if let Some(&id) = by_key.get(&change.key) {
                 touch(id);
@@ -125,24 +126,14 @@ impl Groups {
         touched: &mut Vec<GroupId>,
     ) -> Vec<GroupId> {
         touched.clear();
-        let mut by_key: Vec<(&Bytes, u32)> = revision
-            .changes
-            .iter()
-            .map(|change| &change.key)
-            .zip(0..)
-            .collect();
-        by_key.sort_unstable();
+        let by_key = revision.changes.by_key();
         let mut deferred = Vec::new();
         for (id, group) in &mut self.groups {
             if group.synced.is_empty() {
                 continue;
             }
-            let first = by_key.partition_point(|(key, _)| *key < group.keys.start());
-            let matching = by_key[first..]
-                .iter()
-                .take(FEW_MATCHES + 1)
-                .take_while(|(key, _)| group.keys.contains(key));
-            group.matched = matching.map(|(_, at)| *at).collect();
+            let range = group.keys.range();
+            group.matched = by_key.positions(&range).take(FEW_MATCHES + 1).collect();
             group.matched.sort_unstable();
             if group.matched.len() > FEW_MATCHES {
                 group.matched.clear();

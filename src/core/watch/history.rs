@@ -1,7 +1,10 @@
 //! The connection between the store and the hub: history to read, and whether revisions are wanted.
 
 use bytes::Bytes;
-use quorate_state::{key_range::KeyRange, mvcc::Revisions};
+use quorate_state::{
+    key_range::KeyRange,
+    mvcc::{RevisionPart, Revisions},
+};
 
 use crate::sync::atomic::{AtomicBool, Ordering};
 
@@ -21,8 +24,8 @@ pub trait History: Send + Sync + 'static {
     /// The lowest readable revision, or -1 if nothing was ever compacted.
     fn compact_revision(&self) -> i64;
     /// Returns whole revisions of `[from, to]` in order. Stops after about `bytes_max` of records,
-    /// but returns at least one revision if there is one. An empty result means that the range has
-    /// none.
+    /// or before a revision that is too large to read at once. The result is empty if that is the
+    /// first revision, or if the range has none.
     ///
     /// # Errors
     /// [`HistoryError::Compacted`] if `from` is below the compact revision, and
@@ -40,6 +43,17 @@ pub trait History: Send + Sync + 'static {
         to: i64,
         bytes_max: usize,
     ) -> Result<Option<(Revisions, i64)>, HistoryError>;
+    /// Reads a small part of one revision, from sub-revision `sub` on, and returns
+    /// the changes of `keys` among them.
+    ///
+    /// # Errors
+    /// The same as for [`Self::read`].
+    fn read_part(
+        &self,
+        keys: &KeyRange,
+        revision: i64,
+        sub: u32,
+    ) -> Result<RevisionPart, HistoryError>;
     /// Returns the record that `key` had before main revision `before`. `None` if it had none, or
     /// it is compacted.
     ///

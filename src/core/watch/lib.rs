@@ -17,6 +17,7 @@
 //!
 //! - *synced*: has every revision up to the hub's; gets each new one as it comes.
 //! - *behind*: reads history in slices ([`WatchHub::catch_up`]). Many watchers share each slice.
+//!   A revision that is too large for a slice is encoded in steps.
 //! - *blocked*: the [`Outlet`] of its stream is full. When that has capacity again, the watcher is
 //!   *behind*. So a slow client uses a limited amount of memory and delays no other client.
 //! - *compacted*: the history that it needs is gone or too large, and its client was notified. It

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
 };
@@ -13,7 +14,7 @@ use prost::Message;
 use quorate_proto::mvccpb::{Event, KeyValue};
 use quorate_state::{
     key_range::KeyRange,
-    mvcc::{Change, ChangeKind, RevisionChanges, Revisions},
+    mvcc::{Change, ChangeKind, RevisionChanges, RevisionPart, Revisions},
 };
 
 use super::{Delivery, Full, History, HistoryError, Notice, Outlet, Reservation};
@@ -31,6 +32,8 @@ struct Inner {
     current: Option<i64>,
     fault: Option<String>,
     reads: usize,
+    /// A revision with more changes is large. `None` if no revision is.
+    changes_max: Option<usize>,
 }
 
 /// A change to commit.
@@ -53,14 +56,51 @@ impl Inner {
         self.current.unwrap_or(1)
     }
 
+    fn check(&self, from: i64) -> Result<(), HistoryError> {
+        if let Some(fault) = &self.fault {
+            return Err(HistoryError::Fault(fault.clone()));
+        }
+        match self.compact_revision.filter(|&at| from < at) {
+            Some(compact_revision) => Err(HistoryError::Compacted { compact_revision }),
+            None => Ok(()),
+        }
+    }
+
+    /// Reads whole revisions, including large ones.
+    fn read(&self, from: i64, to: i64, bytes_max: usize) -> Result<Revisions, HistoryError> {
+        self.check(from)?;
+        let mut bytes = 0;
+        let mut read = Vec::new();
+        for (_, revision) in self.revisions.range(from..=to) {
+            let changes = revision.changes.iter();
+            bytes += changes.map(|change| change.record.len()).sum::<usize>();
+            if !read.is_empty() && bytes > bytes_max {
+                break;
+            }
+            read.push(Arc::clone(revision));
+        }
+        Ok(read)
+    }
+
+    fn count_before_large(&self, revisions: &Revisions) -> usize {
+        let changes_max = self.changes_max.unwrap_or(usize::MAX);
+        let counts = revisions.iter().map(|one| one.changes.count());
+        counts.take_while(|count| *count <= changes_max).count()
+    }
+
     fn latest(&self, key: &[u8], before: i64) -> Option<KeyValue> {
         let change = self
             .revisions
             .range(..before)
             .rev()
-            .find_map(|(_, r)| r.changes.iter().rev().find(|c| c.key == key))?;
+            .find_map(|(_, r)| r.changes.iter().filter(|c| c.key == key).last())?;
         (change.kind == ChangeKind::Put).then(|| KeyValue::decode(change.record.clone()).unwrap())
     }
+}
+
+fn changes_in<'a>(keys: &KeyRange, changes: impl Iterator<Item = Cow<'a, Change>>) -> Vec<Change> {
+    let matching = changes.filter(|change| keys.contains(&change.key));
+    matching.map(Cow::into_owned).collect()
 }
 
 impl MemoryHistory {
@@ -123,7 +163,7 @@ impl MemoryHistory {
             for change in changes.changes.iter() {
                 let newest = kept.insert(change.key.clone());
                 if newest && (change.kind == ChangeKind::Put || revision == at) {
-                    left.push(change.clone());
+                    left.push(change.into_owned());
                 }
             }
             if !left.is_empty() {
@@ -137,6 +177,11 @@ impl MemoryHistory {
             }
         }
         inner.revisions = rest;
+    }
+
+    /// Treats revisions with more changes as large. They are read in parts of that many changes.
+    pub fn limit_changes(&self, changes_max: usize) {
+        self.0.lock().changes_max = Some(changes_max);
     }
 
     /// Makes all further reads fail.
@@ -167,26 +212,8 @@ impl History for MemoryHistory {
     ) -> Result<Vec<Arc<RevisionChanges>>, HistoryError> {
         let mut inner = self.0.lock();
         inner.reads += 1;
-        if let Some(fault) = &inner.fault {
-            return Err(HistoryError::Fault(fault.clone()));
-        }
-        if let Some(compact_revision) = inner.compact_revision.filter(|&at| from < at) {
-            return Err(HistoryError::Compacted { compact_revision });
-        }
-        let mut bytes = 0;
-        let mut read = Vec::new();
-        for (_, revision) in inner.revisions.range(from..=to) {
-            let is_first = bytes == 0;
-            bytes += revision
-                .changes
-                .iter()
-                .map(|change| change.record.len())
-                .sum::<usize>();
-            if !is_first && bytes > bytes_max {
-                break;
-            }
-            read.push(Arc::clone(revision));
-        }
+        let mut read = inner.read(from, to, bytes_max)?;
+        read.truncate(inner.count_before_large(&read));
         Ok(read)
     }
 
@@ -198,15 +225,12 @@ impl History for MemoryHistory {
         to: i64,
         bytes_max: usize,
     ) -> Result<Option<(Revisions, i64)>, HistoryError> {
-        let all = self.read(from, to, bytes_max)?;
+        let mut inner = self.0.lock();
+        inner.reads += 1;
+        let all = inner.read(from, to, bytes_max)?;
         let all = &all[..all.len().min(1000)];
         let of_keys = |one: &Arc<RevisionChanges>| {
-            let changes: Vec<_> = one
-                .changes
-                .iter()
-                .filter(|change| keys.contains(&change.key))
-                .cloned()
-                .collect();
+            let changes = changes_in(keys, one.changes.iter());
             (!changes.is_empty()).then(|| {
                 Arc::new(RevisionChanges {
                     revision: one.revision,
@@ -214,21 +238,35 @@ impl History for MemoryHistory {
                 })
             })
         };
-        if from % 3 == 0 {
-            return Ok(None);
-        }
-        let covered = all.last().map_or(to, |last| last.revision);
-        Ok(Some((all.iter().filter_map(of_keys).collect(), covered)))
+        let mut found: Revisions = all.iter().filter_map(of_keys).collect();
+        let covered = match found.split_off(inner.count_before_large(&found)).first() {
+            Some(large) => large.revision - 1,
+            None => all.last().map_or(to, |last| last.revision),
+        };
+        Ok((from % 3 != 0 && from <= covered).then_some((found, covered)))
+    }
+
+    fn read_part(
+        &self,
+        keys: &KeyRange,
+        revision: i64,
+        sub: u32,
+    ) -> Result<RevisionPart, HistoryError> {
+        let inner = self.0.lock();
+        let Some(one) = inner.read(revision, revision, 0)?.pop() else {
+            return Ok(RevisionPart::default());
+        };
+        let count = one.changes.count();
+        let end = sub as usize + inner.changes_max.unwrap_or(count);
+        Ok(RevisionPart {
+            changes: changes_in(keys, one.changes.iter().take(end).skip(sub as usize)),
+            next_sub: (end < count).then_some(end as u32),
+        })
     }
 
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError> {
         let inner = self.0.lock();
-        if let Some(fault) = &inner.fault {
-            return Err(HistoryError::Fault(fault.clone()));
-        }
-        if let Some(compact_revision) = inner.compact_revision.filter(|&at| before - 1 < at) {
-            return Err(HistoryError::Compacted { compact_revision });
-        }
+        inner.check(before - 1)?;
         Ok(inner
             .latest(key, before)
             .map(|record| record.encode_to_vec().into()))

@@ -29,7 +29,7 @@ pub struct WatchSpec {
 }
 
 /// Kinds of changes that a watcher does not get.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Filters {
     pub no_put: bool,
     pub no_delete: bool,
@@ -37,7 +37,7 @@ pub struct Filters {
 
 /// Options that decide how events are encoded. Watchers of a group with equal formats share the
 /// encoded bytes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct EventFormat {
     pub prev_kv: bool,
     pub filters: Filters,
@@ -60,6 +60,15 @@ impl EventFormat {
             ChangeKind::Delete => !self.filters.no_delete,
         }
     }
+}
+
+/// What watchers must have in common to get the same bytes from history.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Audience {
+    /// The next revision that they need.
+    pub from: i64,
+    pub group: GroupId,
+    pub format: EventFormat,
 }
 
 /// The state of a watcher; see the [module](super). `from` is always the next revision to send.
@@ -135,12 +144,16 @@ impl Watcher {
         matches!(self.state, State::Synced { from, .. } if from <= revision)
     }
 
-    /// The next revision to read. The watcher must be behind.
-    pub(crate) fn reads_from(&self) -> i64 {
+    /// The audience with which it reads history. The watcher must be behind.
+    pub(crate) fn audience(&self) -> Audience {
         let State::Behind { from } = self.state else {
             unreachable!("only watchers that are behind are listed")
         };
-        from
+        Audience {
+            from,
+            group: self.group,
+            format: self.format,
+        }
     }
 
     /// The revision up to which the watcher has everything, if it is synced and has started. That

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `stalled_clients` | clients that do not read responses or do not finish requests |
 //! | `large_ranges`, `large_answers` | responses that are sent in parts |
+//! | `large_revisions` | watchers of very many deleted keys |
 //! | `slow_reader` | watchers that stop reading |
 //! | `malformed` | invalid HTTP/2 and protobuf |
 //! | `too_large` | requests over the size limits |
@@ -17,6 +18,7 @@ mod bursts;
 mod honest_clients;
 mod large_answers;
 mod large_ranges;
+mod large_revisions;
 mod leaderless;
 mod little_memory;
 mod malformed;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_state::{
     key_range::KeyRange,
-    mvcc::{MvccStore, Revisions},
+    mvcc::{MvccStore, Revision, RevisionPart, Revisions},
 };
 use quorate_storage::backend::BackendError;
 use quorate_watch::{History, HistoryError};
@@ -59,6 +59,16 @@ impl History for StoreHistory {
         bytes_max: usize,
     ) -> Result<Option<(Revisions, i64)>, HistoryError> {
         self.read_from(from, |store| store.history_of(keys, from, to, bytes_max))
+    }
+
+    fn read_part(
+        &self,
+        keys: &KeyRange,
+        revision: i64,
+        sub: u32,
+    ) -> Result<RevisionPart, HistoryError> {
+        let from = Revision::new(revision, sub);
+        self.read_from(revision, |store| store.revision_part(keys, from))
     }
 
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError> {

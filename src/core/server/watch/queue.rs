@@ -3,8 +3,9 @@
 //!
 //! - Events are accepted below [`WATCH_QUEUE_RESPONSES`] responses and [`WATCH_QUEUE_BYTES`] bytes.
 //!   After a refusal, the hub is notified when half of the queue is free.
-//! - When all streams together reach their limit, only empty queues accept events. These count as
-//!   results of their connection, and are refused above its share.
+//! - When all streams together reach their limit, a queue accepts only events that are larger than
+//!   all that it holds. So the small events of a stream do not keep a large revision out. These
+//!   events count as results of their connection, and are refused above its share.
 //! - Replies to requests are always accepted. Requests wait while the queue is full, so this adds
 //!   at most [`WATCH_REQUESTS_IN_FLIGHT`](quorate_config::limits::WATCH_REQUESTS_IN_FLIGHT)
 //!   responses.
@@ -76,7 +77,8 @@ pub struct WatchQueue {
 
 #[derive(Default)]
 struct State {
-    queue: VecDeque<Delivery>,
+    /// A response has a charge if it exceeded the limit for all streams.
+    queue: VecDeque<(Delivery, Option<Charge>)>,
     bytes: usize,
     /// An event was refused, and the hub is not notified yet that there is capacity.
     has_refused: bool,
@@ -88,8 +90,6 @@ struct State {
     closed: bool,
     /// The account of the client's connection. The member's own streams have none.
     memory: Option<Arc<Account>>,
-    /// Counts the first response, if it exceeded the limit for all streams.
-    excess: Option<Charge>,
 }
 
 /// What a full queue does with a response.
@@ -135,7 +135,8 @@ impl WatchQueue {
 
     /// Returns the bytes of the events in the next response, or 0 if there is none.
     pub fn next_event_bytes(&self) -> usize {
-        self.state.lock().queue.front().map_or(0, event_bytes)
+        let state = self.state.lock();
+        state.queue.front().map_or(0, |(next, _)| event_bytes(next))
     }
 
     /// Takes the next response, or returns the status that ended the stream.
@@ -145,7 +146,7 @@ impl WatchQueue {
             return Poll::Ready(Err(status.clone()));
         }
         let was_full = state.is_full();
-        let Some(delivery) = state.queue.pop_front() else {
+        let Some((delivery, excess)) = state.queue.pop_front() else {
             if !state
                 .waker
                 .as_ref()
@@ -157,7 +158,7 @@ impl WatchQueue {
         };
         let freed = event_bytes(&delivery);
         state.bytes -= freed;
-        drop(state.excess.take());
+        drop(excess);
         self.total.remove(freed);
         let half_free =
             state.queue.len() <= WATCH_QUEUE_RESPONSES / 2 && state.bytes <= WATCH_QUEUE_BYTES / 2;
@@ -208,24 +209,25 @@ impl WatchQueue {
         }
         let added = event_bytes(&delivery);
         let fits_total = self.total.has_capacity_for(added);
-        let fits = fits_total && state.bytes + added <= WATCH_QUEUE_BYTES;
-        let too_large = !fits && !state.queue.is_empty();
-        if when_full == WhenFull::Refuse && (state.is_full() || too_large) {
+        let may_exceed_total = state.queue.is_empty() || added > state.bytes;
+        let fits = !state.is_full() && (fits_total || may_exceed_total);
+        if when_full == WhenFull::Refuse && !fits {
             state.has_refused = true;
             return Err(Full);
         }
         let is_excess = when_full == WhenFull::Refuse && added > 0 && !fits_total;
+        let mut excess = None;
         if is_excess && let Some(memory) = state.memory.clone() {
             if !memory.may_take(Phase::Result, added) {
                 state.has_refused = true;
                 state.wake();
                 return Err(Full);
             }
-            state.excess = Some(memory.charge(Phase::Result, added));
+            excess = Some(memory.charge(Phase::Result, added));
         }
         state.bytes += added;
         self.total.add(added);
-        state.queue.push_back(delivery);
+        state.queue.push_back((delivery, excess));
         let waker = state.waker.take();
         drop(state);
         if let Some(waker) = waker {
@@ -248,11 +250,10 @@ impl State {
 
     /// Removes all responses, also from `total`.
     fn clear(&mut self, total: &QueuedEvents) {
-        for delivery in std::mem::take(&mut self.queue) {
+        for (delivery, _) in std::mem::take(&mut self.queue) {
             total.remove(event_bytes(&delivery));
         }
         self.bytes = 0;
-        self.excess = None;
     }
 
     fn wake(&mut self) {
@@ -332,6 +333,19 @@ mod tests {
         other.try_send(events(&large)).unwrap();
         drop(take(&first));
         second.try_send(events(&large)).unwrap();
+    }
+
+    /// The watchers of a stream share its queue. If a large revision needed it empty, the events of
+    /// a busy watcher would keep it out.
+    #[test]
+    fn small_events_do_not_keep_out_a_large_revision() {
+        let large = Bytes::from(vec![7; 2 * WATCH_QUEUE_BYTES]);
+        for total in [100, usize::MAX] {
+            let queue = WatchQueue::new(Arc::new(QueuedEvents::new(total)));
+            queue.try_send(events(&large.slice(..10))).unwrap();
+            queue.try_send(events(&large)).unwrap();
+            queue.try_send(events(&large)).unwrap_err();
+        }
     }
 
     /// Regression: the streams of one connection took all memory, and left other streams 7 watchers.

@@ -155,7 +155,9 @@ async fn queue_is_bounded_in_bytes() {
         rig.commit("a", &large);
     }
     until("blocked", || rig.handle.facts().slow_watchers == 1).await;
-    assert!(responses.queued().1 <= quorate_config::limits::WATCH_QUEUE_BYTES);
+    // The last response may exceed the limit.
+    let bytes_max = quorate_config::limits::WATCH_QUEUE_BYTES + large.len();
+    assert!(responses.queued().1 <= bytes_max);
     let mut seen = 0;
     while seen < 20 {
         seen += decode(&next(&mut responses).await.unwrap()).len();

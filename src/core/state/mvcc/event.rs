@@ -1,11 +1,16 @@
 //! Changes for watchers.
 
-use std::{ops::Deref, sync::OnceLock};
+use std::{borrow::Cow, ops::Range};
 
 use bytes::Bytes;
 use quorate_storage::backend::KeyList;
 
 use super::record::DeleteEncoder;
+use crate::key_range::KeyRange;
+
+/// The large deletes of one revision count as at most this many bytes. They share their keys with
+/// the generation, until that is flushed.
+const LARGE_DELETES_BYTES_MAX: usize = 1024 * 1024;
 
 /// What a change does to its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,8 +52,8 @@ pub struct RevisionChanges {
 
 /// The changes of one main revision, in sub-revision order.
 ///
-/// A delete of many keys is kept as the list of its keys. Its changes are built when the list is
-/// first used as a slice. Apply must leave that to the watch thread, and use only the methods.
+/// A delete of many keys is kept as the list of its keys. Its changes are built one at a time, when
+/// they are read. Apply must leave that to the watch thread.
 #[derive(Clone, Debug, Default)]
 pub struct ChangeList {
     /// The changes that are not part of a large delete.
@@ -61,15 +66,10 @@ struct LargeDeletes {
     main: i64,
     /// The keys of each delete, with the number of single changes before it.
     deletes: Vec<(usize, KeyList)>,
-    /// These deletes together with the single changes.
-    all: OnceLock<Vec<Change>>,
 }
 
 impl ChangeList {
     pub(super) fn push(&mut self, change: Change) {
-        if let Some(large) = &mut self.large {
-            large.all.take();
-        }
         self.single.push(change);
     }
 
@@ -78,23 +78,64 @@ impl ChangeList {
         let large = self.large.get_or_insert_default();
         large.main = main;
         large.deletes.push((self.single.len(), keys));
-        large.all.take();
     }
 
     /// Returns the number of changes.
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         let deleted: usize = self.large_deletes().map(KeyList::len).sum();
         self.single.len() + deleted
     }
 
-    /// Returns about the bytes of the keys and records.
+    /// Returns about the bytes of keys and records that this list keeps in memory.
     pub fn bytes(&self) -> usize {
-        let single = self.single.iter();
-        let deletes = self.large_deletes();
-        single
-            .map(|change| change.key.len() + change.record.len())
-            .chain(deletes.map(|keys| 2 * keys.totals().bytes as usize))
-            .sum()
+        let single = self.single.iter().map(|it| it.key.len() + it.record.len());
+        let deleted = self
+            .large_deletes()
+            .map(|keys| keys.totals().bytes as usize);
+        single.sum::<usize>() + deleted.sum::<usize>().min(LARGE_DELETES_BYTES_MAX)
+    }
+
+    /// Returns all changes in order.
+    pub fn iter(&self) -> impl Iterator<Item = Cow<'_, Change>> {
+        self.runs().flat_map(move |(single, deleted)| {
+            let mut encoder = DeleteEncoder::default();
+            let keys = deleted.into_iter().flat_map(KeyList::iter);
+            let deletes = keys.map(move |key| self.delete_of(&key, &mut encoder));
+            single.iter().map(Cow::Borrowed).chain(deletes)
+        })
+    }
+
+    /// Returns the change at this position, which is its sub-revision.
+    ///
+    /// # Panics
+    /// If there are not that many changes.
+    pub fn get(&self, mut at: usize) -> Cow<'_, Change> {
+        for (single_before, keys) in self.deletes() {
+            let Some(key_at) = at.checked_sub(*single_before) else {
+                break;
+            };
+            if key_at < keys.len() {
+                return self.delete_of(&keys.key(key_at), &mut DeleteEncoder::default());
+            }
+            at -= keys.len();
+        }
+        Cow::Borrowed(&self.single[at])
+    }
+
+    /// Returns an index that finds changes by their keys. Large deletes are sorted already, so they
+    /// add nothing to its cost.
+    pub fn by_key(&self) -> ChangesByKey<'_> {
+        let mut index = ChangesByKey::default();
+        let mut next = 0;
+        for (single, deleted) in self.runs() {
+            let keys = single.iter().map(|change| &change.key);
+            index.single.extend(keys.zip(next..));
+            next += single.len();
+            index.deletes.extend(deleted.map(|keys| (keys, next)));
+            next += deleted.map_or(0, KeyList::len);
+        }
+        index.single.sort_unstable();
+        index
     }
 
     /// Returns the puts in order.
@@ -133,26 +174,33 @@ impl ChangeList {
             .map(move |(end, keys)| (&self.single[std::mem::replace(&mut start, end)..end], keys))
     }
 
-    fn build_all(&self, main: i64) -> Vec<Change> {
-        let mut encoder = DeleteEncoder::default();
-        let mut all = Vec::with_capacity(self.count());
-        for (single, deleted) in self.runs() {
-            all.extend_from_slice(single);
-            let deleted = deleted.into_iter().flat_map(KeyList::iter);
-            all.extend(deleted.map(|key| Change::delete(&key, main, &mut encoder)));
-        }
-        all
+    /// Builds the change for a key of a large delete.
+    fn delete_of(&self, key: &[u8], encoder: &mut DeleteEncoder) -> Cow<'_, Change> {
+        let large = self.large.as_ref().expect("the key is from a large delete");
+        Cow::Owned(Change::delete(key, large.main, encoder))
     }
 }
 
-impl Deref for ChangeList {
-    type Target = [Change];
+/// The changes of a [`ChangeList`], sorted by key.
+#[derive(Default)]
+pub struct ChangesByKey<'a> {
+    /// The key and the position of each single change.
+    single: Vec<(&'a Bytes, usize)>,
+    /// The keys of each large delete, and the position of the first.
+    deletes: Vec<(&'a KeyList, usize)>,
+}
 
-    fn deref(&self) -> &[Change] {
-        match &self.large {
-            Some(large) => large.all.get_or_init(|| self.build_all(large.main)),
-            None => &self.single,
-        }
+impl ChangesByKey<'_> {
+    /// Returns the positions of the changes in `range`, in any order.
+    pub fn positions(&self, range: &KeyRange) -> impl Iterator<Item = usize> {
+        let first = self.single.partition_point(|(key, _)| *key < range.start());
+        let single = self.single[first..].iter();
+        let single = single.map_while(|(key, at)| range.contains(key).then_some(*at));
+        let deleted = self.deletes.iter().flat_map(|(keys, first)| {
+            let Range { start, end } = keys.positions(range.start(), range.end().as_deref());
+            first + start..first + end
+        });
+        single.chain(deleted)
     }
 }
 
@@ -175,15 +223,21 @@ mod tests {
         let mut list = ChangeList::default();
         list.push_deletes(["a", "b"].into_iter().collect(), 5);
         list.push(single(b"c"));
-        assert_eq!(list.len(), 3);
+        assert_eq!(list.count(), 3);
         list.push_deletes(["d"].into_iter().collect(), 5);
         list.push_deletes(["e"].into_iter().collect(), 5);
         list.push(single(b"f"));
 
         assert_eq!(list.keys().collect::<Vec<_>>().concat(), b"abcdef");
-        assert_eq!((list.count(), list.len()), (6, 6));
-        for (change, key) in list.iter().zip(list.keys()) {
+        assert_eq!((list.count(), list.iter().count()), (6, 6));
+        for (at, (change, key)) in list.iter().zip(list.keys()).enumerate() {
             assert_eq!(change.record, single(&key).record);
+            assert_eq!(list.get(at).record, change.record);
+            let mut found: Vec<_> = list.by_key().positions(&KeyRange::From(key)).collect();
+            found.sort_unstable();
+            assert_eq!(found, (at..6).collect::<Vec<_>>());
         }
+        let range = KeyRange::Between("b".into(), "e".into());
+        assert_eq!(list.by_key().positions(&range).count(), 3);
     }
 }

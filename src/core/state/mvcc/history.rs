@@ -14,7 +14,7 @@ use quorate_storage::{
 
 use super::{
     event::{Change, ChangeKind, RevisionChanges},
-    record::{decode_record, delete_event_record},
+    record::{decode_record, delete_event_record, key_in},
     store::MvccStore,
     view::View,
     window::Window,
@@ -26,31 +26,73 @@ use crate::key_range::KeyRange;
 const SEARCH_STEPS: RangeInclusive<usize> = 4096..=100_000;
 /// It returns at most this many changes, unless a single revision has more.
 const CHANGES_MAX: usize = 1000;
+/// A revision is large if it has more changes than this, or if several changes have more than
+/// [`LARGE_BYTES`] of records. It is read only in parts.
+const LARGE_CHANGES: u32 = 10_000;
+const LARGE_BYTES: usize = 2 * 1024 * 1024;
 
 /// Whole revisions in order.
 pub type Revisions = Vec<Arc<RevisionChanges>>;
 
+/// Consecutive changes that one revision has in a range of keys.
+#[derive(Debug, Default)]
+pub struct RevisionPart {
+    pub changes: Vec<Change>,
+    /// The sub-revision with which the next part begins. `None` for the last part.
+    pub next_sub: Option<u32>,
+}
+
 impl MvccStore {
-    /// Returns whole revisions of `[from, to]` in order, with about `bytes_max` of records at most,
-    /// but at least one revision. The caller must check the compact revision before and after.
+    /// Returns whole revisions of `[from, to]` in order, with about `bytes_max` of records at most.
+    /// They end before a large revision; otherwise there is at least one. The caller must check the
+    /// compact revision before and after.
     ///
     /// # Errors
     /// If the state file cannot be read, or a record in it is damaged.
     pub fn history(&self, from: i64, to: i64, bytes_max: usize) -> Result<Revisions> {
-        let mut found = Collected {
-            revisions: Vec::new(),
-            bytes: 0,
-            bytes_max,
-        };
+        let mut found = Collected::new(bytes_max);
         let view = View::new(self.backend().state(), to);
+        // Many watchers may ask for a large revision, so this finds it out with one step.
+        if view.has_records_from(Revision::new(from, LARGE_CHANGES))? {
+            return Ok(Vec::new());
+        }
         view.records(Revision::new(from, 0), |revision, tombstone, record| {
             if !found.has_space_for(revision) {
                 return Ok(false);
             }
             found.add(revision, tombstone, Bytes::copy_from_slice(record))?;
-            Ok(true)
+            Ok(!found.drop_if_large())
         })?;
         Ok(found.finish())
+    }
+
+    /// Returns the next changes that the main revision of `from` has in `range`. The caller must
+    /// check the compact revision before and after.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or a record in it is damaged.
+    pub fn revision_part(&self, range: &KeyRange, from: Revision) -> Result<RevisionPart> {
+        let mut part = RevisionPart::default();
+        let mut bytes = 0;
+        let view = View::new(self.backend().state(), from.main);
+        view.records(from, |revision, tombstone, record| {
+            // Each change may need a previous value from disk, so fewer are returned than read.
+            if bytes > LARGE_BYTES
+                || revision.sub - from.sub > LARGE_CHANGES
+                || part.changes.len() == CHANGES_MAX
+            {
+                part.next_sub = Some(revision.sub);
+                return Ok(false);
+            }
+            bytes += record.len();
+            // A record without a valid key fails when it is decoded.
+            if key_in(record).is_none_or(|key| range.contains(key)) {
+                let record = Bytes::copy_from_slice(record);
+                part.changes.push(change_of(revision, tombstone, record)?);
+            }
+            Ok(true)
+        })?;
+        Ok(part)
     }
 
     /// Like [`Self::history`], but only with the changes of `range`. Also returns the main revision
@@ -69,18 +111,17 @@ impl MvccStore {
         // This assumes that all revisions have as many records as the last one on disk.
         let records_per_revision = index::newest_revision(view.disk()?)?.sub as usize + 1;
         let records = ((to - from) as usize).saturating_mul(records_per_revision);
-        let steps_max = records
-            .saturating_mul(4)
-            .saturating_add(*SEARCH_STEPS.start())
-            .min(*SEARCH_STEPS.end());
+        let steps_max = if view.has_records_from(Revision::new(from, LARGE_CHANGES))? {
+            *SEARCH_STEPS.end()
+        } else {
+            let steps = records.saturating_mul(4);
+            let steps = steps.saturating_add(*SEARCH_STEPS.start());
+            steps.min(*SEARCH_STEPS.end())
+        };
         let Some((changes, mut to)) = view.changes(range, from, steps_max)? else {
             return Ok(None);
         };
-        let mut found = Collected {
-            revisions: Vec::new(),
-            bytes: 0,
-            bytes_max,
-        };
+        let mut found = Collected::new(bytes_max);
         for (revision, tombstone) in changes {
             if !found.has_space_for(revision) {
                 to = revision.main - 1;
@@ -91,8 +132,12 @@ impl MvccStore {
                 Err(BackendError::Missing(_)) if revision.main <= self.compact_revision() => {}
                 record => found.add(revision, tombstone, record?.into_owned().into())?,
             }
+            if found.drop_if_large() {
+                to = revision.main - 1;
+                break;
+            }
         }
-        Ok(Some((found.finish(), to)))
+        Ok((from <= to).then(|| (found.finish(), to)))
     }
 
     /// Returns the record that `key` had before main revision `before`. The caller must check the
@@ -112,6 +157,16 @@ impl MvccStore {
 type Changes = Vec<(Revision, bool)>;
 
 impl View {
+    /// Whether the main revision of `from` has a record at that sub-revision or a later one.
+    fn has_records_from(&self, from: Revision) -> Result<bool> {
+        let mut has_records = false;
+        self.stored_records(from, |revision, _, _| {
+            has_records = revision.main == from.main;
+            Ok(false)
+        })?;
+        Ok(has_records)
+    }
+
     /// Finds the first changes of `range` from main revision `from` on, and the main revision up to
     /// which they are complete. `None` if that takes more steps than `steps_left`.
     pub(crate) fn changes(
@@ -154,9 +209,20 @@ struct Collected {
     revisions: Vec<RevisionChanges>,
     bytes: usize,
     bytes_max: usize,
+    /// The bytes before the last revision.
+    earlier_bytes: usize,
 }
 
 impl Collected {
+    fn new(bytes_max: usize) -> Self {
+        Self {
+            revisions: Vec::new(),
+            bytes: 0,
+            bytes_max,
+            earlier_bytes: 0,
+        }
+    }
+
     /// Whether a change may be added. A main revision that is begun is always completed.
     fn has_space_for(&self, revision: Revision) -> bool {
         self.bytes <= self.bytes_max
@@ -167,38 +233,54 @@ impl Collected {
     }
 
     fn add(&mut self, revision: Revision, tombstone: bool, record: Bytes) -> Result<()> {
-        self.bytes += record.len();
-        let kv = decode_record(record.clone(), revision)?;
-        let change = if tombstone {
-            Change {
-                kind: ChangeKind::Delete,
-                record: delete_event_record(&kv.key, revision.main),
-                key: kv.key,
-                creates: false,
+        let bytes = record.len();
+        let change = change_of(revision, tombstone, record)?;
+        match self.revisions.last_mut() {
+            Some(last) if last.revision == revision.main => last.changes.push(change),
+            _ => {
+                self.earlier_bytes = self.bytes;
+                self.revisions.push(RevisionChanges {
+                    revision: revision.main,
+                    changes: vec![change].into(),
+                });
             }
-        } else {
-            Change {
-                kind: ChangeKind::Put,
-                creates: kv.create_revision == kv.mod_revision,
-                key: kv.key,
-                record,
-            }
-        };
-        match self
-            .revisions
-            .last_mut()
-            .filter(|last| last.revision == revision.main)
-        {
-            Some(last) => last.changes.push(change),
-            None => self.revisions.push(RevisionChanges {
-                revision: revision.main,
-                changes: vec![change].into(),
-            }),
         }
+        self.bytes += bytes;
         Ok(())
+    }
+
+    /// Drops the last revision if it has turned out to be large, and returns whether it did.
+    /// Nothing may be added afterwards.
+    fn drop_if_large(&mut self) -> bool {
+        let has_many_bytes = self.bytes - self.earlier_bytes > LARGE_BYTES;
+        let is_large = |last: &mut RevisionChanges| {
+            let count = last.changes.count();
+            count > LARGE_CHANGES as usize || (count > 1 && has_many_bytes)
+        };
+        self.revisions.pop_if(is_large).is_some()
     }
 
     fn finish(self) -> Revisions {
         self.revisions.into_iter().map(Arc::new).collect()
     }
+}
+
+/// Returns the change that a stored record describes.
+fn change_of(revision: Revision, tombstone: bool, record: Bytes) -> Result<Change> {
+    let kv = decode_record(record.clone(), revision)?;
+    Ok(if tombstone {
+        Change {
+            kind: ChangeKind::Delete,
+            record: delete_event_record(&kv.key, revision.main),
+            key: kv.key,
+            creates: false,
+        }
+    } else {
+        Change {
+            kind: ChangeKind::Put,
+            creates: kv.create_revision == kv.mod_revision,
+            key: kv.key,
+            record,
+        }
+    })
 }

@@ -246,9 +246,12 @@ impl World {
             .history_of(&range, from, current, 20_000)
             .unwrap()
             .unwrap_or_default();
-        let read = read
-            .iter()
-            .flat_map(|one| one.changes.iter().map(|change| (one.revision, &change.key)));
+        let read = read.iter().flat_map(|one| {
+            one.changes
+                .single()
+                .iter()
+                .map(|it| (one.revision, &it.key))
+        });
         let found: Vec<_> = changes.into_iter().map(|(at, _)| at).collect();
         let changes = self.model.iter().filter(|(key, _)| range.contains(key));
         let mut expected: Vec<_> = changes
@@ -423,4 +426,50 @@ fn reads_do_not_step_over_what_they_do_not_return() {
         1,
         "the delete is on disk"
     );
+}
+
+#[test]
+fn large_revisions_are_read_only_in_parts() {
+    // The first is large by its number of changes, and the second by its bytes.
+    for (folder, count) in [("a".to_owned(), 30_000), ("a".repeat(1000), 3000)] {
+        let mut world = World::new(4);
+        put_all(&mut world, &folder, 0..count);
+        let all = KeyRange::From("a".into());
+        let mut disk = WriterDisk::default();
+        let mut txn = WriteTxn::begin(&world.store, &mut disk);
+        txn.delete_range(&all, |_, _| ()).unwrap();
+        let deleted = txn.end().unwrap();
+        check_large_delete(&world.store, &deleted, &all);
+        put_all(&mut world, "b", 0..1);
+        check_large_delete(&world.store, &deleted, &all);
+    }
+}
+
+/// Checks each way to read the revision that has deleted `all` keys.
+fn check_large_delete(store: &MvccStore, deleted: &RevisionChanges, all: &KeyRange) {
+    let (main, current) = (deleted.revision, store.current_revision());
+    let read = |from| store.history(from, current, usize::MAX).unwrap().len();
+    assert_eq!([read(main - 2), read(main)], [2, 0]);
+    let search = |range, from| {
+        let found = store.history_of(range, from, main, usize::MAX).unwrap();
+        found.map(|(revisions, covered)| (revisions.len(), covered))
+    };
+    assert_eq!(search(all, main), None);
+    let one = KeyRange::One(deleted.changes.get(7).key.clone());
+    assert_eq!(search(&one, main), Some((1, main)));
+
+    let last_ones = KeyRange::From(deleted.changes.get(2500).key.clone());
+    for (range, skipped) in [(all, 0), (&last_ones, 2500)] {
+        let (mut records, mut next_sub) = (Vec::new(), Some(0));
+        while let Some(sub) = next_sub {
+            let part = store
+                .revision_part(range, Revision::new(main, sub))
+                .unwrap();
+            assert!(part.changes.len() <= 1000);
+            records.extend(part.changes.into_iter().map(|change| change.record));
+            next_sub = part.next_sub;
+        }
+        let expected = deleted.changes.iter().skip(skipped);
+        assert!(expected.map(|change| change.record.clone()).eq(records));
+    }
 }

@@ -34,9 +34,8 @@ impl RangeDelete {
 
     /// Returns the revisions of the tombstones of the deleted keys in `[start, end)`.
     pub fn revisions_in(&self, start: &[u8], end: Option<&[u8]>) -> impl Iterator<Item = Revision> {
-        let first = self.keys.totals_below(start).count;
-        let count = self.totals_in(start, end).count;
-        (first..first + count).map(|at| self.revision_of(at as usize))
+        let positions = self.keys.positions(start, end);
+        positions.map(|at| self.revision_of(at))
     }
 
     /// Returns the size of the deleted keys in `[start, end)`.

@@ -3,7 +3,7 @@
 //! All other writes wait while the keys of a delete are collected, and touching new memory is a
 //! third of that time. So neighbouring keys form a [`Chunk`], which has their common prefix only once.
 
-use std::{fmt, sync::Arc};
+use std::{fmt, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 
@@ -106,6 +106,12 @@ impl KeyList {
         let chunk = &self.chunks[self.chunks.partition_point(|it| first_of(it) <= at) - 1];
         let suffix = chunk.suffix(at - first_of(chunk));
         [&chunk.prefix, suffix].concat().into()
+    }
+
+    /// Returns the numbers of the keys in `[start, end)`. `None` stands for no end.
+    pub fn positions(&self, start: &[u8], end: Option<&[u8]>) -> Range<usize> {
+        let below = |key| self.totals_below(key).count as usize;
+        below(start)..end.map_or(self.len(), below)
     }
 
     /// Returns the size of the keys below `key`.

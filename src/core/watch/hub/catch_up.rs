@@ -8,19 +8,25 @@
 //!
 //! A slice is sorted by key once, so that each watcher finds its changes without a search through
 //! all of them. Watchers with the same keys, format and next revision share the encoded events.
+//!
+//! No slice has a large revision whole. A watcher of few of its changes finds them through the
+//! index. The others get it from `large_revisions.rs`.
 
-use std::{ops::Range, sync::Arc};
+use std::{borrow::Cow, ops::Range, sync::Arc};
 
 use bytes::BytesMut;
 use quorate_state::mvcc::{Change, RevisionChanges, Revisions};
 
 use super::WatchHub;
 use crate::{
-    Events, Full, HistoryError, Notice, WatchFault, encode::append_event, group::GroupId,
-    ranges::Keys, watcher::EventFormat,
+    Events, Full, HistoryError, WatchFault,
+    encode::append_event,
+    group::GroupId,
+    ranges::Keys,
+    watcher::{Audience, State},
 };
 
-/// A slice ends after about this many bytes of records. A larger revision is still read whole.
+/// A slice ends after about this many bytes of records. It has only whole revisions.
 const SLICE_BYTES: usize = 512 * 1024;
 /// A slice, and so a response, has at most this many revisions. Source: etcd 3.7,
 /// `server/storage/mvcc/watcher_group.go`.
@@ -43,16 +49,21 @@ const PART_WITHOUT_SEARCH: i64 = 8;
 impl WatchHub {
     /// Whether [`Self::catch_up`] has work.
     pub(crate) fn is_catching_up(&self) -> bool {
-        !(self.behind.is_empty() && self.resuming.is_empty())
+        !self.behind.is_empty() || !self.resuming.is_empty() || self.large.watchers() > 0
     }
 
-    /// Serves one slice of history: a few milliseconds of work. Call it again while
-    /// [`Self::is_catching_up`].
+    /// Serves one slice of history, and does one step for a large revision: a few milliseconds of
+    /// work. Call it again while [`Self::is_catching_up`].
     ///
     /// # Errors
     /// [`WatchFault`] if history is unreadable.
     pub fn catch_up(&mut self) -> Result<(), WatchFault> {
         self.resume();
+        self.serve_next_slice()?;
+        self.continue_large_revision()
+    }
+
+    fn serve_next_slice(&mut self) -> Result<(), WatchFault> {
         let Some((from, first)) = self.read_order.next(&self.behind) else {
             return Ok(());
         };
@@ -64,7 +75,16 @@ impl WatchHub {
         // This is not below the hub's revision, because the hub gets only readable revisions.
         let current = self.history.current_revision();
         let read = match self.read_slice(first, from, current) {
-            Ok(read) => read,
+            Ok(Some(read)) => read,
+            Ok(None) => {
+                // This slice has covered no revision, so watchers of the next one get their turns.
+                self.read_order.served(from);
+                for index in self.next_to_serve(from, from, Some(self.watchers[first].group)) {
+                    self.behind.remove(&(from, index));
+                    self.wait_for_large(index, from);
+                }
+                return Ok(());
+            }
             Err(HistoryError::Compacted { compact_revision }) => {
                 self.cancel_compacted(compact_revision.max(from + 1));
                 return Ok(());
@@ -75,41 +95,54 @@ impl WatchHub {
         self.serve(&Slice::new(&read.revisions, read.group), from, read.covered)
     }
 
-    /// Reads history for the watcher at `index`, whose next revision is `from`.
+    /// Reads history for the watcher at `index`, whose next revision is `from`. Returns `None` if
+    /// that revision is large, and a search does not find the watcher's changes quickly.
     fn read_slice(
         &mut self,
         index: usize,
         from: i64,
         current: i64,
-    ) -> Result<ReadHistory, HistoryError> {
+    ) -> Result<Option<ReadHistory>, HistoryError> {
         let watcher = &mut self.watchers[index];
+        let group = watcher.group;
+        let search_up_to = |to| {
+            let keys = self.groups.get(group).keys.range();
+            let found = self.history.search(&keys, from, to, SLICE_BYTES)?;
+            Ok(found.map(|(revisions, covered)| ReadHistory {
+                revisions,
+                covered,
+                group: Some(group),
+            }))
+        };
+
         let remaining = current - from;
         // One read of everything serves all watchers, but each needs a separate search.
         let are_searches_cheaper = remaining / REVISIONS_PER_SEARCH >= self.behind.len() as i64;
         if from > watcher.reads_all_until && are_searches_cheaper {
-            let keys = self.groups.get(watcher.group).keys.range();
-            if let Some((revisions, covered)) =
-                self.history.search(&keys, from, current, SLICE_BYTES)?
-            {
-                return Ok(ReadHistory {
-                    revisions,
-                    covered,
-                    group: Some(watcher.group),
-                });
+            if let Some(found) = search_up_to(current)? {
+                return Ok(Some(found));
             }
             watcher.reads_all_until = from + remaining / PART_WITHOUT_SEARCH;
         }
 
         let mut revisions = self.history.read(from, current, SLICE_BYTES)?;
         revisions.truncate(SLICE_REVISIONS);
-        // An empty result means that nothing is left. Otherwise there may be more after the last
-        // revision.
-        let covered = revisions.last().map_or(current, |last| last.revision);
-        Ok(ReadHistory {
+        let Some(covered) = revisions.last().map(|last| last.revision) else {
+            return search_up_to(from);
+        };
+        Ok(Some(ReadHistory {
             revisions,
             covered,
             group: None,
-        })
+        }))
+    }
+
+    /// Lets a watcher wait until its events of `revision` are encoded in steps. It must be in no
+    /// list, and need no earlier event.
+    fn wait_for_large(&mut self, index: usize, revision: i64) {
+        let watcher = &mut self.watchers[index];
+        watcher.state = State::Behind { from: revision };
+        self.large.add(watcher.audience(), index);
     }
 
     /// Sends the events of the slice to each of its watchers whose next revision is in
@@ -122,11 +155,7 @@ impl WatchHub {
         for index in self.next_to_serve(from, covered, slice.group) {
             let watcher = &self.watchers[index];
             let stream = watcher.stream;
-            let audience = Audience {
-                group: watcher.group,
-                format: watcher.format,
-                from: watcher.reads_from(),
-            };
+            let audience = watcher.audience();
             if share
                 .as_ref()
                 .is_none_or(|share| share.audience != audience)
@@ -150,8 +179,8 @@ impl WatchHub {
 
             let share = share.as_ref().expect("made above");
             self.behind.remove(&(audience.from, index));
-            if let Some(revision) = share.too_large {
-                self.cancel_lost(index, audience.from, Notice::TooLarge { revision });
+            if let Some(revision) = share.large {
+                self.wait_for_large(index, revision);
                 continue;
             }
             match self.send_share(index, share, slice) {
@@ -204,15 +233,7 @@ impl WatchHub {
         if let Some(group) = group {
             next.retain(|&index| self.watchers[index].group == group);
         }
-        next.sort_by_cached_key(|&index| {
-            let watcher = &self.watchers[index];
-            (
-                watcher.reads_from(),
-                watcher.group,
-                watcher.format.index(),
-                index,
-            )
-        });
+        next.sort_by_cached_key(|&index| (self.watchers[index].audience(), index));
         next
     }
 
@@ -236,8 +257,9 @@ impl WatchHub {
             changes: 0,
             encoded_bytes: 0,
             covered,
-            too_large: None,
+            large: None,
         };
+        let bytes_max = SLICE_ENCODED_BYTES.min(self.response_bytes_max);
         let mut encoded = BytesMut::new();
         // The revision that is being encoded, and the bytes and the number of the events before it.
         let (mut current, mut bytes_before, mut count_before) = (0, 0, 0);
@@ -258,18 +280,18 @@ impl WatchHub {
             )?;
             share.count += 1;
             share.encoded_bytes = encoded.len();
-            // A single event always fits, because the flags have allowed its value.
-            if bytes_before == 0 && share.count > 1 && encoded.len() > self.response_bytes_max {
-                share.too_large = Some(revision);
+            // A single event is never too large, because the flags have allowed its value.
+            if share.count == 1 || encoded.len() <= bytes_max {
+                continue;
+            }
+            if count_before == 0 {
+                share.large = Some(revision);
                 return Ok(share);
             }
-            if bytes_before > 0 && encoded.len() > SLICE_ENCODED_BYTES.min(self.response_bytes_max)
-            {
-                encoded.truncate(bytes_before);
-                share.count = count_before;
-                share.covered = revision - 1;
-                break;
-            }
+            encoded.truncate(bytes_before);
+            share.count = count_before;
+            share.covered = revision - 1;
+            break;
         }
         share.events = (share.count > 0).then(|| Events::One(encoded.freeze()));
         Ok(share)
@@ -285,15 +307,6 @@ struct ReadHistory {
     group: Option<GroupId>,
 }
 
-/// What watchers must have in common to get the same bytes from a slice.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct Audience {
-    group: GroupId,
-    format: EventFormat,
-    /// The next revision that they need.
-    from: i64,
-}
-
 /// The encoded events of a slice for one audience.
 struct Share {
     audience: Audience,
@@ -306,8 +319,8 @@ struct Share {
     encoded_bytes: usize,
     /// The revision up to which the events are complete.
     covered: i64,
-    /// The first revision with events, if they alone exceed the limit. The share has none then.
-    too_large: Option<i64>,
+    /// The first revision with events, if they alone are too large for a share. It has none then.
+    large: Option<i64>,
 }
 
 /// A part of the history, indexed by key.
@@ -315,14 +328,14 @@ struct Slice<'a> {
     /// The group whose keys it has. `None` if it has all keys.
     group: Option<GroupId>,
     /// Every change with its revision, in order.
-    changes: Vec<(i64, &'a Change)>,
+    changes: Vec<(i64, Cow<'a, Change>)>,
     /// Indexes into `changes`, sorted by key.
     by_key: Vec<usize>,
 }
 
 impl<'a> Slice<'a> {
     fn new(revisions: &'a [Arc<RevisionChanges>], group: Option<GroupId>) -> Self {
-        let changes: Vec<(i64, &Change)> = revisions
+        let changes: Vec<_> = revisions
             .iter()
             .flat_map(|one| one.changes.iter().map(|change| (one.revision, change)))
             .collect();
@@ -336,7 +349,7 @@ impl<'a> Slice<'a> {
     }
 
     /// Returns the changes of these keys, in order.
-    fn of_keys(&self, keys: &Keys) -> impl Iterator<Item = (i64, &'a Change)> {
+    fn of_keys(&self, keys: &Keys) -> impl Iterator<Item = (i64, &Change)> {
         let first = self
             .by_key
             .partition_point(|&at| self.changes[at].1.key < keys.start());
@@ -346,6 +359,9 @@ impl<'a> Slice<'a> {
             .take_while(|&at| keys.contains(&self.changes[at].1.key));
         let mut positions: Vec<usize> = matching.collect();
         positions.sort_unstable();
-        positions.into_iter().map(|at| self.changes[at])
+        positions.into_iter().map(|at| {
+            let (revision, change) = &self.changes[at];
+            (*revision, change.as_ref())
+        })
     }
 }

@@ -7,12 +7,14 @@
 //! | [`registration`] | opening and closing streams; creating and canceling watchers |
 //! | [`new_revisions`] | sending each new revision to the synced watchers |
 //! | [`catch_up`] | reading history for watchers that are behind |
+//! | [`large_revisions`] | encoding a revision with very many events, in steps |
 //! | [`cancel_compacted`] | ending watchers whose history is gone |
 //! | [`slow_clients`] | blocking and resuming watchers whose outlet is full |
 //! | [`progress`] | progress requests and periodic progress notifications |
 
 mod cancel_compacted;
 mod catch_up;
+mod large_revisions;
 mod listing;
 mod new_revisions;
 mod progress;
@@ -27,6 +29,7 @@ use std::{
 pub use listing::WatcherFacts;
 use slab::Slab;
 
+use self::large_revisions::LargeRevisions;
 use super::{
     History, Interest, Outlet, StreamId,
     group::{GroupId, Groups},
@@ -65,6 +68,9 @@ pub struct WatchHub {
     /// Watchers that read history, ordered by the next revision that they need.
     behind: BTreeSet<(i64, usize)>,
     read_order: ReadOrder,
+    /// Watchers that are behind, and whose next revision is too large for a slice. They are not in
+    /// `behind`.
+    large: LargeRevisions,
     /// Number of watchers that wait for capacity.
     blocked: usize,
     /// Streams whose outlets have capacity again, and that still have watchers to unblock.
@@ -114,6 +120,7 @@ impl WatchHub {
             closed: Vec::new(),
             behind: BTreeSet::new(),
             read_order: ReadOrder::default(),
+            large: LargeRevisions::default(),
             blocked: 0,
             resuming: BTreeSet::new(),
             waiting_progress: BTreeSet::new(),
@@ -128,7 +135,7 @@ impl WatchHub {
         HubStats {
             streams: self.streams.len(),
             watchers: self.watchers.len(),
-            slow_watchers: self.behind.len() + self.blocked,
+            slow_watchers: self.behind.len() + self.large.watchers() + self.blocked,
             blocked_watchers: self.blocked,
             events_total: self.events_total,
         }
@@ -169,6 +176,7 @@ impl WatchHub {
             }
             State::Behind { from } => {
                 self.behind.remove(&(from, index));
+                self.large.remove(watcher.audience(), index);
             }
             State::Blocked { from } => {
                 self.blocked -= 1;

@@ -262,6 +262,7 @@ fn one_step_cancels_the_watchers_of_only_one_range_for_a_large_revision() {
         rig.hub.create(0, since(3, with_previous(range("a", end))));
     }
     rig.sent(0);
-    rig.hub.catch_up().unwrap();
+    // Each step encodes one of the two values.
+    (0..2).for_each(|_| rig.hub.catch_up().unwrap());
     assert_eq!(rig.sent(0), ["0@0 too large at 3"]);
 }

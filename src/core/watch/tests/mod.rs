@@ -4,6 +4,7 @@ mod catch_up;
 mod events;
 #[cfg(feature = "shuttle")]
 mod interleavings;
+mod large_revisions;
 mod many_watchers;
 mod model;
 mod progress;

@@ -17,7 +17,7 @@ use crate::{
     testing::{MemoryHistory, MemoryOutlet, Op, decode, delete, put},
 };
 
-const SEEDS: u64 = 300;
+const SEEDS: u64 = 450;
 const STEPS: usize = 400;
 
 struct Random(u64);
@@ -68,6 +68,8 @@ impl World {
         let interest = Arc::new(Interest::default());
         let mut hub = WatchHub::new(history.clone(), interest, usize::MAX);
         let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
+        // A revision has up to three changes, so none is large in a third of the runs.
+        history.limit_changes(1 + random.below(3) as usize);
         let streams: Vec<_> = (0..3)
             .map(|_| (MemoryOutlet::new(1 + random.below(12) as usize), Vec::new()))
             .collect();
@@ -113,7 +115,7 @@ impl World {
                     self.history.compact(at);
                 }
             }
-            _ => self.hub.catch_up().unwrap(),
+            _ => (0..=self.random.below(6)).for_each(|_| self.hub.catch_up().unwrap()),
         }
     }
 

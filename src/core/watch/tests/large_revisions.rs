@@ -1,0 +1,106 @@
+//! Tests of revisions that are too large to encode in one step.
+
+use super::{Rig, on, range, since};
+use crate::{
+    WatchSpec,
+    testing::{Op, decode, delete, put},
+};
+
+const KEYS: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
+
+/// Returns a rig whose revision 2 puts all [`KEYS`], and takes three steps.
+fn rig_with_large_revision() -> Rig {
+    let mut rig = Rig::with_stream();
+    rig.history.limit_changes(2);
+    rig.commit(&KEYS.map(|key| put(key, "1")));
+    rig
+}
+
+/// Regression: a watcher of a million deleted keys delayed all other events by seconds.
+#[test]
+fn other_watchers_get_their_events_between_the_steps() {
+    let mut rig = rig_with_large_revision();
+    rig.hub.create(0, since(2, range("a", "z")));
+    rig.hub.create(0, since(2, on("c")));
+    rig.sent(0);
+    rig.hub.catch_up().unwrap();
+    rig.hub.catch_up().unwrap();
+    rig.commit(&[put("c", "2")]);
+    assert_eq!(rig.sent(0), ["1@2 c=1@2", "1@3 c=2@3"]);
+    assert_eq!(rig.hub.facts().slow_watchers, 1);
+    rig.catch_up();
+    let whole = "0@2 a=1@2 b=1@2 c=1@2 d=1@2 e=1@2 f=1@2";
+    assert_eq!(rig.sent(0), [whole, "0@3 c=2@3"]);
+}
+
+#[test]
+fn new_revision_with_many_events_leaves_the_limit_to_watchers_of_few() {
+    let mut rig = Rig::with_limit(1000);
+    rig.open(100);
+    rig.hub.create(0, range("a", "z"));
+    rig.hub.create(0, on("f"));
+    rig.sent(0);
+    rig.commit(&KEYS.map(|key| put(key, "1")));
+    assert_eq!(rig.sent(0), ["1@2 f=1@2"]);
+    rig.catch_up();
+    assert_eq!(rig.sent(0).len(), 1);
+}
+
+#[test]
+fn large_previous_values_are_encoded_in_steps() {
+    let mut rig = Rig::with_stream();
+    let value = "v".repeat(2 << 20);
+    rig.commit(&KEYS.map(|key| put(key, &value)));
+    rig.commit(&KEYS.map(delete));
+    let spec = WatchSpec {
+        prev_kv: true,
+        ..since(3, range("a", "z"))
+    };
+    rig.hub.create(0, spec);
+    rig.sent(0);
+    for _ in KEYS {
+        assert_eq!(rig.outlets[0].queue.lock().len(), 0);
+        rig.hub.catch_up().unwrap();
+    }
+    let events = decode(&rig.outlets[0].queue.lock()[0]);
+    let previous = events.iter().map(|it| &it.prev_kv.as_ref().unwrap().value);
+    assert!(previous.eq(&KEYS.map(|_| value.clone())));
+}
+
+#[test]
+fn watcher_of_other_keys_does_not_inherit_the_work_for_a_canceled_one() {
+    let mut rig = rig_with_large_revision();
+    rig.hub.create(0, since(2, range("a", "z")));
+    rig.hub.catch_up().unwrap();
+    rig.hub.cancel(0, 0);
+    rig.hub.create(0, since(2, range("d", "z")));
+    rig.sent(0);
+    rig.catch_up();
+    assert_eq!(rig.sent(0), ["1@2 d=1@2 e=1@2 f=1@2"]);
+}
+
+#[test]
+fn compaction_between_the_steps_cancels_the_watcher() {
+    let mut rig = rig_with_large_revision();
+    rig.hub.create(0, since(2, range("a", "z")));
+    rig.hub.catch_up().unwrap();
+    rig.commit(&[put("c", "2")]);
+    rig.history.compact(3);
+    rig.catch_up();
+    assert_eq!(rig.sent(0), ["0@2 created", "0@0 compacted at 3"]);
+}
+
+#[test]
+fn new_watchers_of_an_old_revision_do_not_starve_a_later_one() {
+    let mut rig = rig_with_large_revision();
+    let later: [Op; 3] = ["x", "y", "z"].map(|key| put(key, "2"));
+    rig.commit(&later);
+    let other = rig.open(100);
+    rig.hub.create(other, since(3, range("x", "zz")));
+    for round in 0..15 {
+        rig.hub
+            .create(0, since(2, range("a", &format!("g{round}"))));
+        rig.hub.catch_up().unwrap();
+    }
+    assert_eq!(rig.sent(other)[1..], ["0@3 x=2@3 y=2@3 z=2@3"]);
+}
