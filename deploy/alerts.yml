@@ -122,6 +122,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses writes because too many arrive."
 
+      - alert: QuorateLowMemory
+        expr: rate(quorate_writes_refused_for_memory_total{job=~".*quorate.*"}[5m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses large deletes or keys with leases, because it has too little memory."
+
       - alert: QuorateRequestsFail
         expr: sum by (job, instance) (rate(grpc_server_handled_total{job=~".*quorate.*", grpc_type="unary", grpc_code=~"Unknown|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
           / sum by (job, instance) (rate(grpc_server_handled_total{job=~".*quorate.*", grpc_type="unary"}[5m])) > 0.05

@@ -27,7 +27,7 @@ use quorate_state::{
     apply::{Command, MemoryLimit, Proposal, Reply, SharedState},
     auth::Author,
     membership::{FORMAT_OF_MEMORY_LIMITS, Member, MemberChange, Operation},
-    refusal::Refusal,
+    refusal::{MemoryRefusal, Refusal},
 };
 use scopeguard::ScopeGuard;
 
@@ -238,8 +238,8 @@ impl ServerHandle {
             self.node.queue_proposal(id, data)
         };
         let mut outcome = self.outcome_of(permit, writer, enqueue).await?;
-        if let Err(Refusal::Memory(_)) = outcome {
-            self.metrics.writes_refused_for_memory.inc();
+        if let Err(Refusal::Memory(reason)) = outcome {
+            self.report_lack_of_memory(reason);
         }
         if let Ok(reply) = &mut outcome {
             timer.succeeded(clock::now());
@@ -249,6 +249,21 @@ impl ServerHandle {
             }
         }
         Ok(outcome)
+    }
+
+    /// Counts a refusal, and logs it whenever their number has doubled.
+    fn report_lack_of_memory(&self, reason: MemoryRefusal) {
+        let counter = &self.metrics.writes_refused_for_memory;
+        counter.inc();
+        let refusals = counter.get();
+        if refusals.is_power_of_two() {
+            tracing::warn!(
+                %reason,
+                refusals,
+                "refused a write that needs more memory than this member has; delete large ranges \
+                 in parts, attach fewer keys to leases, or give all members more memory"
+            );
+        }
     }
 
     /// Writes a change to the audit log that this member has made without a client's request.

@@ -105,6 +105,14 @@ pub async fn enable_users(endpoint: &str) -> String {
     login["token"].as_str().expect("a token").to_owned()
 }
 
+/// Returns the value of a metric without labels.
+pub async fn metric(endpoint: &str, name: &str) -> f64 {
+    let (_, page) = get(endpoint, "/metrics").await;
+    let mut lines = page.as_str().unwrap().lines();
+    let value = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    value.unwrap().parse().unwrap()
+}
+
 pub async fn get(endpoint: &str, path: &str) -> (u16, Value) {
     read(
         send(

@@ -116,10 +116,7 @@ pub(super) async fn post_with(member: &Member, path: &str, headers: &str) -> Tcp
 /// Waits until at least `count` writes wait for their outcome at a member.
 pub(super) async fn wait_for_proposals(member: &Member, count: u64) {
     wait_until("the writes are proposed", async || {
-        let (_, page) = http::get(&member.endpoint(), "/metrics").await;
-        let mut lines = page.as_str().unwrap().lines();
-        let pending = lines.find_map(|line| line.strip_prefix("etcd_server_proposals_pending "));
-        pending.unwrap().parse::<u64>().unwrap() >= count
+        http::metric(&member.endpoint(), "etcd_server_proposals_pending").await >= count as f64
     })
     .await;
 }

@@ -11,7 +11,8 @@ use tonic::{Code, Status};
 
 use crate::common::{
     Clients, Cluster,
-    http::{enable_users, get, read, send},
+    http::{enable_users, get, metric, read, send},
+    installers::wait_for_log,
     storage::{put_op, run, txn},
     wait_for,
 };
@@ -186,6 +187,7 @@ async fn keys_of_one_lease_and_of_all_leases_are_limited() {
     let (_, metrics) = get(&cluster.members[0].endpoint(), "/metrics").await;
     let metrics = metrics.as_str().unwrap();
     assert!(metrics.contains("quorate_writes_refused_for_memory_total 1\n"));
+    wait_for_log(&cluster.members[0], "memory for the keys of all leases").await;
     clients.kv.put(leased(0, 1)).await.unwrap();
     // Regression: full leases stopped all locks, and keys that only changed their lease.
     run(&cluster, "lock name true").await.unwrap();
@@ -222,4 +224,31 @@ async fn watcher_of_too_many_previous_values_is_told_to_list_again() {
             .log_text()
             .contains("need too much memory")
     );
+}
+
+/// Regression: one batch applied any number of large deletes, and all their keys stayed in memory
+/// until the next flush.
+#[tokio::test]
+async fn apply_waits_for_a_flush_as_soon_as_the_generation_is_full() {
+    const DELETES: usize = 16;
+    let cluster = Cluster::start(1, &[MEMORY]).await;
+    let mut clients = cluster.clients().await;
+    // A generation is full with 4 MiB, which are the keys of two deletes.
+    let folders: Vec<_> = (0..DELETES).map(|number| format!("{number:02}")).collect();
+    for number in 0..220 {
+        let puts = folders.iter().map(|it| put_op(long_key(it, number), ""));
+        txn(&mut clients, puts).await.unwrap();
+    }
+    let endpoint = cluster.members[0].endpoint();
+    let flushes = || metric(&endpoint, "etcd_disk_backend_commit_duration_seconds_count");
+    let before = flushes().await;
+    let deletes = folders.iter().map(|folder| {
+        let mut kv = clients.kv.clone();
+        let all = delete(folder, &format!("{folder}0"));
+        async move { kv.delete_range(all).await.unwrap() }
+    });
+    futures_util::future::join_all(deletes).await;
+    // The last two generations may not be on disk yet.
+    let added = flushes().await - before;
+    assert!(added >= (DELETES / 2 - 2) as f64, "{added} flushes");
 }

@@ -127,17 +127,8 @@ async fn quota_is_unused_after_all_keys_are_deleted() {
     run(&cluster, "del 0 --prefix").await.unwrap();
     compact_all(&mut clients).await;
     wait_until("the metric shows it", async || {
-        let page = crate::common::http::get(&cluster.members[0].endpoint(), "/metrics")
-            .await
-            .1;
-        page.as_str()
-            .unwrap()
-            .lines()
-            .find_map(|line| line.strip_prefix("quorate_quota_used_percent "))
-            .unwrap()
-            .parse::<u32>()
-            .unwrap()
-            < 10
+        let endpoint = cluster.members[0].endpoint();
+        crate::common::http::metric(&endpoint, "quorate_quota_used_percent").await < 10.0
     })
     .await;
 }

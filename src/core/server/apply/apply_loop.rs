@@ -234,7 +234,8 @@ impl ApplyLoop {
         Ok(())
     }
 
-    /// Applies entries until [`BATCH_TIME_MAX`] has passed, and at least one.
+    /// Applies entries until [`BATCH_TIME_MAX`] has passed or the generation is full, and at least
+    /// one.
     fn apply_batch(
         &self,
         entries: &[Committed],
@@ -244,6 +245,8 @@ impl ApplyLoop {
         let mut batch = AppliedBatch::default();
         batch.outcomes.reserve_exact(entries.len());
         let mut applier = self.applier.lock();
+        // The generation is closed only under that lock.
+        let generation = Arc::clone(&self.backend.state().active);
         let mut began = self.clock.now();
         for entry in entries {
             // A proposal reads for its response only if its client waits at this member.
@@ -274,7 +277,9 @@ impl ApplyLoop {
                 finished,
             };
             batch.add(applied, times, memory.as_ref().map(|it| &it.account));
-            if finished - started >= BATCH_TIME_MAX {
+            // A small entry may add many bytes, as a delete of long keys does.
+            let is_full = generation.bytes() > self.generation_bytes_max;
+            if is_full || finished - started >= BATCH_TIME_MAX {
                 break;
             }
             began = finished;
@@ -283,10 +288,9 @@ impl ApplyLoop {
         self.flush
             .count_applied(&entries[..batch.entries], self.clock.now() - started);
 
-        batch.unflushed_bytes = self.backend.state().active.bytes();
-        let unflushed_changes = self.backend.state().active.len();
+        batch.unflushed_bytes = generation.bytes();
         self.flush
-            .request_if_full(batch.unflushed_bytes, unflushed_changes);
+            .request_if_full(batch.unflushed_bytes, generation.len());
         Ok(batch)
     }
 
