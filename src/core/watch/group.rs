@@ -9,11 +9,13 @@ use slab::Slab;
 
 use super::ranges::{Keys, RangeIndex};
 
-/// Limits the work for one revision, counted in changes, or in pairs of a change and a group that
-/// it matches. Beyond it, only groups that match at most [`FEW_MATCHES`] changes get the revision at
-/// once. The watchers of the other groups fall behind, and read it from history.
+/// Limits the work for one revision, counted in pairs of a change and a group that it matches. The
+/// groups with the fewest matches get the revision at once, as do all with at most [`FEW_MATCHES`].
+/// The watchers of the other groups fall behind, and read it from history.
 const MATCHES_MAX: usize = 500_000;
 const FEW_MATCHES: usize = 8;
+/// With more changes, the events of all groups may be too much work to encode them at once.
+const MANY_CHANGES: usize = 1000;
 
 pub(super) type GroupId = usize;
 
@@ -69,6 +71,11 @@ impl Groups {
         }
     }
 
+    /// Returns the number of watchers in a group, in any state.
+    pub(crate) fn members(&self, id: GroupId) -> usize {
+        self.groups[id].members
+    }
+
     pub(crate) fn get(&self, id: GroupId) -> &Group {
         &self.groups[id]
     }
@@ -78,7 +85,7 @@ impl Groups {
     }
 
     /// Fills `matched` of every group that has synced watchers and one of the changed keys. Adds
-    /// these groups to `touched`.
+    /// these groups to `touched`. In a revision with many changes, those with few matches come first.
     ///
     /// Returns the groups that must read the revision from history; see [`MATCHES_MAX`].
     pub(crate) fn match_changes(
@@ -86,8 +93,9 @@ impl Groups {
         revision: &RevisionChanges,
         touched: &mut Vec<GroupId>,
     ) -> Vec<GroupId> {
-        if revision.changes.count() > MATCHES_MAX {
-            return self.match_few(revision, touched);
+        let count = revision.changes.count();
+        if count > MATCHES_MAX {
+            return self.match_by_group(revision, touched);
         }
         let mut matches = 0;
         let Self {
@@ -97,7 +105,7 @@ impl Groups {
         } = self;
         for (at, change) in revision.changes.iter().enumerate() {
             if matches > MATCHES_MAX {
-                return self.match_few(revision, touched);
+                return self.match_by_group(revision, touched);
             }
             let mut touch = |id: GroupId| {
                 matches += 1;
@@ -115,31 +123,41 @@ impl Groups {
             }
             by_range.search(&change.key, touch);
         }
+        if count > MANY_CHANGES {
+            touched.sort_by_key(|&id| groups[id].matched.len());
+        }
         Vec::new()
     }
 
     /// Replaces the result of [`Self::match_changes`] for a revision that exceeds [`MATCHES_MAX`].
-    /// It searches the sorted changes once per group, and stops above [`FEW_MATCHES`].
-    fn match_few(
+    /// It searches the sorted changes for the keys of each group.
+    fn match_by_group(
         &mut self,
         revision: &RevisionChanges,
         touched: &mut Vec<GroupId>,
     ) -> Vec<GroupId> {
         touched.clear();
         let by_key = revision.changes.by_key();
-        let mut deferred = Vec::new();
+        let mut counts = Vec::new();
         for (id, group) in &mut self.groups {
-            if group.synced.is_empty() {
-                continue;
+            group.matched.clear();
+            if !group.synced.is_empty() {
+                counts.push((by_key.count(&group.keys.range()), id));
             }
-            let range = group.keys.range();
-            group.matched = by_key.positions(&range).take(FEW_MATCHES + 1).collect();
-            group.matched.sort_unstable();
-            if group.matched.len() > FEW_MATCHES {
-                group.matched.clear();
-                deferred.push(id);
-            } else if !group.matched.is_empty() {
+        }
+        counts.retain(|(count, _)| *count > 0);
+        counts.sort_unstable();
+
+        let mut matches = 0;
+        let mut deferred = Vec::new();
+        for (count, id) in counts {
+            matches += count;
+            if count <= FEW_MATCHES || matches <= MATCHES_MAX {
+                let group = &mut self.groups[id];
+                group.matched = by_key.positions(&group.keys.range());
                 touched.push(id);
+            } else {
+                deferred.push(id);
             }
         }
         deferred

@@ -36,6 +36,7 @@
 mod delivery;
 mod encode;
 mod group;
+mod held;
 mod history;
 mod hub;
 pub mod ranges;

@@ -22,6 +22,10 @@ use super::{
 };
 use crate::Account;
 
+/// The large deletes of one revision count as at most this many bytes. The generation holds their
+/// keys anyway, and an overflow would send all watchers to history.
+const DELETED_BYTES_MAX: usize = 1024 * 1024;
+
 /// Sends revisions and requests to the watch thread. It is cheap to clone.
 #[derive(Clone)]
 pub struct WatchHandle {
@@ -63,7 +67,7 @@ impl WatchHandle {
         if changes.is_empty() || !self.active() {
             return;
         }
-        let bytes: usize = changes.iter().map(|one| one.changes.bytes()).sum();
+        let bytes: usize = changes.iter().map(|one| bytes_in_feed(one)).sum();
         // Dropped revisions are freed only after the lock is released.
         let mut dropped = Vec::new();
         self.shared.update_mailbox(|mailbox| {
@@ -186,4 +190,8 @@ impl WatchHandle {
             thread.join().expect("the thread catches its panics");
         }
     }
+}
+
+fn bytes_in_feed(RevisionChanges { changes, .. }: &RevisionChanges) -> usize {
+    changes.single_bytes() + changes.deleted_bytes().min(DELETED_BYTES_MAX)
 }

@@ -8,7 +8,7 @@
 //!   events count as results of their connection, and are refused above its share.
 //! - Replies to requests are always accepted. Requests wait while the queue is full, so this adds
 //!   at most [`WATCH_REQUESTS_IN_FLIGHT`](quorate_config::limits::WATCH_REQUESTS_IN_FLIGHT)
-//!   responses.
+//!   responses, and those to the 128 progress requests that may wait in the hub.
 
 use std::{
     collections::VecDeque,

@@ -8,10 +8,6 @@ use quorate_storage::backend::KeyList;
 use super::record::DeleteEncoder;
 use crate::key_range::KeyRange;
 
-/// The large deletes of one revision count as at most this many bytes. They share their keys with
-/// the generation, until that is flushed.
-const LARGE_DELETES_BYTES_MAX: usize = 1024 * 1024;
-
 /// What a change does to its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeKind {
@@ -86,13 +82,16 @@ impl ChangeList {
         self.single.len() + deleted
     }
 
-    /// Returns about the bytes of keys and records that this list keeps in memory.
-    pub fn bytes(&self) -> usize {
-        let single = self.single.iter().map(|it| it.key.len() + it.record.len());
-        let deleted = self
-            .large_deletes()
-            .map(|keys| keys.totals().bytes as usize);
-        single.sum::<usize>() + deleted.sum::<usize>().min(LARGE_DELETES_BYTES_MAX)
+    /// Returns the bytes of the keys and records, without those of large deletes.
+    pub fn single_bytes(&self) -> usize {
+        let single = self.single.iter();
+        single.map(|it| it.key.len() + it.record.len()).sum()
+    }
+
+    /// Returns the bytes of the keys of large deletes. The generation shares them until its flush.
+    pub fn deleted_bytes(&self) -> usize {
+        let deletes = self.large_deletes();
+        deletes.map(|keys| keys.totals().bytes as usize).sum()
     }
 
     /// Returns all changes in order.
@@ -191,16 +190,33 @@ pub struct ChangesByKey<'a> {
 }
 
 impl ChangesByKey<'_> {
-    /// Returns the positions of the changes in `range`, in any order.
-    pub fn positions(&self, range: &KeyRange) -> impl Iterator<Item = usize> {
+    /// Returns the number of changes in `range`.
+    pub fn count(&self, range: &KeyRange) -> usize {
+        let deleted: usize = self.deleted_in(range).map(|run| run.len()).sum();
+        self.single_in(range).len() + deleted
+    }
+
+    /// Returns the positions of the changes in `range`, in ascending order.
+    pub fn positions(&self, range: &KeyRange) -> Vec<usize> {
+        let single = self.single_in(range).iter().map(|(_, at)| *at);
+        let mut positions: Vec<_> = single.chain(self.deleted_in(range).flatten()).collect();
+        positions.sort_unstable();
+        positions
+    }
+
+    fn single_in(&self, range: &KeyRange) -> &[(&Bytes, usize)] {
         let first = self.single.partition_point(|(key, _)| *key < range.start());
-        let single = self.single[first..].iter();
-        let single = single.map_while(|(key, at)| range.contains(key).then_some(*at));
-        let deleted = self.deletes.iter().flat_map(|(keys, first)| {
-            let Range { start, end } = keys.positions(range.start(), range.end().as_deref());
+        let later = &self.single[first..];
+        &later[..later.partition_point(|(key, _)| range.contains(key))]
+    }
+
+    /// Returns the positions that each large delete has in `range`.
+    fn deleted_in(&self, range: &KeyRange) -> impl Iterator<Item = Range<usize>> {
+        let range_end = range.end();
+        self.deletes.iter().map(move |(keys, first)| {
+            let Range { start, end } = keys.positions(range.start(), range_end.as_deref());
             first + start..first + end
-        });
-        single.chain(deleted)
+        })
     }
 }
 
@@ -233,11 +249,10 @@ mod tests {
         for (at, (change, key)) in list.iter().zip(list.keys()).enumerate() {
             assert_eq!(change.record, single(&key).record);
             assert_eq!(list.get(at).record, change.record);
-            let mut found: Vec<_> = list.by_key().positions(&KeyRange::From(key)).collect();
-            found.sort_unstable();
+            let found = list.by_key().positions(&KeyRange::From(key));
             assert_eq!(found, (at..6).collect::<Vec<_>>());
         }
         let range = KeyRange::Between("b".into(), "e".into());
-        assert_eq!(list.by_key().positions(&range).count(), 3);
+        assert_eq!(list.by_key().count(&range), 3);
     }
 }

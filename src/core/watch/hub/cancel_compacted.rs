@@ -11,12 +11,14 @@ use crate::{Notice, watcher::State};
 const CANCELED_AT_ONCE: usize = 4096;
 
 impl WatchHub {
-    /// Cancels up to [`CANCELED_AT_ONCE`] watchers that need history below `compacted`. A watcher
-    /// whose outlet is full is blocked, and is canceled when it tries to read again.
+    /// Cancels up to [`CANCELED_AT_ONCE`] watchers that need history below `compacted`, unless that
+    /// is held. A watcher whose outlet is full is blocked, and is canceled when it tries to read
+    /// again.
     pub(super) fn cancel_compacted(&mut self, compacted: i64) {
+        let readable = compacted.min(self.held.first().unwrap_or(compacted));
         let lost: Vec<(i64, usize)> = self
             .behind
-            .range(..(compacted, 0))
+            .range(..(readable, 0))
             .take(CANCELED_AT_ONCE)
             .copied()
             .collect();

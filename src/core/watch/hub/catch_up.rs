@@ -60,7 +60,12 @@ impl WatchHub {
     pub fn catch_up(&mut self) -> Result<(), WatchFault> {
         self.resume();
         self.serve_next_slice()?;
-        self.continue_large_revision()
+        self.continue_large_revision()?;
+        if self.held.first().is_some() && !self.is_catching_up() {
+            self.held.clear();
+            self.answer_waiting_progress();
+        }
+        Ok(())
     }
 
     fn serve_next_slice(&mut self) -> Result<(), WatchFault> {
@@ -68,13 +73,15 @@ impl WatchHub {
             return Ok(());
         };
         let compacted = self.history.compact_revision();
-        if from < compacted {
+        let read = if from >= compacted {
+            self.read_slice(first, from)
+        } else if self.held.contains(from) {
+            Ok(ReadHistory::of_all_keys(self.held.read(from, SLICE_BYTES)))
+        } else {
             self.cancel_compacted(compacted);
             return Ok(());
-        }
-        // This is not below the hub's revision, because the hub gets only readable revisions.
-        let current = self.history.current_revision();
-        let read = match self.read_slice(first, from, current) {
+        };
+        let read = match read {
             Ok(Some(read)) => read,
             Ok(None) => {
                 // This slice has covered no revision, so watchers of the next one get their turns.
@@ -97,12 +104,9 @@ impl WatchHub {
 
     /// Reads history for the watcher at `index`, whose next revision is `from`. Returns `None` if
     /// that revision is large, and a search does not find the watcher's changes quickly.
-    fn read_slice(
-        &mut self,
-        index: usize,
-        from: i64,
-        current: i64,
-    ) -> Result<Option<ReadHistory>, HistoryError> {
+    fn read_slice(&mut self, index: usize, from: i64) -> Result<Option<ReadHistory>, HistoryError> {
+        // This is not below the hub's revision, because the hub gets only readable revisions.
+        let current = self.history.current_revision();
         let watcher = &mut self.watchers[index];
         let group = watcher.group;
         let search_up_to = |to| {
@@ -125,16 +129,15 @@ impl WatchHub {
             watcher.reads_all_until = from + remaining / PART_WITHOUT_SEARCH;
         }
 
-        let mut revisions = self.history.read(from, current, SLICE_BYTES)?;
-        revisions.truncate(SLICE_REVISIONS);
-        let Some(covered) = revisions.last().map(|last| last.revision) else {
-            return search_up_to(from);
-        };
-        Ok(Some(ReadHistory {
-            revisions,
-            covered,
-            group: None,
-        }))
+        let revisions = self.history.read(from, current, SLICE_BYTES)?;
+        if let Some(read) = ReadHistory::of_all_keys(revisions) {
+            return Ok(Some(read));
+        }
+        // The next revision is large. One search may pass further large ones too.
+        match search_up_to(current)? {
+            None if from < current => search_up_to(from),
+            found => Ok(found),
+        }
     }
 
     /// Lets a watcher wait until its events of `revision` are encoded in steps. It must be in no
@@ -142,7 +145,8 @@ impl WatchHub {
     fn wait_for_large(&mut self, index: usize, revision: i64) {
         let watcher = &mut self.watchers[index];
         watcher.state = State::Behind { from: revision };
-        self.large.add(watcher.audience(), index);
+        let is_new = self.held.contains(revision);
+        self.large.add(watcher.audience(), index, is_new);
     }
 
     /// Sends the events of the slice to each of its watchers whose next revision is in
@@ -224,15 +228,15 @@ impl WatchHub {
     /// Returns the watchers to serve, furthest behind first. Those of one [`Share`] are adjacent.
     fn next_to_serve(&self, from: i64, covered: i64, group: Option<GroupId>) -> Vec<usize> {
         let listed: Range<(i64, usize)> = (from, 0)..(covered + 1, 0);
-        let mut next: Vec<usize> = self
-            .behind
-            .range(listed)
-            .take(SLICE_WATCHERS)
-            .map(|&(_, index)| index)
-            .collect();
-        if let Some(group) = group {
-            next.retain(|&index| self.watchers[index].group == group);
-        }
+        let listed = self.behind.range(listed).take(SLICE_WATCHERS);
+        let listed = listed.map(|&(_, index)| index);
+        let mut next: Vec<usize> = match group {
+            Some(group) => listed
+                .filter(|&index| self.watchers[index].group == group)
+                .take(self.groups.members(group))
+                .collect(),
+            None => listed.collect(),
+        };
         next.sort_by_cached_key(|&index| (self.watchers[index].audience(), index));
         next
     }
@@ -305,6 +309,18 @@ struct ReadHistory {
     covered: i64,
     /// The group whose keys were searched. `None` if all keys were read.
     group: Option<GroupId>,
+}
+
+impl ReadHistory {
+    /// Returns `None` if there are no revisions.
+    fn of_all_keys(mut revisions: Revisions) -> Option<Self> {
+        revisions.truncate(SLICE_REVISIONS);
+        Some(Self {
+            covered: revisions.last()?.revision,
+            revisions,
+            group: None,
+        })
+    }
 }
 
 /// The encoded events of a slice for one audience.

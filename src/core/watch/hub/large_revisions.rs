@@ -2,7 +2,8 @@
 //!
 //! A watcher gets all its events of a revision in one response. For a delete of a million keys, that
 //! is seconds of work. `catch_up.rs` lets such watchers wait here. One [`Audience`] is served at a
-//! time, which limits the memory, in the order of their arrival.
+//! time, which limits the memory, in the order of their arrival. Those of a new revision go
+//! before those that replay an old one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,7 +13,7 @@ use quorate_state::{key_range::KeyRange, mvcc::Change};
 use super::WatchHub;
 use crate::{
     Events, Full, History, HistoryError, Notice, WatchFault, encode::append_event,
-    watcher::Audience,
+    held::HeldRevisions, watcher::Audience,
 };
 
 /// A step ends when it has encoded this many bytes.
@@ -23,16 +24,24 @@ const STEP_BYTES: usize = 1024 * 1024;
 pub(super) struct LargeRevisions {
     waiting: BTreeMap<Audience, Waiting>,
     /// The same audiences, by their turns.
-    turns: BTreeMap<u64, Audience>,
+    turns: BTreeMap<Turn, Audience>,
+    arrivals: u64,
     /// The number of watchers in all of them.
     watchers: usize,
-    /// The work for the first audience.
+    /// The work for one of them.
     encoding: Option<Encoding>,
+}
+
+/// The lowest turn comes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Turn {
+    is_replay: bool,
+    arrival: u64,
 }
 
 /// The watchers of one audience. There is at least one.
 struct Waiting {
-    turn: u64,
+    turn: Turn,
     watchers: BTreeSet<usize>,
 }
 
@@ -41,10 +50,14 @@ impl LargeRevisions {
         self.watchers
     }
 
-    /// Adds a watcher, which must be in no other list.
-    pub(super) fn add(&mut self, audience: Audience, index: usize) {
+    /// Adds a watcher, which must be in no other list. `is_new` is false if it replays history.
+    pub(super) fn add(&mut self, audience: Audience, index: usize, is_new: bool) {
         let waiting = self.waiting.entry(audience).or_insert_with(|| {
-            let turn = self.turns.last_key_value().map_or(0, |(last, _)| last + 1);
+            self.arrivals += 1;
+            let turn = Turn {
+                is_replay: !is_new,
+                arrival: self.arrivals,
+            };
             self.turns.insert(turn, audience);
             Waiting {
                 turn,
@@ -88,7 +101,7 @@ impl WatchHub {
         };
         let audience = encoding.audience;
         let revision = audience.from;
-        match encoding.step(self.history.as_ref()) {
+        match encoding.step(self.history.as_ref(), &self.held) {
             Ok(()) => {}
             Err(HistoryError::Compacted { .. }) => {
                 // The next slices cancel them.
@@ -164,12 +177,17 @@ impl Encoding {
         self.unread_from.is_none() && self.read.is_empty()
     }
 
-    fn step(&mut self, history: &dyn History) -> Result<(), HistoryError> {
+    fn step(&mut self, history: &dyn History, held: &HeldRevisions) -> Result<(), HistoryError> {
         let Audience { from, format, .. } = self.audience;
         if self.read.is_empty()
             && let Some(sub) = self.unread_from
         {
-            let part = history.read_part(&self.keys, from, sub)?;
+            let part = match history.read_part(&self.keys, from, sub) {
+                Err(compacted @ HistoryError::Compacted { .. }) => {
+                    held.read_part(&self.keys, from, sub).ok_or(compacted)?
+                }
+                read => read?,
+            };
             self.read = part.changes.into();
             self.unread_from = part.next_sub;
         }

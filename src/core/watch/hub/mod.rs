@@ -33,9 +33,15 @@ use self::large_revisions::LargeRevisions;
 use super::{
     History, Interest, Outlet, StreamId,
     group::{GroupId, Groups},
+    held::HeldRevisions,
     read_order::ReadOrder,
     watcher::{State, Watcher},
 };
+
+/// The held revisions take at most this much memory, and at most this part of the limit for one
+/// response.
+const HELD_BYTES_MAX: usize = 32 * 1024 * 1024;
+const HELD_PART: usize = 4;
 
 /// Metrics of the hub.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -71,6 +77,7 @@ pub struct WatchHub {
     /// Watchers that are behind, and whose next revision is too large for a slice. They are not in
     /// `behind`.
     large: LargeRevisions,
+    held: HeldRevisions,
     /// Number of watchers that wait for capacity.
     blocked: usize,
     /// Streams whose outlets have capacity again, and that still have watchers to unblock.
@@ -121,6 +128,7 @@ impl WatchHub {
             behind: BTreeSet::new(),
             read_order: ReadOrder::default(),
             large: LargeRevisions::default(),
+            held: HeldRevisions::new(HELD_BYTES_MAX.min(response_bytes_max / HELD_PART)),
             blocked: 0,
             resuming: BTreeSet::new(),
             waiting_progress: BTreeSet::new(),

@@ -12,6 +12,9 @@ use crate::{
     watcher::{EventFormat, State},
 };
 
+/// A group keeps the memory for this many matches between revisions.
+const MATCHED_CAPACITY_MAX: usize = 128;
+
 impl WatchHub {
     /// Distributes new revisions, in order. Revisions that the hub already has are skipped.
     ///
@@ -36,6 +39,7 @@ impl WatchHub {
     /// Reports that revisions were lost, or that a snapshot has replaced the store. The synced
     /// watchers then read what they missed from history.
     pub fn fall_behind(&mut self) {
+        self.held.clear();
         if self.watchers.is_empty() {
             return;
         }
@@ -59,7 +63,7 @@ impl WatchHub {
     }
 
     /// Sends one revision to the synced watchers.
-    fn deliver(&mut self, changes: &RevisionChanges) -> Result<(), WatchFault> {
+    fn deliver(&mut self, changes: &Arc<RevisionChanges>) -> Result<(), WatchFault> {
         let mut touched = std::mem::take(&mut self.touched);
         let mut deferred = self.groups.match_changes(changes, &mut touched);
         let history = Arc::clone(&self.history);
@@ -72,6 +76,7 @@ impl WatchHub {
         self.touched = touched;
         self.block_refused(changes.revision);
         self.revision = changes.revision;
+        self.held.add(changes, !deferred.is_empty());
 
         // The revision was too much work for these groups. Their other watchers read it from
         // history.
@@ -144,6 +149,7 @@ impl WatchHub {
             }
         }
         matched.clear();
+        matched.shrink_to(MATCHED_CAPACITY_MAX);
         let group = self.groups.get_mut(id);
         group.matched = matched;
         group.synced = synced;

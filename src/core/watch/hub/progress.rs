@@ -69,9 +69,9 @@ impl WatchHub {
     /// Responds to the progress requests of a stream whose revision is reached. The response has
     /// the hub's revision, and all watchers of the stream must be exactly there:
     ///
-    /// - If a watcher is behind or has not started, there is no response.
+    /// - If a watcher is behind or has not started, there is no response. But while a new revision
+    ///   is encoded in steps, the response waits, because etcd would count its watchers as synced.
     /// - If a watcher is ahead, the response waits: revisions on a stream must not go back.
-    /// - If the outlet is full, there is no response. The client asks again.
     fn answer_progress(&mut self, stream: StreamId) {
         let client = self
             .streams
@@ -85,8 +85,9 @@ impl WatchHub {
         let highest = synced_revisions.and_then(|revisions| revisions.into_iter().max());
         let are_all_synced = highest.is_some();
         let is_any_ahead = highest.is_some_and(|highest| highest > self.revision);
+        let may_become_synced = !are_all_synced && self.held.first().is_some();
 
-        let due = if is_any_ahead {
+        let due = if is_any_ahead || may_become_synced {
             0
         } else {
             client
@@ -96,8 +97,7 @@ impl WatchHub {
         client.progress_at.drain(..due);
         if are_all_synced {
             for _ in 0..due {
-                // A full outlet drops the response.
-                let _ = client.outlet.try_send(Delivery {
+                client.outlet.reply(Delivery {
                     watch_id: NO_WATCH_ID,
                     revision: self.revision,
                     may_fragment: false,

@@ -90,6 +90,7 @@ impl WatchHub {
             // hub.
             self.interest.set(true);
             self.revision = self.history.current_revision();
+            self.held.clear();
         }
         // This may be above the hub's revision. A watcher that starts now skips those between.
         let current = self.history.current_revision();

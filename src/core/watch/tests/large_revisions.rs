@@ -104,3 +104,90 @@ fn new_watchers_of_an_old_revision_do_not_starve_a_later_one() {
     }
     assert_eq!(rig.sent(other)[1..], ["0@3 x=2@3 y=2@3 z=2@3"]);
 }
+
+/// Returns a rig that encodes at most 19 events at once, and has a synced watcher of all keys.
+fn rig_with_synced_watcher() -> Rig {
+    let mut rig = Rig::with_limit(3900);
+    rig.open(100);
+    rig.history.limit_changes(5);
+    rig.hub.create(0, range("a", "z"));
+    rig.sent(0);
+    rig
+}
+
+fn many_puts(prefix: &str) -> Vec<Op> {
+    (0..20)
+        .map(|at| put(&format!("{prefix}{at}"), ""))
+        .collect()
+}
+
+/// Returns the number of events in each response to stream 0.
+fn event_counts(rig: &Rig) -> Vec<usize> {
+    let mut queue = rig.outlets[0].queue.lock();
+    queue.drain(..).map(|it| decode(&it).len()).collect()
+}
+
+/// Operators delete a range, and compact at once to free its space.
+#[test]
+fn compaction_does_not_cancel_a_watcher_that_was_synced() {
+    for steps_before in 0..3 {
+        let mut rig = rig_with_synced_watcher();
+        rig.commit(&many_puts("a"));
+        assert_eq!(rig.hub.facts().slow_watchers, 1);
+        (0..steps_before).for_each(|_| rig.hub.catch_up().unwrap());
+        (0..2).for_each(|_| rig.commit(&[put("a0", "later")]));
+        rig.history.compact(4);
+        rig.catch_up();
+        assert_eq!(event_counts(&rig).iter().sum::<usize>(), 22);
+
+        rig.hub.create(0, since(3, on("a0")));
+        rig.catch_up();
+        assert_eq!(rig.sent(0), ["1@4 created", "1@0 compacted at 4"]);
+    }
+}
+
+#[test]
+fn progress_request_is_answered_after_the_new_revision() {
+    let mut rig = rig_with_synced_watcher();
+    rig.commit(&many_puts("a"));
+    rig.hub.progress_request(0);
+    rig.catch_up();
+    assert_eq!(rig.sent(0)[1..], ["-1@2 progress"]);
+}
+
+#[test]
+fn held_revisions_are_limited() {
+    let mut rig = rig_with_synced_watcher();
+    rig.commit(&many_puts("a"));
+    (0..4).for_each(|_| rig.commit(&[put("a0", "later")]));
+    rig.history.compact(6);
+    rig.catch_up();
+    assert_eq!(rig.sent(0), ["0@0 compacted at 6"]);
+}
+
+#[test]
+fn new_revision_goes_before_replays() {
+    let mut rig = rig_with_synced_watcher();
+    rig.commit(&many_puts("a"));
+    rig.catch_up();
+    rig.sent(0);
+    let replays = rig.open(100);
+    for end in 0..20 {
+        rig.hub
+            .create(replays, since(2, range("a", &format!("b{end}"))));
+        rig.hub.catch_up().unwrap();
+    }
+    rig.commit(&many_puts("c"));
+    (0..12).for_each(|_| rig.hub.catch_up().unwrap());
+    assert_eq!(event_counts(&rig), [20]);
+    assert!(rig.hub.facts().slow_watchers > 10);
+}
+
+#[test]
+fn one_search_passes_many_large_revisions() {
+    let mut rig = rig_with_large_revision();
+    (0..20).for_each(|_| rig.commit(&KEYS.map(|key| put(key, "1"))));
+    (0..10).for_each(|at| rig.hub.create(0, since(2, on(&format!("x{at}")))));
+    rig.catch_up();
+    assert!(rig.history.reads() <= 20, "{}", rig.history.reads());
+}

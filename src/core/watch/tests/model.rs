@@ -66,7 +66,9 @@ impl World {
     fn new(seed: u64) -> Self {
         let history = Arc::new(MemoryHistory::default());
         let interest = Arc::new(Interest::default());
-        let mut hub = WatchHub::new(history.clone(), interest, usize::MAX);
+        // With the low limits, synced watchers must often read a new revision from history.
+        let bytes_max = [500, 1500, usize::MAX][seed as usize % 3];
+        let mut hub = WatchHub::new(history.clone(), interest, bytes_max);
         let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
         // A revision has up to three changes, so none is large in a third of the runs.
         history.limit_changes(1 + random.below(3) as usize);

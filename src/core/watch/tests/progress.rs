@@ -64,14 +64,14 @@ fn progress_requests_that_wait_are_bounded() {
 }
 
 #[test]
-fn no_progress_without_watchers_or_with_a_full_outlet() {
+fn progress_needs_a_watcher_but_no_capacity_in_the_outlet() {
     let mut rig = Rig::new();
     let stream = rig.open(1);
     rig.hub.progress_request(stream);
     assert_eq!(rig.sent(stream), [""; 0]);
     rig.hub.create(stream, on("a"));
     rig.hub.progress_request(stream);
-    assert_eq!(rig.sent(stream), ["0@1 created"]);
+    assert_eq!(rig.sent(stream), ["0@1 created", "-1@1 progress"]);
 }
 
 #[test]
