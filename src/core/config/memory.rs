@@ -42,7 +42,7 @@ pub struct MemoryShares {
     pub deleted_keys: usize,
     /// The keys that one range sorts.
     pub sorted_keys: usize,
-    /// The events of one revision for a watcher. They are copied once more when they are sent.
+    /// The events of one revision for a watcher. They are sent as one response.
     pub revision_events: usize,
 }
 

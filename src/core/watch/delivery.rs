@@ -219,6 +219,9 @@ pub trait Outlet: Send + Sync {
     /// [`Full`] if the queue is full; nothing was queued. [`super::WatchHub::on_capacity`] must be
     /// called once it has capacity.
     fn try_send(&self, delivery: Delivery) -> Result<(), Full>;
+    /// Whether [`Self::try_send`] would now accept this many bytes of events. `false` counts as a
+    /// refusal, after which the hub must be notified of capacity.
+    fn accepts(&self, bytes: usize) -> bool;
     /// Queues the response to a request of this stream. It is always accepted: the caller limits
     /// the number of unanswered requests.
     fn reply(&self, delivery: Delivery);

@@ -299,13 +299,17 @@ impl MemoryOutlet {
 
 impl Outlet for MemoryOutlet {
     fn try_send(&self, delivery: Delivery) -> Result<(), Full> {
-        let mut queue = self.queue.lock();
-        if queue.len() >= self.capacity {
-            *self.refusals.lock() += 1;
+        if !self.accepts(0) {
             return Err(Full);
         }
-        queue.push_back(delivery);
+        self.queue.lock().push_back(delivery);
         Ok(())
+    }
+
+    fn accepts(&self, _bytes: usize) -> bool {
+        let is_full = self.queue.lock().len() >= self.capacity;
+        *self.refusals.lock() += usize::from(is_full);
+        !is_full
     }
 
     fn reply(&self, delivery: Delivery) {

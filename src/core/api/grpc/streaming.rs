@@ -1,7 +1,8 @@
 //! The bidirectional streams of watches and lease renewals.
 //!
 //! tonic would keep two growing buffers for each stream. Here an idle stream has none, and
-//! responses are encoded once, into a buffer of their exact size.
+//! responses are encoded once, into a buffer of their exact size. A large one is encoded in pieces,
+//! as fast as the client reads.
 
 use quorate_listener::grpc::response_body::trailers;
 use std::{
@@ -86,7 +87,14 @@ pub(crate) trait StreamMessage {
     /// Returns the number of bytes that [`Self::append_to`] writes.
     fn bytes(&self) -> usize;
     fn append_to(&self, out: &mut Vec<u8>);
+    /// Removes the end of a message that is too large to copy at once.
+    fn split_off_end(&mut self) -> Option<Pieces> {
+        None
+    }
 }
+
+/// The encoded end of a large message.
+pub(crate) type Pieces = Box<dyn Iterator<Item = Bytes> + Send>;
 
 /// Builds the HTTP response of a call. It ends with the first error in `messages`.
 pub(crate) fn respond_with_stream<M: StreamMessage>(
@@ -95,6 +103,7 @@ pub(crate) fn respond_with_stream<M: StreamMessage>(
     response_with(messages.map(|messages| {
         tonic::body::Body::new(Responses {
             messages: Some(messages),
+            pieces: None,
             end: None,
         })
     }))
@@ -104,6 +113,8 @@ pub(crate) fn respond_with_stream<M: StreamMessage>(
 struct Responses<S> {
     /// `None` after the last one.
     messages: Option<S>,
+    /// What is not sent yet of the last message.
+    pieces: Option<Pieces>,
     /// The result of the call, until it is sent.
     end: Option<Result<(), Status>>,
 }
@@ -123,22 +134,26 @@ impl<M: StreamMessage, S: Stream<Item = Result<M, Status>> + Unpin> Body for Res
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        if let Some(piece) = self.pieces.as_mut().and_then(Iterator::next) {
+            return Poll::Ready(Some(Ok(Frame::data(piece))));
+        }
+        self.pieces = None;
+
         let mut ready = Vec::new();
         let mut bytes = 0;
         while bytes < JOINED_BYTES
+            && self.pieces.is_none()
             && let Some(messages) = &mut self.messages
         {
             match messages.poll_next_unpin(cx) {
-                Poll::Ready(Some(Ok(message))) => {
-                    let length = message.bytes();
-                    match prefix(length) {
-                        Ok(prefix) => {
-                            ready.push((prefix, message));
-                            bytes += PREFIX_BYTES + length;
-                        }
-                        Err(too_large) => self.finish(Err(too_large)),
+                Poll::Ready(Some(Ok(mut message))) => match prefix(message.bytes()) {
+                    Ok(prefix) => {
+                        self.pieces = message.split_off_end();
+                        bytes += PREFIX_BYTES + message.bytes();
+                        ready.push((prefix, message));
                     }
-                }
+                    Err(too_large) => self.finish(Err(too_large)),
+                },
                 Poll::Ready(Some(Err(status))) => self.finish(Err(status)),
                 Poll::Ready(None) => self.finish(Ok(())),
                 Poll::Pending if ready.is_empty() => return Poll::Pending,

@@ -1,12 +1,15 @@
 //! Encodes a `WatchResponse`: writes the header and small fields, and copies the events, which the
 //! watch hub has already encoded.
 
-use bytes::BufMut;
+use std::sync::Arc;
+
+use bytes::{BufMut, Bytes};
 use prost::encoding::{encode_varint, encoded_len_varint};
 use quorate_proto::etcdserverpb::ResponseHeader;
-use quorate_watch::{Delivery, Notice, fragments};
+use quorate_server::{Account, Charge, Phase};
+use quorate_watch::{Delivery, Events, Notice, fragments};
 
-use crate::grpc::streaming::StreamMessage;
+use crate::grpc::streaming::{Pieces, StreamMessage};
 
 // Tags of `etcdserverpb.WatchResponse` and of its header. A tag has the number of its field above
 // three bits for the type: 0 for a number, and 2 for bytes with a length.
@@ -24,6 +27,10 @@ const RAFT_TERM: u8 = 4 << 3;
 /// The encoded field `fragment: true`.
 const FRAGMENT_FIELD: [u8; 2] = [FRAGMENT, 1];
 
+/// More bytes of events are copied in pieces. Streams share their events, but not these copies.
+const COPIED_BYTES_MAX: usize = 2 * 1024 * 1024;
+const PIECE_BYTES: usize = 256 * 1024;
+
 /// An encoded response of a watch stream.
 #[derive(Debug)]
 pub struct WatchMessage {
@@ -32,6 +39,8 @@ pub struct WatchMessage {
     delivery: Delivery,
     /// More fragments of the same response follow.
     is_fragment: bool,
+    /// Counts events that will be copied in pieces.
+    charge: Option<Charge>,
 }
 
 impl WatchMessage {
@@ -40,7 +49,17 @@ impl WatchMessage {
             header,
             delivery,
             is_fragment: false,
+            charge: None,
         }
+    }
+
+    /// Lets a large response be sent in pieces. It counts as unread until the last one.
+    pub(super) fn charged_to(mut self, memory: &Arc<Account>) -> Self {
+        if let Notice::Events(events) = &self.delivery.notice {
+            let bytes = events.encoded_len();
+            self.charge = (bytes > COPIED_BYTES_MAX).then(|| memory.charge(Phase::Unread, bytes));
+        }
+        self
     }
 
     /// Splits a response into fragments if it has `limit` bytes or more and the client accepts
@@ -62,6 +81,7 @@ impl WatchMessage {
                     ..self.delivery.clone()
                 },
                 is_fragment: true,
+                charge: None,
             })
             .collect();
         pieces
@@ -152,6 +172,47 @@ impl StreamMessage for WatchMessage {
 
     fn append_to(&self, out: &mut Vec<u8>) {
         self.write(out);
+    }
+
+    fn split_off_end(&mut self) -> Option<Pieces> {
+        let charge = self.charge.take()?;
+        let Notice::Events(events) = &mut self.delivery.notice else {
+            unreachable!("only events are charged")
+        };
+        Some(Box::new(EventPieces {
+            events: std::mem::replace(events, Events::One(Bytes::new())),
+            part: 0,
+            copied: 0,
+            _charge: charge,
+        }))
+    }
+}
+
+/// Copies encoded events in pieces of [`PIECE_BYTES`].
+struct EventPieces {
+    events: Events,
+    /// The part with which the next piece begins, and its bytes that earlier pieces have.
+    part: usize,
+    copied: usize,
+    _charge: Charge,
+}
+
+impl Iterator for EventPieces {
+    type Item = Bytes;
+
+    fn next(&mut self) -> Option<Bytes> {
+        let mut piece = Vec::with_capacity(PIECE_BYTES);
+        while piece.len() < PIECE_BYTES
+            && let Some(part) = self.events.parts().get(self.part)
+        {
+            let end = part.len().min(self.copied + PIECE_BYTES - piece.len());
+            piece.extend_from_slice(&part[self.copied..end]);
+            self.copied = end;
+            if end == part.len() {
+                (self.part, self.copied) = (self.part + 1, 0);
+            }
+        }
+        (!piece.is_empty()).then(|| piece.into())
     }
 }
 

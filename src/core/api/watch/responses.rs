@@ -152,14 +152,15 @@ impl Stream for ResponseStream {
                     .pieces(self.server.config.message_bytes_max())
                     .into();
             } else if self.memory.may_take(Phase::Unread, usize::MAX) {
-                return Poll::Ready(Some(Ok(message)));
+                return Poll::Ready(Some(Ok(message.charged_to(&self.memory))));
             } else {
                 self.pieces.push_back(message);
             }
         }
         let bytes = self.pieces.front().map_or(0, WatchMessage::bytes);
         ready!(self.poll_memory(Phase::Unread, bytes, cx));
-        Poll::Ready(self.pieces.pop_front().map(Ok))
+        let next = self.pieces.pop_front();
+        Poll::Ready(next.map(|message| Ok(message.charged_to(&self.memory))))
     }
 }
 

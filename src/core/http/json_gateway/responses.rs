@@ -143,6 +143,7 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> GrpcMessages<B> {
         let [_, length @ ..] = *self.buffer.first_chunk::<PREFIX_BYTES>()?;
         let end = PREFIX_BYTES + u32::from_be_bytes(length) as usize;
         if self.buffer.len() < end {
+            self.buffer.reserve(end - self.buffer.len());
             return None;
         }
         let mut message = self.buffer.split_to(end).freeze();

@@ -208,23 +208,10 @@ impl WatchQueue {
             return Ok(());
         }
         let added = event_bytes(&delivery);
-        let fits_total = self.total.has_capacity_for(added);
-        let may_exceed_total = state.queue.is_empty() || added > state.bytes;
-        let fits = !state.is_full() && (fits_total || may_exceed_total);
-        if when_full == WhenFull::Refuse && !fits {
-            state.has_refused = true;
-            return Err(Full);
-        }
-        let is_excess = when_full == WhenFull::Refuse && added > 0 && !fits_total;
-        let mut excess = None;
-        if is_excess && let Some(memory) = state.memory.clone() {
-            if !memory.may_take(Phase::Result, added) {
-                state.has_refused = true;
-                state.wake();
-                return Err(Full);
-            }
-            excess = Some(memory.charge(Phase::Result, added));
-        }
+        let excess = match when_full {
+            WhenFull::Refuse => self.admit(&mut state, added)?,
+            WhenFull::Accept => None,
+        };
         state.bytes += added;
         self.total.add(added);
         state.queue.push_back((delivery, excess));
@@ -234,6 +221,27 @@ impl WatchQueue {
             waker.wake();
         }
         Ok(())
+    }
+
+    /// Checks whether a response with `added` bytes of events fits, and records a refusal. Returns
+    /// its charge if it exceeds the limit for all streams.
+    fn admit(&self, state: &mut State, added: usize) -> Result<Option<Charge>, Full> {
+        let fits_total = self.total.has_capacity_for(added);
+        let may_exceed_total = state.queue.is_empty() || added > state.bytes;
+        if state.is_full() || !(fits_total || may_exceed_total) {
+            state.has_refused = true;
+            return Err(Full);
+        }
+        let is_excess = added > 0 && !fits_total;
+        let Some(memory) = state.memory.as_ref().filter(|_| is_excess) else {
+            return Ok(None);
+        };
+        if memory.may_take(Phase::Result, added) {
+            return Ok(Some(memory.charge(Phase::Result, added)));
+        }
+        state.has_refused = true;
+        state.wake();
+        Err(Full)
     }
 
     #[cfg(any(test, feature = "testing"))]
@@ -266,6 +274,10 @@ impl State {
 impl Outlet for WatchQueue {
     fn try_send(&self, delivery: Delivery) -> Result<(), Full> {
         self.put(delivery, WhenFull::Refuse)
+    }
+
+    fn accepts(&self, bytes: usize) -> bool {
+        self.admit(&mut self.state.lock(), bytes).is_ok()
     }
 
     fn reply(&self, delivery: Delivery) {

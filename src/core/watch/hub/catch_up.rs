@@ -61,7 +61,8 @@ impl WatchHub {
         self.resume();
         self.serve_next_slice()?;
         self.continue_large_revision()?;
-        if self.held.first().is_some() && !self.is_catching_up() {
+        // A large response may have blocked the other watchers of its stream.
+        if self.held.first().is_some() && !self.is_catching_up() && self.blocked == 0 {
             self.held.clear();
             self.answer_waiting_progress();
         }

@@ -128,6 +128,18 @@ impl WatchHub {
 
     fn begin_encoding(&mut self) -> Option<Encoding> {
         let audience = *self.large.turns.values().next()?;
+        // Work for clients that do not read would only delay the others.
+        let has_capacity = |&index: &usize| self.watchers[index].outlet.accepts(STEP_BYTES);
+        if !self.large.waiting[&audience]
+            .watchers
+            .iter()
+            .any(has_capacity)
+        {
+            for index in self.large.take(audience) {
+                self.block(index, audience.from);
+            }
+            return None;
+        }
         Some(Encoding {
             audience,
             keys: self.groups.get(audience.group).keys.range(),

@@ -99,10 +99,12 @@ impl WatchHub {
             .get_mut(&stream)
             .expect("the caller has found the stream");
         let id = client.choose_id(spec.watch_id);
-        let from = if spec.start_revision == 0 {
-            current + 1
-        } else {
-            spec.start_revision
+        let from = match spec.start_revision {
+            0 => current + 1,
+            // Its revision may be held for other watchers, but the first one never is. So the next
+            // slice cancels it.
+            start if start < self.history.compact_revision() => 1,
+            start => start,
         };
         let index = self.watchers.insert(Box::new(Watcher {
             stream,

@@ -191,3 +191,41 @@ fn one_search_passes_many_large_revisions() {
     rig.catch_up();
     assert!(rig.history.reads() <= 20, "{}", rig.history.reads());
 }
+
+#[test]
+fn new_watcher_does_not_get_a_compacted_revision_that_is_held_for_others() {
+    let mut rig = rig_with_synced_watcher();
+    rig.commit(&many_puts("a"));
+    (0..2).for_each(|_| rig.commit(&[put("zz", "secret")]));
+    rig.history.compact(4);
+    let late = rig.open(100);
+    rig.hub.create(late, since(3, on("zz")));
+    rig.catch_up();
+    assert_eq!(rig.sent(late), ["0@4 created", "0@0 compacted at 4"]);
+}
+
+#[test]
+fn revisions_stay_held_for_a_watcher_that_a_large_response_has_blocked() {
+    let mut rig = rig_with_synced_watcher();
+    let shared = rig.open(1);
+    (0..2).for_each(|_| rig.hub.create(shared, range("a", "b")));
+    rig.sent(shared);
+    rig.commit(&many_puts("a"));
+    rig.commit(&[put("zz", "")]);
+    rig.catch_up();
+    rig.history.compact(3);
+    assert!(rig.sent(shared)[0].starts_with("0@2 a0="));
+    rig.hub.on_capacity(shared);
+    rig.catch_up();
+    assert!(rig.sent(shared)[0].starts_with("1@"));
+    assert_eq!(rig.hub.facts().events_total, 3 * 20);
+}
+
+#[test]
+fn nothing_is_encoded_for_a_full_outlet() {
+    let mut rig = rig_with_large_revision();
+    let stalled = rig.open(1);
+    rig.hub.create(stalled, since(2, range("a", "z")));
+    rig.hub.catch_up().unwrap();
+    assert_eq!(rig.hub.facts().blocked_watchers, 1);
+}
