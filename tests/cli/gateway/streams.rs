@@ -84,6 +84,37 @@ async fn each_watch_response_is_a_chunk_of_its_own() {
     );
 }
 
+/// Regression: the conversion to JSON waited for the memory that its own response held.
+#[tokio::test]
+async fn watch_response_may_exceed_the_share_of_its_connection() {
+    let cluster = Cluster::start(1, &["--memory-bytes=67108864"]).await;
+    let mut clients = cluster.clients().await;
+    let mut revision = 0;
+    for number in 0..6 {
+        revision = put(&mut clients, format!("a{number}"), vec![b'v'; 1 << 20]).await;
+    }
+    let endpoint = cluster.members[0].endpoint();
+    let mut keys = json!({"key": "YQ==", "range_end": "Yg=="});
+    call(&endpoint, "/v3/kv/deleterange", &[], &keys).await;
+    keys["start_revision"] = json!(revision + 1);
+    keys["prev_kv"] = json!(true);
+    let watch = json!({"create_request": keys}).to_string();
+    let mut body = send(&endpoint, post("/v3/watch", &[], watch))
+        .await
+        .into_body();
+    let mut text = Vec::new();
+    let mut lines = 0;
+    while lines < 2 {
+        let frame = timeout(DEADLINE, body.frame()).await.unwrap().unwrap();
+        let data = frame.unwrap().into_data().unwrap();
+        lines += data.split(|byte| *byte == b'\n').count() - 1;
+        text.extend_from_slice(&data);
+    }
+    let text = String::from_utf8(text).unwrap();
+    let response: Value = serde_json::from_str(text.lines().nth(1).unwrap()).unwrap();
+    assert_eq!(response["result"]["events"].as_array().unwrap().len(), 6);
+}
+
 #[tokio::test]
 async fn a_stream_takes_several_requests() {
     let cluster = Cluster::single().await;

@@ -183,7 +183,7 @@ impl StreamMessage for WatchMessage {
             events: std::mem::replace(events, Events::One(Bytes::new())),
             part: 0,
             copied: 0,
-            _charge: charge,
+            charge: Some(charge),
         }))
     }
 }
@@ -194,7 +194,8 @@ struct EventPieces {
     /// The part with which the next piece begins, and its bytes that earlier pieces have.
     part: usize,
     copied: usize,
-    _charge: Charge,
+    /// `None` after the last piece.
+    charge: Option<Charge>,
 }
 
 impl Iterator for EventPieces {
@@ -211,6 +212,12 @@ impl Iterator for EventPieces {
             if end == part.len() {
                 (self.part, self.copied) = (self.part + 1, 0);
             }
+        }
+        // The JSON gateway asks for nothing more until it has converted the response. That needs
+        // this memory.
+        if self.part == self.events.parts().len() {
+            self.events = Events::One(Bytes::new());
+            self.charge.take();
         }
         (!piece.is_empty()).then(|| piece.into())
     }

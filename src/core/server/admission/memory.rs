@@ -108,7 +108,7 @@ impl MemoryBudget {
             user: ArcSwapOption::empty(),
             has_user: AtomicBool::new(false),
             held: Usage::default(),
-            large_messages: AtomicUsize::new(0),
+            large_messages: Usage::default(),
             read_bytes: AtomicUsize::new(0),
             freed: Notify::new(),
             turns: ConnectionTurns::default(),
@@ -195,8 +195,8 @@ pub struct Account {
     /// Cheaper to read than `user`, which matters for each event of a watch.
     has_user: AtomicBool,
     held: Usage,
-    /// The part of [`Phase::Request`] that is in charges above [`SMALL_BYTES`].
-    large_messages: AtomicUsize,
+    /// The part of `held` that is in large messages; see [`is_large_message`].
+    large_messages: Usage,
     /// Bytes of responses that the client has read so far.
     pub read_bytes: AtomicUsize,
     /// Wakes the waiting work of this connection.
@@ -249,13 +249,17 @@ impl Account {
         if held < SHARE_BYTES_MIN {
             return bytes <= SMALL_BYTES || free() > 0;
         }
+        let large = self.large_messages.of(phase).load(SeqCst);
         match phase {
             // A burst of large puts must not stop the renewals of their client.
-            Phase::Request if bytes <= SMALL_BYTES => {
-                held.saturating_sub(self.large_messages.load(SeqCst)) < free()
-            }
+            Phase::Request if bytes <= SMALL_BYTES => held.saturating_sub(large) < free(),
             Phase::Request => held / LARGE_MESSAGES_SHARE < free(),
             Phase::Result | Phase::Watch => held < free(),
+            // Nor must the events of a large revision stop its gets and its other watchers.
+            Phase::Unread if bytes <= SMALL_BYTES => {
+                let free_without = (free() + large).min(self.budget.bytes_max(phase));
+                held.saturating_sub(large) < free_without / 2
+            }
             Phase::Unread => held < free() / 2,
         }
     }
@@ -317,7 +321,7 @@ impl Account {
         self.held.of(phase).fetch_add(bytes, SeqCst);
         self.budget.used.of(phase).fetch_add(bytes, SeqCst);
         if is_large_message(phase, bytes) {
-            self.large_messages.fetch_add(bytes, SeqCst);
+            self.large_messages.of(phase).fetch_add(bytes, SeqCst);
         }
         let user = self.user();
         if let Some(user) = &user {
@@ -369,7 +373,7 @@ impl Drop for Charge {
             .as_ref()
             .map_or(0, |user| user.held.of(*phase).fetch_sub(*bytes, SeqCst));
         if is_large_message(*phase, *bytes) {
-            account.large_messages.fetch_sub(*bytes, SeqCst);
+            account.large_messages.of(*phase).fetch_sub(*bytes, SeqCst);
         }
         if matches!(phase, Phase::Request | Phase::Watch) {
             // No work waits for this memory.
@@ -390,8 +394,13 @@ impl Drop for Charge {
     }
 }
 
+/// Whether small messages may pass a charge of this size.
 fn is_large_message(phase: Phase, bytes: usize) -> bool {
-    phase == Phase::Request && bytes > SMALL_BYTES
+    match phase {
+        Phase::Request => bytes > SMALL_BYTES,
+        Phase::Unread => bytes > PART_BYTES_MAX,
+        Phase::Result | Phase::Watch => false,
+    }
 }
 
 #[cfg(test)]
@@ -418,6 +427,16 @@ mod tests {
         assert_eq!(taken.len(), 80);
         let calls: Vec<_> = from_fn(|| greedy.charge_request(SMALL_BYTES).ok()).collect();
         assert_eq!(calls.len() * SMALL_BYTES, 10 * MIB);
+    }
+
+    #[test]
+    fn small_responses_pass_a_large_one_up_to_their_own_limit() {
+        let account = MemoryBudget::with_limits(MIB, 16 * MIB).account();
+        let _large = account.charge(Phase::Unread, 20 * MIB);
+        assert!(!account.may_take(Phase::Unread, MIB));
+        let take = || account.charge(Phase::Unread, SMALL_BYTES);
+        let small: Vec<_> = from_fn(|| account.may_read().then(take)).collect();
+        assert_eq!(small.len() * SMALL_BYTES, 8 * MIB);
     }
 
     #[test]
