@@ -146,14 +146,20 @@ impl<M: StreamMessage, S: Stream<Item = Result<M, Status>> + Unpin> Body for Res
             && let Some(messages) = &mut self.messages
         {
             match messages.poll_next_unpin(cx) {
-                Poll::Ready(Some(Ok(mut message))) => match prefix(message.bytes()) {
-                    Ok(prefix) => {
-                        self.pieces = message.split_off_end();
-                        bytes += PREFIX_BYTES + message.bytes();
-                        ready.push((prefix, message));
+                Poll::Ready(Some(Ok(mut message))) => {
+                    let mut length = message.bytes();
+                    match prefix(length) {
+                        Ok(prefix) => {
+                            if let Some(pieces) = message.split_off_end() {
+                                self.pieces = Some(pieces);
+                                length = message.bytes();
+                            }
+                            ready.push((prefix, message));
+                            bytes += PREFIX_BYTES + length;
+                        }
+                        Err(too_large) => self.finish(Err(too_large)),
                     }
-                    Err(too_large) => self.finish(Err(too_large)),
-                },
+                }
                 Poll::Ready(Some(Err(status))) => self.finish(Err(status)),
                 Poll::Ready(None) => self.finish(Ok(())),
                 Poll::Pending if ready.is_empty() => return Poll::Pending,

@@ -39,8 +39,8 @@ pub struct WatchMessage {
     delivery: Delivery,
     /// More fragments of the same response follow.
     is_fragment: bool,
-    /// Counts events that will be copied in pieces.
-    charge: Option<Charge>,
+    /// Counts events that will be copied in pieces. The box keeps all other messages small.
+    charge: Option<Box<Charge>>,
 }
 
 impl WatchMessage {
@@ -55,9 +55,11 @@ impl WatchMessage {
 
     /// Lets a large response be sent in pieces. It counts as unread until the last one.
     pub(super) fn charged_to(mut self, memory: &Arc<Account>) -> Self {
-        if let Notice::Events(events) = &self.delivery.notice {
-            let bytes = events.encoded_len();
-            self.charge = (bytes > COPIED_BYTES_MAX).then(|| memory.charge(Phase::Unread, bytes));
+        if let Notice::Events(events) = &self.delivery.notice
+            && let bytes = events.encoded_len()
+            && bytes > COPIED_BYTES_MAX
+        {
+            self.charge = Some(Box::new(memory.charge(Phase::Unread, bytes)));
         }
         self
     }
@@ -183,7 +185,7 @@ impl StreamMessage for WatchMessage {
             events: std::mem::replace(events, Events::One(Bytes::new())),
             part: 0,
             copied: 0,
-            charge: Some(charge),
+            charge: Some(*charge),
         }))
     }
 }
