@@ -134,6 +134,10 @@ const USERS: &[(&str, &[&str])] = &[
             "src/backup/contents/segment.rs",
         ],
     ),
+    (
+        "zstd_sys",
+        &["src/core/storage/backend/compression/dictionary.rs"],
+    ),
     ("object_store", &["src/backup/store/"]),
     ("age", &["src/backup/contents/encryption.rs"]),
     ("quorate_core::internals", &[]),

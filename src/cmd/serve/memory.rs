@@ -12,13 +12,8 @@ pub(super) fn keep_small() {
     set_memory_collector(collect);
 }
 
-/// Returns the calling thread's free memory to the system.
-///
-/// mimalloc checks the pages of a thread only while that thread allocates. After a burst, each idle
-/// thread would keep up to 10 MB.
-#[expect(unsafe_code, reason = "mimalloc has no safe interface to this")]
+/// Returns the free memory of the calling thread, and that of the C libraries, to the system.
 fn collect() {
-    // SAFETY: it may be called at any time, and frees only what is not in use.
-    unsafe { libmimalloc_sys::mi_collect(true) };
+    quorate_allocator::collect();
     quorate_platform::trim_c_heap();
 }

@@ -14,6 +14,7 @@
 //! pieces of its samples, so a defragmentation replaces all dictionaries: see [`Retraining`].
 
 mod crc;
+mod dictionary;
 mod encoder;
 mod limits;
 mod retraining;

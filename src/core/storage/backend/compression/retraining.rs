@@ -1,8 +1,9 @@
 //! Replaces the dictionaries during a defragmentation.
 
 use super::{
+    dictionary,
     encoder::Encoder,
-    limits::{BLANK_DICTIONARY, DICTIONARY_BYTES, SAMPLES_MIN, TRAINING_BYTES},
+    limits::{BLANK_DICTIONARY, TRAINING_BYTES},
     training::sample_of,
     unpack::{damaged_dictionary, split_header, unpack_record},
 };
@@ -82,11 +83,7 @@ impl SpreadSamples {
 
     fn train(self) -> Result<Encoder> {
         let samples: Vec<_> = self.samples.into_iter().map(|(_, sample)| sample).collect();
-        let trained = if samples.len() >= SAMPLES_MIN {
-            zstd::dict::from_samples(&samples, DICTIONARY_BYTES).ok()
-        } else {
-            None
-        };
+        let trained = dictionary::from_samples(&samples);
         // If nothing can be learned, large records must still be compressed, or the copy would be
         // many times as large as its source.
         Encoder::new(

@@ -3,10 +3,11 @@
 use zstd::bulk;
 
 use super::{
+    dictionary,
     encoder::Encoder,
     limits::{
-        BLANK_DICTIONARY, DICTIONARY_BYTES, LEVEL, RECORD_BYTES_MIN, SAMPLE_BYTES,
-        SAMPLE_INTERVAL_MAX, TRAINING_BYTES,
+        BLANK_DICTIONARY, LEVEL, RECORD_BYTES_MIN, SAMPLE_BYTES, SAMPLE_INTERVAL_MAX,
+        TRAINING_BYTES,
     },
     unpack::damaged_dictionary,
 };
@@ -165,7 +166,7 @@ impl Compressor {
         let ratio_of =
             |encoder: &mut Encoder| encoder.stored_bytes(test) as f64 / joined.len() as f64;
         let before = self.newest.as_mut().map_or(1.0, ratio_of);
-        // A training takes 100 ms. While samples are frequent, it is skipped if the dictionary
+        // A training takes 20 ms. While samples are frequent, it is skipped if the dictionary
         // still helps as much.
         let without = ratio_of(&mut Encoder::new(0, BLANK_DICTIONARY.to_vec()).ok()?);
         let still_helps = before < without * 0.75;
@@ -174,12 +175,7 @@ impl Compressor {
         if is_as_good && self.sample_interval < SAMPLE_INTERVAL_MAX {
             return None;
         }
-        // Training fails on samples from which nothing can be learned.
-        let mut trained = Encoder::new(
-            number,
-            zstd::dict::from_samples(training, DICTIONARY_BYTES).ok()?,
-        )
-        .ok()?;
+        let mut trained = Encoder::new(number, dictionary::from_samples(training)?).ok()?;
         self.ratio = ratio_of(&mut trained);
         (self.ratio < before * 0.9).then_some(trained)
     }
