@@ -2,14 +2,21 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
+use http_body_util::BodyExt;
 use quorate_proto::etcdserverpb::{
     WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
 };
+use serde_json::json;
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, put, wait_until};
+use crate::common::{
+    Clients, Cluster, DEADLINE, ServerCommand,
+    http::{post, send},
+    put, wait_until,
+};
 
 const STALLED: usize = 16;
 const WRITES: usize = 300;
@@ -104,4 +111,33 @@ async fn stalled_watchers_use_bounded_memory_and_miss_nothing() {
             next += 1;
         }
     }
+}
+
+/// Regression: each stream copied its event at once, and the copies waited for their conversion.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+async fn many_json_watchers_of_a_large_value_stay_within_the_memory() {
+    const MEMORY_BYTES: u64 = 128 << 20;
+    const WATCHERS: usize = 150;
+    let cluster = Cluster::start(1, &[&format!("--memory-bytes={MEMORY_BYTES}")]).await;
+    let member = &cluster.members[0];
+    let watch = json!({"create_request": {"key": "YQ=="}}).to_string();
+    let mut bodies = Vec::new();
+    for _ in 0..WATCHERS {
+        let response = send(&member.endpoint(), post("/v3/watch", &[], watch.clone())).await;
+        bodies.push(response.into_body());
+    }
+    put(&mut cluster.clients().await, "a", vec![b'v'; 1 << 20]).await;
+
+    let peaks = bodies.iter_mut().map(async |body| {
+        // The first line confirms the watcher, and the second has the event.
+        let mut lines = 0;
+        while lines < 2 {
+            let frame = timeout(DEADLINE, body.frame()).await.unwrap().unwrap();
+            lines += usize::from(frame.unwrap().into_data().unwrap().ends_with(b"\n"));
+        }
+        member.anonymous_bytes()
+    });
+    let peak = join_all(peaks).await.into_iter().max().unwrap();
+    assert!(peak < MEMORY_BYTES, "{peak} bytes");
 }
