@@ -159,22 +159,18 @@ fn line(kind: &MessageType, message: Bytes) -> Result<Bytes, Status> {
 /// Converts a message on a blocking thread, so that other connections do not wait. Two are
 /// converted at a time.
 ///
-/// The message counts as unread from the first poll on, so that other streams do not take more
-/// messages than fit into the memory. The task has its turn even if the client stops reading.
+/// The task has its turn even if the client stops reading meanwhile.
 async fn large_line(
     server: ServerHandle,
     memory: Arc<Account>,
     kind: MessageType,
     message: Bytes,
 ) -> Result<Bytes, Status> {
-    let _charge = memory.charge(Phase::Unread, message.len());
     // Dropping the set cancels the task.
     let mut task = JoinSet::new();
     task.spawn(async move {
-        run_in_turn(&server, &memory, Work::JsonLine, move || {
-            line(&kind, message)
-        })
-        .await
+        let _charge = memory.charge(Phase::Result, message.len());
+        run_in_turn(&server, &memory, Work::Json, move || line(&kind, message)).await
     });
     task.join_next()
         .await

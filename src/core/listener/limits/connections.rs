@@ -88,8 +88,7 @@ impl OpenConnection {
         self.read_bytes = self.usage.memory.read_bytes.load(Ordering::Relaxed);
         let is_idle = !self.usage.has_calls() && self.read_bytes == before;
         let readable_in_time = (self.read_bytes - before) * read_within_checks;
-        let memory = &self.usage.memory;
-        let has_unread = memory.held(Phase::Unread) > 0 && !memory.awaits_json_line();
+        let has_unread = self.usage.memory.held(Phase::Unread) > 0;
         let is_slow = is_memory_short && has_unread && readable_in_time < self.usage.unread_bytes();
         self.idle_checks = if is_idle { self.idle_checks + 1 } else { 0 };
         self.slow_checks = if is_slow { self.slow_checks + 1 } else { 0 };
@@ -360,20 +359,6 @@ mod tests {
             }
             assert_eq!(close_reasons(&mut added), [expected]);
         }
-    }
-
-    #[tokio::test]
-    async fn client_is_not_slow_while_its_line_of_json_is_built() {
-        let connections = Connections::new(MemoryBudget::with_limits(1 << 30, 1_000_000));
-        let mut added = [connections.add(Client::default())];
-        let memory = Arc::clone(&added[0].0.memory);
-        let _message = memory.charge(Phase::Unread, 2_000_000);
-        let turn = memory.turn(quorate_server::Work::JsonLine).await;
-        check(&connections, 2 * SLOW_CHECKS_MIN);
-        assert_eq!(close_reasons(&mut added), [None]);
-        drop(turn);
-        check(&connections, SLOW_CHECKS_MIN);
-        assert_eq!(close_reasons(&mut added), [Some(CloseReason::Unread)]);
     }
 
     #[test]

@@ -24,13 +24,11 @@ pub enum Work {
     LargeSort,
     /// Reads the next part of a response, of this many bytes.
     Part(usize),
-    /// Builds a large listing as JSON.
+    /// Builds a large piece of JSON.
     Json,
-    /// Converts a large message of a stream to a line of JSON. The message counts as unread already.
-    JsonLine,
 }
 
-const KINDS: usize = 7;
+const KINDS: usize = 6;
 
 impl Work {
     pub(super) fn index(self) -> usize {
@@ -41,7 +39,6 @@ impl Work {
             Self::LargeSort => 3,
             Self::Part(_) => 4,
             Self::Json => 5,
-            Self::JsonLine => 6,
         }
     }
 }
@@ -51,7 +48,7 @@ pub(super) struct Turns([Arc<Semaphore>; KINDS]);
 
 impl Turns {
     pub(super) fn of_member() -> Self {
-        Self::new([1, SCANS_MAX, 2, 1, SCANS_MAX, 2, 2])
+        Self::new([1, SCANS_MAX, 2, 1, SCANS_MAX, 2])
     }
 
     fn new(counts: [usize; KINDS]) -> Self {
@@ -61,10 +58,6 @@ impl Turns {
     pub(super) async fn take(&self, work: Work) -> OwnedSemaphorePermit {
         let turn = Arc::clone(&self.0[work.index()]).acquire_owned().await;
         turn.expect("the semaphore is never closed")
-    }
-
-    pub(super) fn are_all_taken(&self, work: Work) -> bool {
-        self.0[work.index()].available_permits() == 0
     }
 }
 
@@ -88,7 +81,7 @@ pub(super) struct ConnectionTurns {
 impl Default for ConnectionTurns {
     fn default() -> Self {
         Self {
-            running: Turns::new([1, 2, 1, 1, 4, 1, 1]),
+            running: Turns::new([1, 2, 1, 1, 4, 1]),
             spare_part: Arc::new(Semaphore::new(1)),
             first: Default::default(),
             first_short_read: Mutex::default(),

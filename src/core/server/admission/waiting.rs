@@ -43,12 +43,6 @@ impl Account {
         }
     }
 
-    /// Whether a [line of JSON](Work::JsonLine) waits for its turn, or is being built. The client
-    /// cannot read it yet.
-    pub fn awaits_json_line(&self) -> bool {
-        self.turns.running.are_all_taken(Work::JsonLine)
-    }
-
     /// Waits behind the other connections of the same user, and then for a turn of the member.
     async fn turn_of_member(&self, work: Work) -> OwnedSemaphorePermit {
         let user = self.user();
@@ -79,7 +73,7 @@ impl Account {
     fn has_memory_for(&self, work: Work) -> bool {
         let may_take_much = |phase| self.may_take(phase, usize::MAX);
         match work {
-            Work::Decode | Work::JsonLine => true,
+            Work::Decode => true,
             Work::Scan | Work::LongScan | Work::LargeSort => {
                 may_take_much(Phase::Result) && may_take_much(Phase::Unread)
             }

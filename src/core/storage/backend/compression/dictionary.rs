@@ -1,8 +1,8 @@
 //! Builds a dictionary from samples, with zstd's algorithm "fast cover".
 //!
 //! The safe interface of zstd tries five sizes of segments, and uses a quarter of the samples only to
-//! compare them. For Kubernetes' objects, one attempt on all samples takes a fifth of that time, and
-//! its dictionary is better. Source: zstd 1.6, `lib/zdict.h`.
+//! compare them. One attempt on all samples takes a quarter of that time. For Kubernetes' objects, its
+//! dictionary is also better. Source: zstd 1.6, `lib/zdict.h`.
 
 use zstd_sys::{
     ZDICT_fastCover_params_t, ZDICT_isError, ZDICT_params_t, ZDICT_trainFromBuffer_fastCover,
@@ -11,11 +11,11 @@ use zstd_sys::{
 use super::limits::{DICTIONARY_BYTES, LEVEL, SAMPLES_MIN};
 
 /// The dictionary consists of segments of the samples, which have this size.
-const SEGMENT_BYTES: u32 = 2000;
+const SEGMENT_BYTES: u32 = 1024;
 /// Segments are rated by how frequent their sequences of this length are.
 const SEQUENCE_BYTES: u32 = 8;
 /// The table of these frequencies has two to this power of entries. Each takes 6 bytes.
-const FREQUENCY_BITS: u32 = 18;
+const FREQUENCY_BITS: u32 = 19;
 
 /// Returns a dictionary of at most [`DICTIONARY_BYTES`], or `None` if nothing can be learned from
 /// the samples.
@@ -24,8 +24,11 @@ pub(super) fn from_samples(samples: &[Vec<u8>]) -> Option<Vec<u8>> {
     if samples.len() < SAMPLES_MIN {
         return None;
     }
-    let joined = samples.concat();
-    let sizes: Vec<usize> = samples.iter().map(Vec::len).collect();
+    // A segment may span several samples, and neighbours often have the same content.
+    let mut shuffled: Vec<&[u8]> = samples.iter().map(Vec::as_slice).collect();
+    shuffled.sort_by_cached_key(|sample| crc32c::crc32c(sample));
+    let joined = shuffled.concat();
+    let sizes: Vec<usize> = shuffled.iter().map(|sample| sample.len()).collect();
     let count = u32::try_from(sizes.len()).ok()?;
     // Zero selects the default of a parameter, or this function does not read it.
     let parameters = ZDICT_fastCover_params_t {

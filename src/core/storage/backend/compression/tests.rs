@@ -107,6 +107,25 @@ fn dictionary_follows_the_data_and_the_store() {
     );
 }
 
+/// Regression: the segments of the dictionary repeated some shapes, and had no space for the others.
+#[test]
+fn dictionary_holds_many_shapes_whose_records_come_in_runs() {
+    let mut random = StdRng::seed_from_u64(1);
+    let mut shapes = [[10; 540]; 60];
+    for shape in &mut shapes {
+        random.fill(&mut shape[1..]);
+    }
+    let in_runs = (0..6000).map(|number| {
+        let mut record = shapes[number / 10 % shapes.len()];
+        random.fill(&mut record[520..]);
+        record.to_vec()
+    });
+    let records: Vec<_> = in_runs.collect();
+    let mut encoder = Compressor::default().train(&records[..2000]).unwrap();
+    let bytes_each = encoder.stored_bytes(&records[2000..]) / 4000;
+    assert!(bytes_each < 130, "{bytes_each}");
+}
+
 #[test]
 fn import_learns_each_new_kind_of_records_early() {
     let store = MemoryStore::default();
