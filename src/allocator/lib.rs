@@ -9,7 +9,7 @@
     reason = "mimalloc has no safe interface to its options and its collection"
 )]
 
-use std::ffi::c_long;
+use std::{ffi::c_long, time::Duration};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -17,14 +17,19 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The number of `mi_option_purge_delay` in mimalloc 3.
 const PURGE_DELAY_OPTION: i32 = 15;
 
-/// With the default of a second, a busy server would keep half as much memory again as it uses. With
-/// a much shorter delay, the buffers of large values would cause new page faults after each flush.
-const PURGE_DELAY_MILLIS: c_long = 200;
+/// With mimalloc's default of a second, a busy server would keep half as much memory again as it uses.
+/// With a much shorter delay, the buffers of large values cause new page faults after each flush.
+pub const PURGE_DELAY_MAX: Duration = Duration::from_millis(200);
 
-/// Makes freed memory return to the system after 200 ms. Call it at the start of the program.
-pub fn shorten_purge_delay() {
-    // SAFETY: the option is a number, and mimalloc accepts any value for it at any time.
-    unsafe { libmimalloc_sys::mi_option_set(PURGE_DELAY_OPTION, PURGE_DELAY_MILLIS) };
+/// Sets how long freed memory waits before it returns to the system. The delay counts in whole
+/// milliseconds, up to [`PURGE_DELAY_MAX`].
+///
+/// # Safety
+/// No other thread may run, because mimalloc reads its options without a lock.
+pub unsafe fn set_purge_delay(delay: Duration) {
+    let millis = delay.min(PURGE_DELAY_MAX).as_millis() as c_long;
+    // SAFETY: the option takes any number, and no other thread reads it.
+    unsafe { libmimalloc_sys::mi_option_set(PURGE_DELAY_OPTION, millis) };
 }
 
 /// Returns the calling thread's free memory to the system.

@@ -11,6 +11,10 @@ use std::process::ExitCode;
 mod cmd;
 
 fn main() -> ExitCode {
-    quorate_allocator::shorten_purge_delay();
+    // SAFETY: no other thread runs yet.
+    #[expect(unsafe_code, reason = "mimalloc's options are not thread-safe")]
+    unsafe {
+        quorate_allocator::set_purge_delay(quorate_allocator::PURGE_DELAY_MAX);
+    }
     cmd::run(std::env::args_os())
 }

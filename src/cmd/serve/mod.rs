@@ -87,6 +87,11 @@ pub(crate) fn run(program: Program, args: &[OsString]) -> ExitCode {
 /// Completes the settings, installs the logger, and runs the server until it stops.
 fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
     let completed = sources::complete(&mut settings);
+    // SAFETY: no other thread runs yet. The logger starts the first one.
+    #[expect(unsafe_code, reason = "mimalloc's options are not thread-safe")]
+    unsafe {
+        quorate_allocator::set_purge_delay(memory::purge_delay(config::memory_bytes(&settings)));
+    }
     let configured = completed.and_then(|warnings| Ok((config::log_config(&settings)?, warnings)));
     // An error in the settings is logged too, so the logger is installed before it is returned.
     let mut log = match &configured {

@@ -177,10 +177,7 @@ fn config_without_tls(
         initial_election_tick_advance: settings.get(flags::INITIAL_ELECTION_TICK_ADVANCE),
         max_request_bytes: max_request_bytes(settings, warnings),
         max_txn_ops: settings.get(flags::MAX_TXN_OPS),
-        memory_bytes: match settings.get(flags::MEMORY_BYTES) {
-            0 => quorate_core::config::machine_memory_bytes(),
-            bytes => bytes,
-        },
+        memory_bytes: memory_bytes(settings),
         max_unread_bytes: settings.get(flags::MAX_UNREAD_BYTES),
         fixed_request_timeout: None,
         max_concurrent_streams: settings.get(flags::MAX_CONCURRENT_STREAMS),
@@ -354,6 +351,14 @@ fn timing(settings: &Settings) -> Result<(Duration, Duration), ConfigError> {
         Duration::from_millis(heartbeat),
         Duration::from_millis(election),
     ))
+}
+
+/// Returns the memory from which the member derives its limits.
+pub(super) fn memory_bytes(settings: &Settings) -> usize {
+    match settings.get(flags::MEMORY_BYTES) {
+        0 => quorate_core::config::machine_memory_bytes(),
+        bytes => bytes,
+    }
 }
 
 fn max_request_bytes(settings: &Settings, warnings: &mut Vec<String>) -> usize {
