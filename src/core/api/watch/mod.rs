@@ -17,5 +17,6 @@ mod service;
 #[cfg(test)]
 mod tests;
 
+pub use responses::BecomesJson;
 pub use service::WatchService;
 pub use service::spec;

@@ -8,13 +8,11 @@ use std::{
     time::Duration,
 };
 
+use futures_util::{FutureExt, future::BoxFuture};
 use quorate_listener::limits::connections::ConnectionUsage;
-use quorate_server::{Account, Phase, ServerHandle, watch::stream::WatchResponses};
+use quorate_server::{Account, MemoryBudget, Phase, ServerHandle, watch::stream::WatchResponses};
 use quorate_watch::{Delivery, Notice};
-use tokio::{
-    task::AbortHandle,
-    time::{Sleep, sleep},
-};
+use tokio::{task::AbortHandle, time::sleep};
 use tokio_stream::Stream;
 use tonic::Status;
 
@@ -26,6 +24,13 @@ const CONGESTION_PAUSE: Duration = Duration::from_millis(100);
 
 /// More bytes of events are reported as activity at once.
 const UNREPORTED_BYTES_MAX: usize = 64 * 1024;
+
+/// The extension of a request whose responses are converted to JSON.
+#[derive(Clone, Copy, Debug)]
+pub struct BecomesJson {
+    /// Larger responses wait for their conversion, and count as [`Phase::Json`] meanwhile.
+    pub immediate_bytes_max: usize,
+}
 
 /// The responses of a stream.
 pub(crate) struct ResponseStream {
@@ -41,7 +46,8 @@ pub(crate) struct ResponseStream {
     unreported_key: Vec<u8>,
     unreported_bytes: usize,
     permission: Arc<WatchPermission>,
-    pause: Option<Pin<Box<Sleep>>>,
+    json: Option<BecomesJson>,
+    pause: Option<BoxFuture<'static, ()>>,
     /// The queue has refused events for lack of memory, and the hub waits for a notification.
     must_resume: bool,
 }
@@ -55,6 +61,7 @@ impl ResponseStream {
         memory: Arc<Account>,
         client: Option<Arc<ConnectionUsage>>,
         permission: Arc<WatchPermission>,
+        json: Option<BecomesJson>,
     ) -> Self {
         Self {
             server,
@@ -66,22 +73,35 @@ impl ResponseStream {
             unreported_key: Vec::new(),
             unreported_bytes: 0,
             permission,
+            json,
             pause: None,
             must_resume: false,
         }
     }
 
     /// Waits until the connection may take `bytes` more. Each of its streams would buffer more
-    /// events otherwise. It joins no queue, because a stream that is not read is not polled.
+    /// events otherwise. It reserves nothing, because a stream that is not read is not polled.
     fn poll_memory(&mut self, phase: Phase, bytes: usize, cx: &mut Context<'_>) -> Poll<()> {
         while !self.memory.may_take(phase, bytes) {
             let pause = self
                 .pause
-                .get_or_insert_with(|| Box::pin(sleep(CONGESTION_PAUSE)));
-            ready!(pause.as_mut().poll(cx));
+                .get_or_insert_with(|| pause(Arc::clone(&self.memory.budget), phase).boxed());
+            ready!(pause.poll_unpin(cx));
             self.pause = None;
         }
+        self.pause = None;
         Poll::Ready(())
+    }
+
+    /// Waits until there is memory for a copy of a response with this many bytes.
+    fn poll_memory_for_response(&mut self, bytes: usize, cx: &mut Context<'_>) -> Poll<()> {
+        if self
+            .json
+            .is_some_and(|json| bytes > json.immediate_bytes_max)
+        {
+            ready!(self.poll_memory(Phase::Json, bytes, cx));
+        }
+        self.poll_memory(Phase::Unread, bytes, cx)
     }
 
     /// Counts the events of a response for `quorate top`. Events in a row with the same key are
@@ -122,6 +142,16 @@ impl ResponseStream {
     }
 }
 
+/// Waits before a stream checks its memory again. A conversion to JSON is much shorter than the
+/// pause, so its end wakes the stream that has waited longest.
+async fn pause(budget: Arc<MemoryBudget>, phase: Phase) {
+    tokio::select! {
+        biased;
+        () = budget.converted.notified(), if phase == Phase::Json => {}
+        () = sleep(CONGESTION_PAUSE) => {}
+    }
+}
+
 impl Stream for ResponseStream {
     type Item = Result<WatchMessage, Status>;
 
@@ -129,7 +159,7 @@ impl Stream for ResponseStream {
         if self.pieces.is_empty() {
             // A response that waits here counts for no limit, so it stays in its queue if possible.
             let bytes = self.responses.queue().next_event_bytes();
-            ready!(self.poll_memory(Phase::Unread, bytes, cx));
+            ready!(self.poll_memory_for_response(bytes, cx));
             let Poll::Ready(mut delivery) = self.responses.poll_next(cx)? else {
                 self.report();
                 self.resume_refused(cx);
@@ -158,7 +188,7 @@ impl Stream for ResponseStream {
             }
         }
         let bytes = self.pieces.front().map_or(0, WatchMessage::bytes);
-        ready!(self.poll_memory(Phase::Unread, bytes, cx));
+        ready!(self.poll_memory_for_response(bytes, cx));
         let next = self.pieces.pop_front();
         Poll::Ready(next.map(|message| Ok(message.charged_to(&self.memory))))
     }

@@ -75,6 +75,7 @@ impl WatchService {
             memory,
             client,
             permission,
+            head.extensions.get().copied(),
         ))
     }
 }

@@ -12,6 +12,7 @@ use http::{
 use http_body::Body as HttpBody;
 use http_body_util::{BodyExt, Empty};
 use parking_lot::Mutex;
+use quorate_api::watch::BecomesJson;
 use quorate_listener::{
     body::{BoxError, ByteBody, CallBody, message_stream, one_message},
     connection::info::ConnectionInfo,
@@ -271,6 +272,11 @@ impl JsonGateway {
         let mut request = Request::new(body);
         *request.uri_mut() = route.grpc.clone();
         *request.headers_mut() = metadata::of(&head.headers);
+        if route.method.takes_stream {
+            request.extensions_mut().insert(BecomesJson {
+                immediate_bytes_max: PIECE_BYTES,
+            });
+        }
         let connection = head
             .extensions
             .get()

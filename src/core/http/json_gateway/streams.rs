@@ -148,8 +148,14 @@ impl Lines {
 
 /// Converts a message to the line `{"result":…}`.
 fn line(kind: &MessageType, message: Bytes) -> Result<Bytes, Status> {
-    // Base64 makes keys and values a third longer.
-    let mut line = Vec::with_capacity(message.len() + message.len() / 2);
+    // Base64 makes keys and values a third longer, and the names of small fields add much more. A
+    // large line must not grow, because it would be in memory twice. Its unused pages cost nothing.
+    let capacity = if message.len() > PIECE_BYTES {
+        3 * message.len()
+    } else {
+        message.len() + message.len() / 2
+    };
+    let mut line = Vec::with_capacity(capacity);
     line.extend_from_slice(b"{\"result\":");
     append_json(kind.clone(), message, &mut line)?;
     line.extend_from_slice(b"}\n");
@@ -159,17 +165,19 @@ fn line(kind: &MessageType, message: Bytes) -> Result<Bytes, Status> {
 /// Converts a message on a blocking thread, so that other connections do not wait. Two are
 /// converted at a time.
 ///
-/// The task has its turn even if the client stops reading meanwhile.
+/// The message counts from the first poll on, so that other watch streams leave theirs in their
+/// queues if too many wait. The task has its turn even if the client stops reading meanwhile.
 async fn large_line(
     server: ServerHandle,
     memory: Arc<Account>,
     kind: MessageType,
     message: Bytes,
 ) -> Result<Bytes, Status> {
+    let charges = [Phase::Result, Phase::Json].map(|phase| memory.charge(phase, message.len()));
     // Dropping the set cancels the task.
     let mut task = JoinSet::new();
     task.spawn(async move {
-        let _charge = memory.charge(Phase::Result, message.len());
+        let _charges = charges;
         run_in_turn(&server, &memory, Work::Json, move || line(&kind, message)).await
     });
     task.join_next()

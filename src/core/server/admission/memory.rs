@@ -8,7 +8,8 @@
 //!  the call and its message           where its records are             bytes of the response
 //! ```
 //!
-//! Watchers live as long as their streams, so they have a fourth part.
+//! Watchers live as long as their streams, so they have a fourth part. Events that wait to become JSON
+//! count as results, and also [separately](Phase::Json).
 //!
 //! One rule applies to all: **a connection may take more while it holds less than its share of
 //! what is still free.** So a greedy connection stops itself, and leaves memory for the others. A
@@ -59,11 +60,14 @@ pub enum Phase {
     Unread,
     /// The watchers of a stream.
     Watch,
+    /// The part of the results that is messages which wait for their conversion to JSON. A stream
+    /// cannot wait for all results to shrink, because its own queue may be among them.
+    Json,
 }
 
 /// Bytes in each [`Phase`].
 #[derive(Default)]
-struct Usage([AtomicUsize; 4]);
+struct Usage([AtomicUsize; 5]);
 
 impl Usage {
     fn of(&self, phase: Phase) -> &AtomicUsize {
@@ -77,6 +81,8 @@ pub struct MemoryBudget {
     used: Usage,
     /// Wakes the waiting work of all connections.
     pub(super) freed: Notify,
+    /// Wakes one waiting stream for each message that has become JSON.
+    pub converted: Notify,
     pub(super) turns: Turns,
 }
 
@@ -87,6 +93,7 @@ impl MemoryBudget {
             shares,
             used: Usage::default(),
             freed: Notify::new(),
+            converted: Notify::new(),
             turns: Turns::of_member(),
         })
     }
@@ -118,7 +125,7 @@ impl MemoryBudget {
     pub fn bytes_max(&self, phase: Phase) -> usize {
         match phase {
             Phase::Request => self.shares.requests,
-            Phase::Result => self.shares.results,
+            Phase::Result | Phase::Json => self.shares.results,
             Phase::Unread => self.shares.unread_responses,
             Phase::Watch => self.shares.watchers,
         }
@@ -254,7 +261,7 @@ impl Account {
             // A burst of large puts must not stop the renewals of their client.
             Phase::Request if bytes <= SMALL_BYTES => held.saturating_sub(large) < free(),
             Phase::Request => held / LARGE_MESSAGES_SHARE < free(),
-            Phase::Result | Phase::Watch => held < free(),
+            Phase::Result | Phase::Watch | Phase::Json => held < free(),
             // Nor must the events of a large revision stop its gets and its other watchers.
             Phase::Unread if bytes <= SMALL_BYTES => {
                 let free_without = (free() + large).min(self.budget.bytes_max(phase));
@@ -375,9 +382,11 @@ impl Drop for Charge {
         if is_large_message(*phase, *bytes) {
             account.large_messages.of(*phase).fetch_sub(*bytes, SeqCst);
         }
-        if matches!(phase, Phase::Request | Phase::Watch) {
+        match phase {
             // No work waits for this memory.
-            return;
+            Phase::Request | Phase::Watch => return,
+            Phase::Json => return budget.converted.notify_one(),
+            Phase::Result | Phase::Unread => {}
         }
         let bytes_max = budget.bytes_max(*phase);
         // Whether a connection that holds nothing had to wait until now, if its user holds this much.
@@ -399,7 +408,7 @@ fn is_large_message(phase: Phase, bytes: usize) -> bool {
     match phase {
         Phase::Request => bytes > SMALL_BYTES,
         Phase::Unread => bytes > PART_BYTES_MAX,
-        Phase::Result | Phase::Watch => false,
+        Phase::Result | Phase::Watch | Phase::Json => false,
     }
 }
 
