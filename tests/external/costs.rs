@@ -27,9 +27,9 @@ const TOLERANCE: f64 = 0.05;
 /// The functions that allocate, each with its own instructions. Valgrind would also count their
 /// calls outside of the measured functions.
 const ALLOCATING: [(&str, f64); 3] = [
-    ("::__rust_alloc", 8.0),
-    ("::__rust_alloc_zeroed", 8.0),
-    ("::__rust_realloc", 20.0),
+    ("::__rust_alloc", 4.0),
+    ("::__rust_alloc_zeroed", 4.0),
+    ("::__rust_realloc", 6.0),
 ];
 const REQUESTS: u32 = 400;
 /// None of them may call another: Valgrind would stop counting there.

@@ -114,30 +114,45 @@ async fn stalled_watchers_use_bounded_memory_and_miss_nothing() {
 }
 
 /// Regression: each stream copied its event at once, and the copies waited for their conversion.
+/// The allocator also kept what they had freed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
-async fn many_json_watchers_of_a_large_value_stay_within_the_memory() {
+async fn many_json_watchers_of_large_values_stay_within_the_memory() {
     const MEMORY_BYTES: u64 = 128 << 20;
     const WATCHERS: usize = 150;
     let cluster = Cluster::start(1, &[&format!("--memory-bytes={MEMORY_BYTES}")]).await;
     let member = &cluster.members[0];
-    let watch = json!({"create_request": {"key": "YQ=="}}).to_string();
+    let watch = json!({"create_request": {"key": "YQ==", "prev_kv": true}}).to_string();
     let mut bodies = Vec::new();
     for _ in 0..WATCHERS {
         let response = send(&member.endpoint(), post("/v3/watch", &[], watch.clone())).await;
         bodies.push(response.into_body());
     }
-    put(&mut cluster.clients().await, "a", vec![b'v'; 1 << 20]).await;
+    let mut clients = cluster.clients().await;
+    for _ in 0..3 {
+        put(&mut clients, "a", vec![b'v'; 1 << 20]).await;
+    }
+    // The last event is small, also with its previous value. In base64, its value is "ZW5k".
+    for value in ["small", "end"] {
+        put(&mut clients, "a", value).await;
+    }
 
     let peaks = bodies.iter_mut().map(async |body| {
-        // The first line confirms the watcher, and the second has the event.
-        let mut lines = 0;
-        while lines < 2 {
+        let mut peak = 0;
+        let mut line = Vec::new();
+        loop {
             let frame = timeout(DEADLINE, body.frame()).await.unwrap().unwrap();
-            lines += usize::from(frame.unwrap().into_data().unwrap().ends_with(b"\n"));
+            line.extend_from_slice(&frame.unwrap().into_data().unwrap());
+            if line.ends_with(b"\n") {
+                peak = peak.max(member.anonymous_bytes());
+                let end = &line[line.len().saturating_sub(200)..];
+                if String::from_utf8_lossy(end).contains("ZW5k") {
+                    return peak;
+                }
+                line = Vec::new();
+            }
         }
-        member.anonymous_bytes()
     });
     let peak = join_all(peaks).await.into_iter().max().unwrap();
-    assert!(peak < MEMORY_BYTES, "{peak} bytes");
+    assert!(peak < MEMORY_BYTES / 8 * 5, "{peak} bytes");
 }

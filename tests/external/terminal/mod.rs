@@ -177,7 +177,9 @@ async fn export_resumes_at_its_revision() {
 async fn password_prompt_leaves_the_echo_on() {
     let cluster = Cluster::single().await;
     for (keys, code) in [("secret\n", 0), ("sec\x03", 130)] {
-        let line = "trap : INT; quorate --user root put k v; echo code=$?; stty -a";
+        // Tests that a script has started in the background inherit an ignored SIGINT.
+        let line = "trap : INT; env --default-signal=INT quorate --user root put k v; \
+                    echo code=$?; stty -a";
         let mut terminal = Terminal::start(&cluster, 80, line);
         terminal.expect("Password: ").await;
         terminal.press(keys).await;
