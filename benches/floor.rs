@@ -12,10 +12,9 @@ use std::{env, io};
 use bytes::Bytes;
 use h2::{RecvStream, server::SendResponse};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, header::CONTENT_TYPE};
+// Linking this crate sets the allocator.
+use quorate_allocator as _;
 use tokio::net::{TcpListener, TcpStream};
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// An empty message with its prefix. That is a valid response to each method.
 const EMPTY_MESSAGE: Bytes = Bytes::from_static(&[0; 5]);

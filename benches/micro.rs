@@ -10,6 +10,8 @@ use std::{hint::black_box, sync::Arc};
 
 use bytes::Bytes;
 use divan::{Bencher, Divan};
+// Linking this crate sets the allocator.
+use quorate_allocator as _;
 use quorate_core::internals::{End, RangeIndex};
 use quorate_proto::etcdserverpb::PutRequest;
 use quorate_raft::{Committed, EntryKind};
@@ -20,9 +22,6 @@ use quorate_state::{
 };
 use quorate_storage::backend::{Backend, Lmdb};
 use tempfile::TempDir;
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const KEYS: [u64; 2] = [1_000, 1_000_000];
 const FOLDERS: u64 = 100;

@@ -7,6 +7,8 @@
 
 use std::process::ExitCode;
 
+use quorate_command_line::Invocation;
+
 #[path = "../cmd/mod.rs"]
 mod cmd;
 
@@ -16,5 +18,5 @@ fn main() -> ExitCode {
     unsafe {
         quorate_allocator::set_purge_delay(quorate_allocator::PURGE_DELAY_MAX);
     }
-    cmd::run(std::env::args_os())
+    cmd::run(&Invocation::of_process())
 }

@@ -4,14 +4,14 @@
 use std::{ffi::OsString, process::ExitCode};
 
 use clap::CommandFactory;
+use quorate_command_line::{self as command_line, Personality};
 
 use super::{
     bench::Cli,
     support::{
-        args::{command_line, ignored},
+        args::ignored,
         error::{CliError, Kind},
         output,
-        personality::Personality,
     },
 };
 
@@ -23,7 +23,7 @@ pub(crate) fn run(args: &[OsString]) -> Result<ExitCode, CliError> {
     let mut root = Cli::command().name("benchmark");
     root.build();
     let mut line = command_line::read(&root, Personality::Quorate, args)
-        .map_err(|error| error.with_kind(UNKNOWN_WORD))?;
+        .map_err(|mistake| CliError::from(mistake).with_kind(UNKNOWN_WORD))?;
     if let Some(at) = line.path.iter().position(|name| name == "help") {
         line.path.remove(at);
         line.help = Some(true);

@@ -11,6 +11,7 @@ use quorate_client::{
     gotext::quote,
     keys::{range::prefix_range, requests::with_prefix},
 };
+use quorate_command_line::Personality;
 use quorate_proto::etcdserverpb::{
     CompactionRequest, DefragmentRequest, DeleteRangeRequest, RangeRequest,
 };
@@ -23,7 +24,6 @@ use super::{
         context::Context,
         error::{CliError, Kind, note},
         output::{Output, row},
-        personality::Personality,
         signals::Signals,
     },
 };

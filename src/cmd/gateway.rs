@@ -5,10 +5,10 @@ use std::{process::ExitCode, time::Duration};
 use quorate_client::gotext::parse_duration;
 use quorate_core::config::LogLevel;
 use quorate_proxy::{endpoints::MemberAddress, gateway::TcpGateway, listener::Listener};
+use quorate_serve::notify::notify_ready;
 
 use super::support::{
     error::CliError,
-    notify::notify_ready,
     proxy::{
         endpoints::{EndpointFlags, file},
         process,

@@ -162,7 +162,8 @@ fn pages(command: Command, parent: Option<&str>, files: &mut Files) -> Result<()
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::{definitions, support::personality::Personality};
+    use crate::cmd::definitions;
+    use quorate_command_line::Personality;
 
     const REMEDY: &str = "run `cargo run -- generate all .`";
 

@@ -7,6 +7,7 @@ use quorate_client::{
     gotext::{flag_int, quote},
     keys::scan::Scan,
 };
+use quorate_command_line::Personality;
 use quorate_proto::{
     etcdserverpb::{
         RangeRequest, RangeResponse,
@@ -21,7 +22,6 @@ use super::support::{
     error::{CliError, Kind},
     key,
     output::{Format, Reply, Row, key_row, row},
-    personality::Personality,
 };
 
 const NEEDS: &str = "get command needs one argument as key and an optional argument as range_end";

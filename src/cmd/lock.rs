@@ -13,15 +13,15 @@ use quorate_client::{
     gotext::{flag_int, quote},
     keys::requests,
 };
+use quorate_command_line::Personality;
 use tokio::process::Command;
 
 use super::support::{
     args::extensions,
     context::{Context, Session},
     error::{CliError, Kind, note},
-    key, output,
-    output::{Format, Reply},
-    personality::Personality,
+    key,
+    output::{self, Format, Reply},
     signals::Signals,
 };
 
@@ -275,7 +275,8 @@ mod tests {
     use quorate_proto::etcdserverpb::compare::{CompareTarget, TargetUnion};
 
     use super::*;
-    use crate::cmd::{support::personality::Personality, txn::script};
+    use crate::cmd::txn::script;
+    use quorate_command_line::Personality;
 
     #[test]
     fn exit_code_is_that_of_the_command_or_255_after_a_signal() {

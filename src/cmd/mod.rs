@@ -89,9 +89,8 @@ mod watch;
 
 use std::{
     env,
-    ffi::{OsStr, OsString},
+    ffi::OsString,
     io::{self, IsTerminal},
-    path::Path,
     process::ExitCode,
 };
 
@@ -100,55 +99,42 @@ use catalog::{
     run_help,
 };
 use clap::Parser;
+use quorate_command_line::{self as command_line, Invocation, Personality, Program};
 use support::{
-    args::{command_line, contexts, global, ignored},
+    args::{contexts, global, ignored},
     context::Context,
     error::{CliError, Kind, note},
     key, output,
-    personality::Personality,
     runtime::runtime,
 };
 
 /// Commands that connect to no server, and so ignore the `ETCDCTL_` variables.
 const LOCAL: [&str; 4] = ["version", "options", "completion", "context"];
 
-/// Runs a command line; the first argument is the program's name.
-pub(crate) fn run(mut args: impl Iterator<Item = OsString>) -> ExitCode {
-    let program = args.next().unwrap_or_default();
-    let program = Path::new(&program)
-        .file_name()
-        .and_then(OsStr::to_str)
-        .unwrap_or_default()
-        .to_owned();
-    let rest: Vec<OsString> = args.collect();
-    as_program(&program, &rest).unwrap_or_else(|| quorate(&rest))
-}
-
-/// Runs one of the etcd programs that this binary replaces, if `name` is one of them.
-fn as_program(name: &str, args: &[OsString]) -> Option<ExitCode> {
-    match name {
-        "etcd" => Some(match args.first().and_then(|word| word.to_str()) {
-            Some(proxy @ ("gateway" | "grpc-proxy")) => {
-                as_etcd_tool(run_tool(Personality::Etcd, proxy, &args[1..]))
-            }
-            _ => serve::run(serve::Program::Etcd, args),
-        }),
-        "etcdctl" => Some(run_client(Personality::Etcdctl, args)),
-        "benchmark" => Some(benchmark::run(args).unwrap_or_else(|error| error.report())),
-        "etcdutl"
-            if let [request, text] = args
-                && request == completion::REQUEST =>
-        {
-            Some(
-                etcdutl::complete(&key::text(text))
-                    .map_or_else(|error| error.report(), |()| ExitCode::SUCCESS),
-            )
+/// Runs the command line of this process.
+pub(crate) fn run(invocation: &Invocation) -> ExitCode {
+    let args = invocation.args();
+    match (invocation.program, invocation.command()) {
+        (Program::Quorate, ("serve", rest)) => serve::run(Program::Quorate, rest),
+        (Program::Quorate, ("--version" | "-V", rest)) => {
+            run_client(Personality::Quorate, &[&["version".into()], rest].concat())
         }
-        "etcdutl" => Some(as_etcd_tool(
+        (Program::Quorate, (name, rest)) if TOOLS.contains(&name) => {
+            run_tool(Personality::Quorate, name, rest)
+        }
+        (Program::Quorate, _) => run_client(Personality::Quorate, args),
+        (Program::Etcd, (proxy @ ("gateway" | "grpc-proxy"), rest)) => {
+            as_etcd_tool(run_tool(Personality::Etcd, proxy, rest))
+        }
+        (Program::Etcd, _) => serve::run(Program::Etcd, args),
+        (Program::Etcdctl, _) => run_client(Personality::Etcdctl, args),
+        (Program::Benchmark, _) => benchmark::run(args).unwrap_or_else(|error| error.report()),
+        (Program::Etcdutl, (completion::REQUEST, [text])) => etcdutl::complete(&key::text(text))
+            .map_or_else(|error| error.report(), |()| ExitCode::SUCCESS),
+        (Program::Etcdutl, _) => as_etcd_tool(
             read_tool(Personality::Etcd, args, etcdutl::Cli::run)
                 .unwrap_or_else(|error| error.report()),
-        )),
-        _ => None,
+        ),
     }
 }
 
@@ -161,27 +147,10 @@ fn as_etcd_tool(code: ExitCode) -> ExitCode {
     }
 }
 
-/// Runs a command line of the program `quorate`. Its first word may name one of etcd's programs.
-fn quorate(args: &[OsString]) -> ExitCode {
-    let Some((name, rest)) = args.split_first() else {
-        return run_client(Personality::Quorate, args);
-    };
-    let name = name.to_string_lossy();
-    if TOOLS.contains(&&*name) {
-        return run_tool(Personality::Quorate, &name, rest);
-    }
-    match &*name {
-        "--version" | "-V" => {
-            run_client(Personality::Quorate, &[&["version".into()], rest].concat())
-        }
-        _ => as_program(&name, rest).unwrap_or_else(|| run_client(Personality::Quorate, args)),
-    }
-}
-
 /// Runs one of [`TOOLS`].
 fn run_tool(personality: Personality, name: &str, args: &[OsString]) -> ExitCode {
     let done = match name {
-        "serve" => return serve::run(serve::Program::Quorate, args),
+        "serve" => return serve::run(Program::Quorate, args),
         "bench" => read_tool(personality, args, bench::Cli::run),
         "gateway" => read_tool(personality, args, gateway::Cli::run),
         "grpc-proxy" => read_tool(personality, args, grpc_proxy::Cli::run),
@@ -206,7 +175,8 @@ fn read_tool<C: Parser>(
     let mut root = help::with_examples(root, &name).bin_name(name);
     root.build();
     let misused = |error: CliError| error.with_kind(Kind::Usage);
-    let mut line = command_line::read(&root, Personality::Quorate, args).map_err(misused)?;
+    let mut line = command_line::read(&root, Personality::Quorate, args)
+        .map_err(|mistake| misused(mistake.into()))?;
     if line.path.first().is_some_and(|name| name == "help") {
         line.path.remove(0);
         line.help = Some(true);
@@ -217,7 +187,9 @@ fn read_tool<C: Parser>(
         if root.get_name() == "bench" {
             bench::add_environment(&mut line);
         }
-        let cli = line.fill(&root).map_err(misused)?;
+        let cli = line
+            .fill(&root)
+            .map_err(|mistake| misused(mistake.into()))?;
         ignored::check(personality, &root, &given, &line).map_err(misused)?;
         return run(cli);
     }

@@ -1,6 +1,7 @@
 //! `options`: the flags that every client command takes.
 
 use clap::{Args as _, Command};
+use quorate_command_line::Personality;
 
 use super::support::{
     args::{
@@ -9,7 +10,6 @@ use super::support::{
     },
     error::CliError,
     output,
-    personality::Personality,
 };
 
 /// List the global options

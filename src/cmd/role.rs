@@ -4,6 +4,7 @@ use std::ffi::OsString;
 
 use bytes::Bytes;
 use quorate_client::{call, keys::range::prefix_end};
+use quorate_command_line::Personality;
 use quorate_proto::{
     authpb::{Permission, permission::Type},
     etcdserverpb::{
@@ -16,10 +17,8 @@ use super::support::{
     args::ignored,
     context::Context,
     error::CliError,
-    key,
-    key::{bytes, text, texts},
+    key::{self, bytes, text, texts},
     output::{AuthReply, Reply, write_range},
-    personality::Personality,
 };
 
 /// Manage roles

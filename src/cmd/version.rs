@@ -1,11 +1,9 @@
 //! `version`: prints the version of the program and of the API.
 
+use quorate_command_line::Personality;
 use quorate_core::config::limits::SERVER_VERSION as ETCD_VERSION;
 
-use super::support::{
-    args::unused_args::UnusedArgs, context::Context, error::CliError, output,
-    personality::Personality,
-};
+use super::support::{args::unused_args::UnusedArgs, context::Context, error::CliError, output};
 
 const API_VERSION: &str = "3.7";
 

@@ -16,6 +16,8 @@ use std::{
 
 use clap::Parser;
 use indicatif::{ProgressBar, ProgressStyle};
+// Linking this crate sets the allocator.
+use quorate_allocator as _;
 use quorate_sim::{Options, Report, Scenario, Simulator, faults};
 
 /// Limit of the runs that search for a smaller example of the same bug.
@@ -69,9 +71,6 @@ struct Cli {
     #[arg(long, requires = "seed")]
     trace: bool,
 }
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Exits with 1 if a run has found something, and with 2 if the search has failed.
 fn main() -> ExitCode {

@@ -187,17 +187,22 @@ const USERS: &[(&str, &[&str])] = &[
         &[
             "src/bench/suite/servers.rs",
             "src/cmd/",
-            "src/bin/",
+            "src/command_line/invocation.rs",
+            "src/serve/",
             "src/core/platform/",
             // These read the variables that Go's library reads.
             "src/core/net/tcp.rs",
             "src/core/net/tls/trust.rs",
         ],
     ),
-    ("std::process::exit", &["src/cmd/serve/signals.rs"]),
+    ("std::process::exit", &["src/serve/signals.rs"]),
     (
         "std::process::Command",
-        &["src/bench/suite/servers.rs", "src/cmd/"],
+        &[
+            "src/bench/suite/servers.rs",
+            "src/cmd/",
+            "src/serve/restart.rs",
+        ],
     ),
 ];
 

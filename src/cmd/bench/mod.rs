@@ -51,7 +51,7 @@ enum Verb {
 
 /// Adds the endpoints, TLS files and credentials from `ETCDCTL_` variables to a command line. Does
 /// nothing if the line has `--endpoints`, or if the benchmark needs no running cluster.
-pub(super) fn add_environment(line: &mut super::support::args::command_line::Line) {
+pub(super) fn add_environment(line: &mut quorate_command_line::Line) {
     let needs_no_cluster = line.path == ["suite"] || line.path == ["mvcc", "put"];
     if line.has("endpoints") || needs_no_cluster {
         return;

@@ -3,15 +3,15 @@
 use std::ffi::OsString;
 
 use clap::{Arg, Command, CommandFactory, Subcommand};
+use quorate_command_line::{self as command_line, Personality};
 
 use super::verbs::{Cli, KeyVerb};
 use crate::cmd::{
-    bench, cert, dev, gateway, generate, grpc_proxy, help, recover, serve,
+    bench, cert, dev, gateway, generate, grpc_proxy, help, recover,
     support::{
-        args::{command_line, extensions, global},
+        args::{extensions, global},
         error::CliError,
         output,
-        personality::Personality,
     },
 };
 
@@ -95,7 +95,7 @@ pub(crate) fn definitions(personality: Personality) -> Command {
     let root = commands(personality).mut_args(|arg| arg.global(false));
     if personality == Personality::Quorate {
         let root = root.subcommands([
-            serve::command(),
+            quorate_serve::command(),
             dev::Cli::command(),
             gateway::Cli::command(),
             grpc_proxy::Cli::command(),

@@ -4,6 +4,7 @@ use std::{ffi::OsString, time::Duration};
 
 use clap::{Arg, Command};
 use quorate_client::{Client, call, gotext::Hex16};
+use quorate_command_line::{self as command_line, Line, Personality};
 use quorate_proto::etcdserverpb::{
     AuthRoleListRequest, AuthUserListRequest, LeaseLeasesRequest, MemberListRequest,
 };
@@ -12,12 +13,8 @@ use quorate_tools::keys::children::Children;
 use crate::cmd::{
     help,
     support::{
-        args::{
-            command_line::{self, Line},
-            operands::{Operand, operand},
-        },
+        args::operands::{Operand, operand},
         error::CliError,
-        personality::Personality,
     },
 };
 

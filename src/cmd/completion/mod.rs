@@ -9,11 +9,11 @@ mod shells;
 use std::{env, ffi::OsString};
 
 use candidates::Candidates;
+use quorate_command_line::Line;
 pub(crate) use shells::SHELLS;
 
 use super::support::{
     args::{
-        command_line::Line,
         contexts,
         global::{self, Global},
         operands::Operand,

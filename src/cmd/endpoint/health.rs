@@ -2,6 +2,7 @@
 //! raised.
 
 use quorate_client::{Client, call, gotext::format_duration};
+use quorate_command_line::Personality;
 use quorate_proto::{
     etcdserverpb::{AlarmType, RangeRequest, StatusRequest},
     is_standby,
@@ -17,7 +18,6 @@ use crate::cmd::{
         context::Context,
         error::{CliError, Kind},
         output::{Health, Reply},
-        personality::Personality,
     },
 };
 

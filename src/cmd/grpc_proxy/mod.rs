@@ -10,10 +10,10 @@ use quorate_proxy::{
     grpc::{Binding, Proxy},
     listener::Listener,
 };
+use quorate_serve::notify::notify_ready;
 
 use super::support::{
     error::CliError,
-    notify::notify_ready,
     proxy::{endpoints::file, process},
 };
 

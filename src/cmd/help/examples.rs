@@ -68,10 +68,8 @@ fn examples_of(command: &Command) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::{
-        catalog::{definitions, full_definitions},
-        support::{args::command_line, personality::Personality},
-    };
+    use crate::cmd::catalog::{definitions, full_definitions};
+    use quorate_command_line::{self as command_line, Personality};
 
     #[test]
     fn every_command_has_an_example() {

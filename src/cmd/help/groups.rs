@@ -88,7 +88,8 @@ pub(super) fn with_groups(root: Command) -> Command {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::{catalog::definitions, support::personality::Personality};
+    use crate::cmd::catalog::definitions;
+    use quorate_command_line::Personality;
 
     fn grouped_names() -> Vec<&'static str> {
         GROUPS

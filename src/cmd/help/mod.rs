@@ -12,9 +12,10 @@ mod topics;
 
 use clap::Command;
 pub(crate) use examples::with_examples;
+use quorate_command_line::{self as command_line, Personality};
 pub(crate) use topics::{SCRIPTING, TOPICS};
 
-use super::support::{args::command_line, error::CliError, output, personality::Personality};
+use super::support::{error::CliError, output};
 
 /// Prints the help of the command at `path` below `root`. `is_client` says whether that command
 /// takes the global flags.

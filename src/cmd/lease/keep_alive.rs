@@ -7,15 +7,14 @@ use quorate_client::{
     gotext::Hex16,
     lease_renewal::{renew_once, renew_until_expired},
 };
+use quorate_command_line::Personality;
 use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
 
 use super::id::lease_id;
 use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind},
-    output,
-    output::{Format, Reply},
-    personality::Personality,
+    output::{self, Format, Reply},
 };
 
 /// Keep a lease alive

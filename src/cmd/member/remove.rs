@@ -8,6 +8,7 @@
 use std::{ffi::OsString, time::Duration};
 
 use quorate_client::{call, gotext::parse_duration};
+use quorate_command_line::Personality;
 use quorate_proto::etcdserverpb::MemberRemoveRequest;
 use quorate_tools::{
     cluster::{status::ClusterStatus, view::Found},
@@ -21,7 +22,6 @@ use crate::cmd::support::{
     error::{CliError, Kind, note},
     key,
     output::Reply,
-    personality::Personality,
 };
 
 /// An unknown argument with at least this many hexadecimal digits counts as the id of a removed

@@ -10,19 +10,16 @@ use quorate_core::{
         recovery::{Rebuild, Rebuilt, rebuild},
     },
 };
+use quorate_serve::{initial_cluster, urls};
 
 use super::{
     report::{facts_json, failure, hex_id},
     text,
 };
-use crate::cmd::{
-    serve::initial_cluster,
-    support::{
-        args::output_flags::OutputFlags,
-        error::{CliError, Kind},
-        output::{Row, row},
-        urls,
-    },
+use crate::cmd::support::{
+    args::output_flags::OutputFlags,
+    error::{CliError, Kind},
+    output::{Row, row},
 };
 
 /// Create the data directory of a new cluster from that of a surviving member

@@ -8,6 +8,7 @@ use std::{
 
 use clap::ValueEnum;
 use quorate_client::{Client, gotext::parse_int, keys::requests};
+use quorate_command_line::{self as command_line, Line, Personality};
 
 use super::{
     error::invalid,
@@ -20,14 +21,16 @@ use crate::cmd::{
     catalog::{Cli, TOOLS, Verb, dispatch, print_help, run_help},
     help,
     support::{
-        args::{command_line, command_line::Line, contexts, global, global::Global, ignored},
+        args::{
+            contexts,
+            global::{self, Global},
+            ignored,
+        },
         client,
         context::{Context, ShellLink},
         error::{CliError, note},
         keys::progress::until_signal,
-        output,
-        output::{Cell, Decode, FirstRow, Layout, Reply, printable, row},
-        personality::Personality,
+        output::{self, Cell, Decode, FirstRow, Layout, Reply, printable, row},
     },
 };
 

@@ -9,6 +9,7 @@ use std::{
 use bytes::Bytes;
 use clap::Command;
 use quorate_client::gotext::unquote;
+use quorate_command_line::{self as command_line, Line, Personality};
 use quorate_tools::keys::children::directory;
 
 use super::{
@@ -18,13 +19,9 @@ use super::{
 use crate::cmd::{
     catalog::parser_definitions,
     support::{
-        args::{
-            command_line::{self, Line},
-            operands::{Operand, operand},
-        },
+        args::operands::{Operand, operand},
         error::CliError,
         output::{Cell, Decode},
-        personality::Personality,
     },
 };
 

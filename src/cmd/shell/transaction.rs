@@ -1,6 +1,7 @@
 //! Parses and checks `if COMPARE [and …] then OPERATION [; …] [else OPERATION [; …]]`.
 
 use quorate_client::gotext::quote;
+use quorate_command_line::Personality;
 use quorate_proto::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op::Request};
 
 use super::{error::invalid, lexer::Token, scope::Scope};
@@ -9,7 +10,6 @@ use crate::cmd::{
     support::{
         args::{global, ignored},
         error::CliError,
-        personality::Personality,
     },
     txn::script,
 };

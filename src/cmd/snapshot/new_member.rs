@@ -3,14 +3,9 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use quorate_core::offline::new_cluster::NewCluster;
+use quorate_serve::{initial_cluster, urls};
 
-use crate::cmd::{
-    serve::initial_cluster,
-    support::{
-        error::{CliError, Kind},
-        urls,
-    },
-};
+use crate::cmd::support::error::{CliError, Kind};
 
 /// Names and defaults are those of etcdutl.
 #[derive(Clone, Debug, clap::Args)]

@@ -3,6 +3,7 @@
 use std::{ffi::OsString, path::Path};
 
 use quorate_client::{Retry, rpc_error};
+use quorate_command_line::Personality;
 use quorate_core::offline::{OfflineError, etcd_files::IncomingBackup};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use quorate_tools::cluster::{overview, status::StatusCollector};
@@ -15,7 +16,6 @@ use crate::cmd::support::{
     error::{CliError, Kind, note},
     keys::progress::until_signal,
     output,
-    personality::Personality,
 };
 
 /// Save a snapshot of one member to a file

@@ -6,12 +6,12 @@ use std::{
 };
 
 use quorate_client::Client;
+use quorate_command_line::{Line, Personality};
 
 use super::{
-    args::{command_line::Line, contexts, global::Global},
+    args::{contexts, global::Global},
     error::CliError,
     output::{FirstRow, Format, Mode, Output, OutputOptions},
-    personality::Personality,
 };
 
 /// The command line of a client command.

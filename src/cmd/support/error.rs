@@ -4,6 +4,8 @@
 
 use std::{fmt, io, io::Write, path::Path, process::ExitCode};
 
+use quorate_command_line::Mistake;
+
 /// Prints a line to stderr. A closed stderr is ignored.
 pub(crate) fn note(text: impl fmt::Display) {
     let _ = writeln!(io::stderr(), "{text}");
@@ -151,6 +153,16 @@ impl fmt::Display for CliError {
         match &self.cause {
             Some(cause) => write!(f, "{cause:#}"),
             None => Ok(()),
+        }
+    }
+}
+
+/// As in etcdctl, a mistake on the command line has the exit code 1.
+impl From<Mistake> for CliError {
+    fn from(Mistake { text, hint }: Mistake) -> Self {
+        Self {
+            hint,
+            ..Self::new(Kind::General, text)
         }
     }
 }

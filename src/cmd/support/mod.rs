@@ -2,13 +2,13 @@
 //!
 //! | purpose | modules |
 //! |---|---|
-//! | reading the command line | [`args`], [`personality`], [`key`], [`urls`], [`terminal`] |
+//! | reading the command line | [`args`], [`key`], [`terminal`] |
 //! | running a command | [`context`], [`runtime`], [`signals`], [`error`] |
-//! | talking to a cluster | [`client`], [`name_server`] |
+//! | talking to a cluster | [`client`] |
 //! | output and progress for many keys | [`keys`] |
 //! | backup files | [`backup`] |
 //! | printing results | [`output`], and [`rows`] for those that the console shows too |
-//! | servers and proxies | [`notify`], [`proxy`] |
+//! | proxies | [`proxy`] |
 
 pub(crate) mod args;
 pub(crate) mod backup;
@@ -17,14 +17,9 @@ pub(crate) mod context;
 pub(crate) mod error;
 pub(crate) mod key;
 pub(crate) mod keys;
-pub(crate) mod name_server;
-pub(crate) mod notify;
-pub(crate) mod open_files;
 pub(crate) mod output;
-pub(crate) mod personality;
 pub(crate) mod proxy;
 pub(crate) mod rows;
 pub(crate) mod runtime;
 pub(crate) mod signals;
 pub(crate) mod terminal;
-pub(crate) mod urls;

@@ -10,15 +10,14 @@ use std::{
 };
 
 use quorate_client::call;
+use quorate_command_line::Personality;
 use quorate_proto::etcdserverpb::TxnRequest;
 
 use super::support::{
     args::{ignored, unused_args::UnusedArgs},
     context::Context,
     error::{CliError, Kind},
-    output,
-    output::Reply,
-    personality::Personality,
+    output::{self, Reply},
 };
 
 /// How long to wait for the end of the input. A script may keep it open until it has the result.

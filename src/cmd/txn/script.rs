@@ -3,6 +3,7 @@
 
 use clap::{Parser, Subcommand};
 use quorate_client::gotext::{parse_int, unquote};
+use quorate_command_line::{self as command_line, Personality};
 use quorate_proto::etcdserverpb::{
     Compare, RequestOp,
     compare::{CompareResult, CompareTarget, TargetUnion},
@@ -13,11 +14,10 @@ use crate::cmd::{
     del, get, put,
     support::{
         args::{
-            command_line, ignored,
+            ignored,
             words::{split_once, words},
         },
         error::{CliError, Kind},
-        personality::Personality,
     },
 };
 

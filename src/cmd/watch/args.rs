@@ -8,9 +8,9 @@ use quorate_client::{
     gotext::{flag_int, quote},
     watcher::Watch,
 };
+use quorate_command_line as command_line;
 
 use crate::cmd::support::{
-    args::command_line,
     error::CliError,
     key::{bytes, open_range},
 };

@@ -15,6 +15,7 @@ use quorate_client::{
     Error as RpcError,
     watcher::{Watch, WatchId, Watcher, reason},
 };
+use quorate_command_line::Personality;
 use quorate_proto::etcdserverpb::WatchResponse;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
@@ -23,7 +24,6 @@ use super::support::{
     context::{Context, Session},
     error::{CliError, Kind, note},
     output::Reply,
-    personality::Personality,
 };
 
 /// Watch a key or a range of keys

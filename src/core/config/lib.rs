@@ -1,6 +1,6 @@
 //! Configuration of a server: every setting it reads at start.
 //!
-//! `cmd/serve` builds a [`ServerConfig`] from flags, environment and configuration file. Tests
+//! `src/serve` builds a [`ServerConfig`] from flags, environment and configuration file. Tests
 //! build their own.
 
 pub mod etcd_releases;
@@ -128,7 +128,7 @@ impl Default for ServiceDiscovery {
 }
 
 /// All settings of a server. A field without a comment holds the flag of `quorate serve` with that
-/// name. `cmd/serve` validates each field; relations between fields are checked again at start.
+/// name. `src/serve` validates each field; relations between fields are checked again at start.
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
     pub name: String,

@@ -21,7 +21,7 @@ impl NewMember {
     /// Returns a member of a new cluster. All ids are derived from `initial_cluster` and its token.
     pub(crate) fn from_flags(config: &ServerConfig) -> Result<Self, BootstrapError> {
         match config.check_bootstrap() {
-            // Different URLs may lead to the same host. `cmd/serve` has already checked that they
+            // Different URLs may lead to the same host. `src/serve` has already checked that they
             // do.
             Ok(()) | Err(BootstrapError::OtherUrls { .. }) => {}
             Err(error) => return Err(error),

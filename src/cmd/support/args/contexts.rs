@@ -19,13 +19,10 @@ use std::{
     path::PathBuf,
 };
 
+use quorate_command_line::{Line, Personality};
 use serde::{Deserialize, Serialize};
 
-use super::command_line::Line;
-use crate::cmd::support::{
-    error::{CliError, Kind},
-    personality::Personality,
-};
+use crate::cmd::support::error::{CliError, Kind};
 
 /// The flags that say where to connect.
 const ENDPOINT_FLAGS: &[&str] = &["endpoints", "discovery-srv", "discovery-srv-name"];

@@ -4,16 +4,13 @@ use std::{ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{Arg, ArgAction, Args, Command};
 use quorate_client::gotext::{flag_int, parse_bool, parse_duration};
+use quorate_command_line::{Line, Personality};
 use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 
-use super::{
-    command_line::Line,
-    contexts::{is_connection_flag, names_endpoints},
-};
+use super::contexts::{is_connection_flag, names_endpoints};
 use crate::cmd::support::{
     error::{CliError, Kind},
     output::{Decode, Format, Layout},
-    personality::Personality,
 };
 
 const HEADING: &str = "Global options";
@@ -216,6 +213,7 @@ impl Global {
             ..Line::default()
         }
         .fill(&Self::augment_args(Command::new("quorate")))
+        .map_err(CliError::from)
     }
 
     /// Whether a user is given without a password.

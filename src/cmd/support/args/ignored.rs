@@ -13,12 +13,9 @@ use std::ffi::OsStr;
 
 use clap::{ArgAction, Command};
 use quorate_client::gotext::parse_bool;
+use quorate_command_line::{Line, Personality, command_at, find_long, is_switch};
 
-use super::command_line::{Line, command_at, find_long, is_switch};
-use crate::cmd::support::{
-    error::{CliError, note},
-    personality::Personality,
-};
+use crate::cmd::support::error::{CliError, note};
 
 /// When a command would ignore a part of its line.
 enum Rule {

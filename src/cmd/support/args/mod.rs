@@ -1,6 +1,7 @@
 //! Flag parsing for all commands, by the conventions of etcd's programs.
 //!
-//! - [`command_line`] reads a command line and passes it to clap in one canonical form.
+//! [`quorate_command_line`] reads a command line and passes it to clap in one canonical form.
+//!
 //! - [`global`] has the flags of every client command, and their `ETCDCTL_` variables.
 //! - [`output_flags`] has `-w` and `-o` for commands without the global flags.
 //! - [`extensions`] hides the flags that etcdctl does not have, when the binary runs as etcdctl.
@@ -9,9 +10,8 @@
 //! - [`unused_args`] lets clap accept extra arguments, which etcdctl tolerates.
 //!
 //! Each command declares its flags in its own file. The table of server flags is
-//! `serve/flags/table.rs`.
+//! `src/serve/flags/table.rs`.
 
-pub(crate) mod command_line;
 pub(crate) mod contexts;
 pub(crate) mod extensions;
 pub(crate) mod global;

@@ -3,12 +3,10 @@
 use std::{ffi::OsString, os::unix::ffi::OsStringExt};
 
 use quorate_client::gotext::unquote;
+use quorate_command_line::Personality;
 
 use super::ignored;
-use crate::cmd::support::{
-    error::{CliError, Kind},
-    personality::Personality,
-};
+use crate::cmd::support::error::{CliError, Kind};
 
 /// Splits a line into words by white space, except inside `"…"`, which may have escapes, and `'…'`,
 /// which may not. Quotes have a meaning only at the start of a word.

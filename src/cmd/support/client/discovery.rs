@@ -1,11 +1,11 @@
 //! Finds the endpoints through `--discovery-srv`.
 
 use quorate_core::{config::SrvDiscovery, startup::discovery};
+use quorate_serve::name_server::name_server;
 
 use crate::cmd::support::{
     args::global::Global,
     error::{CliError, Kind, note},
-    name_server::name_server,
 };
 
 /// Replaces the endpoints by those found through `--discovery-srv`, if it is given. If DNS has no

@@ -5,8 +5,7 @@ use std::{net::SocketAddr, path::PathBuf};
 use anyhow::ensure;
 use quorate_core::config::SrvDiscovery;
 use quorate_proxy::endpoints::{self, MemberAddress, Trust};
-
-use crate::cmd::support::name_server::name_server;
+use quorate_serve::name_server::name_server;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct EndpointFlags {

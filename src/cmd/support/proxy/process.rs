@@ -5,10 +5,10 @@ use std::process::ExitCode;
 use futures_util::future::LocalBoxFuture;
 use quorate_core::config::LogLevel;
 use quorate_logging::LogConfig;
+use quorate_serve::open_files;
 
 use crate::cmd::support::{
     error::{CliError, Kind},
-    open_files,
     signals::Signals,
 };
 

@@ -1,0 +1,68 @@
+//! `quorate serve`: runs [`quorate_serve`], and reads the backup of `--initial-restore` for it.
+
+use std::{ffi::OsString, process::ExitCode, sync::Arc};
+
+use anyhow::anyhow;
+use quorate_backup::{RestorePoint, Store};
+use quorate_command_line::Program;
+use quorate_core::startup::FetchSnapshot;
+use quorate_serve::{Backups, InitialRestore};
+
+use super::{
+    backup::source::{Source, parse_timeline},
+    support::runtime::runtime,
+};
+
+/// Runs a server with the arguments after the program's or subcommand's name.
+pub(super) fn run(program: Program, args: &[OsString]) -> ExitCode {
+    let backups = Backups {
+        fetcher,
+        without_secrets: Store::without_secrets,
+    };
+    // SAFETY: reading the command line has started no thread.
+    #[expect(unsafe_code, reason = "mimalloc's options are not thread-safe")]
+    unsafe {
+        quorate_serve::run(program, args, backups)
+    }
+}
+
+/// Returns the function that downloads the newest restore point of the backup.
+fn fetcher(restore: InitialRestore) -> anyhow::Result<FetchSnapshot> {
+    Store::check_place(&restore.url).map_err(|error| anyhow!("--initial-restore: {error}"))?;
+    let timeline = match restore.timeline.as_str() {
+        "" => None,
+        text => {
+            Some(parse_timeline(text).map_err(|why| anyhow!("--initial-restore-timeline: {why}"))?)
+        }
+    };
+    let source = Source {
+        url: restore.url,
+        identity: Vec::from_iter(restore.identity),
+        timeline,
+    };
+    Ok(Arc::new(move || {
+        let reading =
+            source.read(async |backup| Ok(backup.rebuild(RestorePoint::Newest).await?.file));
+        let runtime = runtime().map_err(|error| error.to_string())?;
+        let file = runtime.block_on(reading);
+        file.map_err(|error| with_flags_of_serve(&error.to_string()))
+    }))
+}
+
+/// Renames the flags of `backup restore` in the text of an error.
+fn with_flags_of_serve(text: &str) -> String {
+    text.replace(" --timeline", " --initial-restore-timeline")
+        .replace(" --identity", " --initial-restore-identity")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn remedies_name_the_flags_of_serve() {
+        let error = quorate_backup::Error::SeveralTimelines(Vec::new());
+        let text = with_flags_of_serve(&error.to_string());
+        assert!(text.contains("with --initial-restore-timeline"), "{text}");
+    }
+}

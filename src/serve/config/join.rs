@@ -1,0 +1,170 @@
+//! `--join` and the flags around it, and the file of initial users.
+
+use std::{collections::BTreeMap, fmt, fs, path::Path};
+
+use quorate_core::config::{InitialUser, JoinConfig, JoinList, MemberKind, Secret, ServerConfig};
+use serde::Deserialize;
+
+use crate::{
+    error::ConfigError,
+    flags::{self, Flag},
+    settings::Settings,
+};
+
+/// A shorter secret could be guessed from one recorded query.
+const SECRET_BYTES_MIN: usize = 16;
+/// The default of `--max-learners` with `--join`: all other members of a large cluster.
+const LEARNERS_MAX: usize = 8;
+
+/// Adds the settings of `--join` to a configuration that has its TLS settings.
+pub(super) fn add_join(settings: &Settings, server: &mut ServerConfig) -> Result<(), ConfigError> {
+    if settings.get(flags::INITIAL_RESTORE).is_empty() {
+        let details: [&Flag; 2] = [
+            flags::INITIAL_RESTORE_IDENTITY,
+            flags::INITIAL_RESTORE_TIMELINE,
+        ];
+        refuse_any(settings, &details, "it needs --initial-restore")?;
+    }
+    let urls = settings.get(flags::JOIN);
+    let list = match settings.get(flags::JOIN_FILE) {
+        Some(path) => {
+            refuse_any(settings, &[flags::JOIN], "--join-file lists the members")?;
+            JoinList::File(path)
+        }
+        None if urls.is_empty() => {
+            let details: [&Flag; 4] = [
+                flags::JOIN_SECRET_FILE,
+                flags::NO_FOUNDING_FILE,
+                flags::STOP_WAIT,
+                flags::INITIAL_RESTORE,
+            ];
+            return refuse_any(settings, &details, "it needs --join or --join-file");
+        }
+        None => JoinList::Fixed(urls),
+    };
+    let manual: [&Flag; 6] = [
+        flags::INITIAL_CLUSTER,
+        flags::INITIAL_CLUSTER_STATE,
+        flags::INITIAL_CLUSTER_TOKEN,
+        flags::DISCOVERY_SRV,
+        flags::DISCOVERY_ENDPOINTS,
+        flags::FORCE_NEW_CLUSTER,
+    ];
+    refuse_any(
+        settings,
+        &manual,
+        "with --join, the members form their cluster themselves",
+    )?;
+    if settings.source(flags::MAX_LEARNERS).is_none() {
+        server.max_learners = LEARNERS_MAX;
+    }
+    server.join = Some(JoinConfig {
+        list,
+        secret: secret(settings, server)?,
+        no_founding_file: settings.get(flags::NO_FOUNDING_FILE),
+        stop_wait: settings.get(flags::STOP_WAIT),
+    });
+    Ok(())
+}
+
+/// Reads `--witness` and `--standby`.
+pub(super) fn kind(settings: &Settings) -> Result<MemberKind, ConfigError> {
+    if settings.get(flags::WITNESS) {
+        let for_data: [&Flag; 2] = [flags::STANDBY, flags::FORCE_NEW_CLUSTER];
+        refuse_any(settings, &for_data, "a witness has no data")?;
+        return Ok(MemberKind::Witness);
+    }
+    if settings.get(flags::STANDBY) {
+        return Ok(MemberKind::Standby);
+    }
+    Ok(MemberKind::Full)
+}
+
+/// Reads `--initial-users-file`.
+pub(super) fn initial_users(settings: &Settings) -> Result<Vec<InitialUser>, ConfigError> {
+    #[derive(Default, Deserialize)]
+    #[serde(default, deny_unknown_fields)]
+    struct User {
+        password: Option<String>,
+        read: Vec<String>,
+        write: Vec<String>,
+    }
+
+    let Some(path) = settings.get(flags::INITIAL_USERS_FILE) else {
+        return Ok(Vec::new());
+    };
+    let unusable = |why: &dyn fmt::Display| unusable(flags::INITIAL_USERS_FILE, &path, why);
+    let text = fs::read_to_string(&path).map_err(|error| unusable(&error))?;
+    let users: BTreeMap<String, User> = serde_norway::from_str(&text).map_err(|error| {
+        // The parser's message may quote a password.
+        let line = error.location().map_or(1, |at| at.line());
+        unusable(&format!(
+            "line {line} is not of the form NAME: {{password: TEXT, read: [..], write: [..]}}"
+        ))
+    })?;
+    if !users.contains_key("root") {
+        return Err(unusable(&"it must have the user root"));
+    }
+    let convert = |(name, user): (String, User)| {
+        let can_log_in = match &user.password {
+            Some(password) => !password.is_empty(),
+            None => settings.get(flags::CLIENT_CERT_AUTH),
+        };
+        if !can_log_in {
+            return Err(unusable(&format!(
+                "{name} needs a password, or none and --client-cert-auth"
+            )));
+        }
+        Ok(InitialUser {
+            name,
+            password: user.password.map(Secret),
+            read: user.read,
+            write: user.write,
+        })
+    };
+    users.into_iter().map(convert).collect()
+}
+
+fn secret(settings: &Settings, server: &ServerConfig) -> Result<Secret, ConfigError> {
+    let Some(path) = settings.get(flags::JOIN_SECRET_FILE) else {
+        let has_only_tls = server.listen_peer.iter().all(|url| url.tls);
+        if has_only_tls && server.peer_tls.ca.is_some() {
+            return Ok(Secret::default());
+        }
+        return Err(ConfigError::Refused {
+            flag: flags::JOIN.name,
+            why: "any process could join; give --join-secret-file, or use TLS between the members \
+                  with --peer-trusted-ca-file",
+        });
+    };
+    let unusable = |why: &dyn fmt::Display| unusable(flags::JOIN_SECRET_FILE, &path, why);
+    let text = fs::read_to_string(&path).map_err(|error| unusable(&error))?;
+    if text.trim().len() < SECRET_BYTES_MIN {
+        return Err(unusable(&format!(
+            "it must have at least {SECRET_BYTES_MIN} characters"
+        )));
+    }
+    Ok(Secret(text.trim().to_owned()))
+}
+
+/// Refuses the first of these flags that does not have its default value.
+fn refuse_any(settings: &Settings, flags: &[&Flag], why: &'static str) -> Result<(), ConfigError> {
+    match flags
+        .iter()
+        .find(|flag| settings.value(flag) != flag.default_value())
+    {
+        Some(flag) => Err(ConfigError::Refused {
+            flag: flag.name,
+            why,
+        }),
+        None => Ok(()),
+    }
+}
+
+fn unusable(flag: &Flag, path: &Path, why: &dyn fmt::Display) -> ConfigError {
+    ConfigError::FlagFile {
+        flag: flag.name,
+        path: path.to_owned(),
+        why: why.to_string(),
+    }
+}

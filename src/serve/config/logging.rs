@@ -1,0 +1,107 @@
+//! The flags of the log: its level, format, outputs and rotation.
+
+use quorate_core::config::LogLevel;
+use quorate_logging::{LogConfig, LogFormat, LogOutput, Rotation};
+use serde::Deserialize;
+
+use crate::{error::ConfigError, flags, settings::Settings};
+
+/// etcd's name for the journal of systemd.
+const JOURNAL: &str = "systemd/journal";
+/// Size limit of a log file if none is given.
+const ROTATION_MEGABYTES_DEFAULT: u64 = 100;
+
+/// The configuration of the log. It is made first, so that all other errors reach the right
+/// outputs.
+pub(crate) fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> {
+    let mut outputs: Vec<LogOutput> = Vec::new();
+    for name in settings.get(flags::LOG_OUTPUTS) {
+        let output = match name.as_str() {
+            "" => continue,
+            "default" | "stderr" | JOURNAL => LogOutput::Stderr,
+            "stdout" => LogOutput::Stdout,
+            path => LogOutput::File(path.into()),
+        };
+        if !outputs.contains(&output) {
+            outputs.push(output);
+        }
+    }
+    let files = outputs
+        .iter()
+        .filter(|output| matches!(output, LogOutput::File(_)))
+        .count();
+    let rotation = if settings.get(flags::ENABLE_LOG_ROTATION) {
+        if files != 1 {
+            return Err(ConfigError::RotationNeedsOneFile);
+        }
+        Some(rotation(&settings.get(flags::LOG_ROTATION_CONFIG_JSON))?)
+    } else {
+        None
+    };
+    // The flag takes only the names of levels, and the empty text.
+    let level = LogLevel::parse(&settings.get(flags::LOG_LEVEL)).unwrap_or(LogLevel::Info);
+    let format = if settings.get(flags::LOG_FORMAT) == "console" {
+        LogFormat::Console
+    } else {
+        LogFormat::Json
+    };
+    Ok(LogConfig {
+        level,
+        format,
+        outputs,
+        rotation,
+    })
+}
+
+/// Warns of settings that work differently than in etcd.
+pub(super) fn warn_of_differences(settings: &Settings, warnings: &mut Vec<String>) {
+    if settings
+        .get(flags::LOG_OUTPUTS)
+        .iter()
+        .any(|output| output == JOURNAL)
+    {
+        warnings.push(format!(
+            "--log-outputs={JOURNAL} writes to stderr, which systemd forwards to the journal"
+        ));
+    }
+    if settings.get(flags::ENABLE_LOG_ROTATION)
+        && compresses(&settings.get(flags::LOG_ROTATION_CONFIG_JSON))
+    {
+        warnings.push(
+            "--log-rotation-config-json: compress has no effect: compressing logs is not built yet"
+                .into(),
+        );
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "lowercase")]
+struct RotationJson {
+    maxsize: u64,
+    maxage: u64,
+    maxbackups: usize,
+    localtime: bool,
+    compress: bool,
+}
+
+/// Whether rotated files should be compressed.
+fn compresses(json: &str) -> bool {
+    serde_json::from_str(json).is_ok_and(|json: RotationJson| json.compress)
+}
+
+/// Parses `--log-rotation-config-json`.
+pub(super) fn rotation(json: &str) -> Result<Rotation, ConfigError> {
+    let json: RotationJson =
+        serde_json::from_str(json).map_err(|error| ConfigError::RotationJson(error.to_string()))?;
+    let megabytes = if json.maxsize == 0 {
+        ROTATION_MEGABYTES_DEFAULT
+    } else {
+        json.maxsize
+    };
+    Ok(Rotation {
+        file_bytes_max: megabytes.saturating_mul(1024 * 1024),
+        age_days_max: json.maxage,
+        backups_max: json.maxbackups,
+        local_time: json.localtime,
+    })
+}

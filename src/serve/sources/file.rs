@@ -1,0 +1,335 @@
+//! The configuration file, in YAML or JSON. With a file, the command line and the environment are
+//! ignored, with a warning.
+//!
+//! Keys are the names of the flags, some of them below a heading such as
+//! `client-transport-security`. Durations are nanoseconds, as in etcd, or texts as on the command
+//! line. Unknown keys cause a warning and are ignored, so that old files keep working.
+//!
+//! Truth values and numbers are those of YAML 1.1, as in etcd: `yes`, `off`, `1_000`, `8e+9`.
+
+use std::path::Path;
+
+use quorate_client::gotext::{parse_int, parse_uint};
+
+use crate::{
+    error::ConfigError,
+    flags::{self, Flag, Syntax, Value, former},
+    settings::{Origin, Settings},
+    sources::yaml::{self, Node},
+};
+
+/// Largest configuration file, in bytes. Real ones have a few thousand.
+const FILE_BYTES_MAX: u64 = 1024 * 1024;
+const NOT_A_MAPPING: &str = "expected a mapping of keys to values";
+
+/// Reads the file into new settings. Returns warnings to log.
+///
+/// # Errors
+/// [`ConfigError::File`] if it can't be read or is no mapping, [`ConfigError::FileValue`] for a
+/// malformed value.
+pub(crate) fn read(path: &Path) -> Result<(Settings, Vec<String>), ConfigError> {
+    let failed = |why: String| ConfigError::File {
+        path: path.to_owned(),
+        why,
+    };
+    let length = std::fs::metadata(path)
+        .map_err(|error| failed(error.to_string()))?
+        .len();
+    if length > FILE_BYTES_MAX {
+        return Err(failed(format!(
+            "it has {length} bytes, and the limit is {FILE_BYTES_MAX}"
+        )));
+    }
+    let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string()))?;
+    parse(&text).map_err(|problem| match problem {
+        Problem::Syntax(why) => failed(why),
+        Problem::Value { key, expected } => ConfigError::FileValue {
+            path: path.to_owned(),
+            key,
+            expected,
+        },
+    })
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Problem {
+    Syntax(String),
+    Value { key: String, expected: String },
+}
+
+fn parse(text: &str) -> Result<(Settings, Vec<String>), Problem> {
+    let mut settings = Settings::default();
+    let mut warnings = Vec::new();
+    let root = yaml::parse(text).map_err(|error| Problem::Syntax(error.to_string()))?;
+    read_section(&root, "", &mut settings, &mut warnings)?;
+    if yaml::has_second_document(text) {
+        warnings.push(
+            "only the first document of the configuration file is read; remove the \
+            line --- after it"
+                .to_owned(),
+        );
+    }
+    Ok((settings, warnings))
+}
+
+/// Reads the keys of a mapping. `prefix` has the headings above them, each followed by a dot.
+fn read_section(
+    node: &Node,
+    prefix: &str,
+    settings: &mut Settings,
+    warnings: &mut Vec<String>,
+) -> Result<(), Problem> {
+    let mapping = match node {
+        Node::Null => return Ok(()),
+        Node::Mapping(mapping) => mapping,
+        _ if prefix.is_empty() => return Err(Problem::Syntax(NOT_A_MAPPING.to_owned())),
+        _ => {
+            return Err(Problem::Value {
+                key: prefix.trim_end_matches('.').to_owned(),
+                expected: NOT_A_MAPPING.to_owned(),
+            });
+        }
+    };
+    // Keys are case-insensitive. Of two that differ only in case, the last in this order counts, as
+    // in etcd.
+    for (name, value) in mapping {
+        let key = format!("{prefix}{}", name.to_ascii_lowercase());
+        let heading = format!("{key}.");
+        // A name with a dot is unknown. It is no short form for a key below a heading.
+        let is_plain = !name.contains('.');
+        let flag = flags::settable().find(|flag| flag.file_key == Some(key.as_str()));
+        let is_heading = flags::settable()
+            .filter_map(|flag| flag.file_key)
+            .any(|known| known.starts_with(&heading));
+        if is_plain && let Some(flag) = flag {
+            match convert(flag, value) {
+                Ok(Some(value)) => settings.set(flag, value, Origin::File),
+                Ok(None) => {}
+                // etcd 3.7 does not know the key, so it starts with any value.
+                Err(expected) if former::contains(flag) => {
+                    warnings.push(format!("{key} is ignored: {expected}"));
+                }
+                Err(expected) => return Err(Problem::Value { key, expected }),
+            }
+        } else if is_plain && is_heading {
+            read_section(value, &heading, settings, warnings)?;
+        } else {
+            warnings.push(format!(
+                "unknown key {key} of the configuration file is ignored"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Converts a value. Returns `None` if it means the default.
+fn convert(flag: &Flag, node: &Node) -> Result<Option<Value>, String> {
+    let text = match (flag.syntax, node) {
+        (_, Node::Null) => return Ok(None),
+        (Syntax::Urls | Syntax::List, Node::List(items)) => items
+            .iter()
+            .map(scalar)
+            .collect::<Option<Vec<_>>>()
+            .map(|items| items.join(",")),
+        (Syntax::Text, Node::Mapping(pairs)) => {
+            let pairs = pairs
+                .iter()
+                .map(|(key, value)| Some(format!("{key}={}", scalar(value)?)));
+            pairs
+                .collect::<Option<Vec<_>>>()
+                .map(|pairs| pairs.join(","))
+        }
+        _ => scalar(node).map(str::to_owned),
+    };
+    let text = text.ok_or_else(|| "expected a single value".to_owned())?;
+    if flag.name == flags::SELF_SIGNED_CERT_VALIDITY.name && text == "0" {
+        return Ok(None);
+    }
+
+    let word = text.to_ascii_lowercase();
+    let in_flag_syntax = match flag.syntax {
+        Syntax::Urls | Syntax::List | Syntax::Choice(_) if text.is_empty() => return Ok(None),
+        Syntax::Bool if matches!(&*word, "y" | "yes" | "on") => "true".to_owned(),
+        Syntax::Bool if matches!(&*word, "n" | "no" | "off") => "false".to_owned(),
+        Syntax::Number { .. } if let Some(number) = number(&text) => number,
+        Syntax::Duration if let Some(nanos) = number(&text) => nanos + "ns",
+        _ => text.clone(),
+    };
+    flag.syntax
+        .parse(&in_flag_syntax)
+        .map(Some)
+        .map_err(|expected| format!("{expected}, found \"{text}\""))
+}
+
+/// Converts a number of YAML 1.1, such as `1_000`, `0755` or `8e+9`, to decimal digits.
+fn number(text: &str) -> Option<String> {
+    let text = text.replace('_', "");
+    if let Ok(signed) = parse_int(&text, 0) {
+        return Some(signed.to_string());
+    }
+    if let Ok(unsigned) = parse_uint(&text, 0) {
+        return Some(unsigned.to_string());
+    }
+    Some(text.parse::<f64>().ok()?.to_string())
+}
+
+fn scalar(node: &Node) -> Option<&str> {
+    match node {
+        Node::Scalar(text) => Some(text),
+        Node::Null => Some(""),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn keys_are_flag_names_some_below_a_heading() {
+        let text = r"
+name: infra0
+data-dir: /var/lib/a,b
+election-timeout: 2000
+listen-client-urls: http://10.0.0.1:2379,http://127.0.0.1:2379
+log-outputs: [stderr, /var/log/x]
+socket-options:
+  reuse-port: true
+client-transport-security:
+  cert-file: /c
+  allowed-cn: [alice, bob]
+grpc-keepalive-interval: 5000000000
+grpc-keepalive-timeout: 7s
+auto-compaction-retention: 5
+feature-gates: {LeaseCheckpoint: true}
+";
+        let (settings, warnings) = parse(text).unwrap();
+        assert!(warnings.is_empty(), "{warnings:?}");
+        assert_eq!(settings.get(flags::NAME), "infra0");
+        assert_eq!(settings.get(flags::DATA_DIR), "/var/lib/a,b");
+        assert_eq!(settings.get(flags::ELECTION_TIMEOUT), 2000);
+        assert_eq!(
+            settings.get(flags::LISTEN_CLIENT_URLS),
+            ["http://10.0.0.1:2379", "http://127.0.0.1:2379"]
+        );
+        assert_eq!(settings.get(flags::LOG_OUTPUTS), ["stderr", "/var/log/x"]);
+        assert!(settings.get(flags::SOCKET_REUSE_PORT));
+        assert_eq!(settings.get(flags::CERT_FILE), Some("/c".into()));
+        assert_eq!(
+            settings.get(flags::CLIENT_CERT_ALLOWED_CN),
+            ["alice", "bob"]
+        );
+        assert_eq!(
+            settings.get(flags::GRPC_KEEPALIVE_INTERVAL),
+            Duration::from_secs(5)
+        );
+        assert_eq!(
+            settings.get(flags::GRPC_KEEPALIVE_TIMEOUT),
+            Duration::from_secs(7)
+        );
+        assert_eq!(settings.get(flags::AUTO_COMPACTION_RETENTION), "5");
+        assert_eq!(settings.get(flags::FEATURE_GATES), "LeaseCheckpoint=true");
+    }
+
+    #[test]
+    fn every_default_is_accepted_in_the_file() {
+        for (flag, key) in flags::shown().filter_map(|flag| Some((flag, flag.file_key?))) {
+            let value = match flag.syntax {
+                Syntax::Bool | Syntax::Number { .. } => flag.default.to_owned(),
+                Syntax::Duration => match flag.default_value() {
+                    Value::Duration(nanos) => nanos.to_string(),
+                    other => unreachable!("{other:?}"),
+                },
+                _ => format!("'{}'", flag.default),
+            };
+            let mut text = String::new();
+            for (depth, key) in key.split('.').enumerate() {
+                text.extend(["  ".repeat(depth).as_str(), key, ":\n"]);
+            }
+            let text = format!("{} {value}\n", text.trim_end());
+            let (settings, warnings) =
+                parse(&text).unwrap_or_else(|error| panic!("{text}: {error:?}"));
+            assert!(
+                settings.given().all(|(given, _)| given.name == flag.name),
+                "{text}"
+            );
+            assert!(
+                settings.source(flag).is_some() || flag.default.is_empty(),
+                "{text}"
+            );
+            assert_eq!(settings.value(flag), flag.default_value());
+            assert!(warnings.is_empty(), "{warnings:?}");
+        }
+    }
+
+    #[test]
+    fn json_is_read_too() {
+        assert_eq!(
+            parse(r#"{"name": "a", "pre-vote": false}"#)
+                .unwrap()
+                .0
+                .get(flags::NAME),
+            "a"
+        );
+    }
+
+    #[test]
+    fn empty_file_and_empty_keys_mean_defaults() {
+        assert_eq!(parse("").unwrap().0.given().count(), 0);
+        assert_eq!(parse("# nothing\n").unwrap().0.given().count(), 0);
+        assert_eq!(parse("wal-dir:\nname:\n").unwrap().0.given().count(), 0);
+    }
+
+    #[test]
+    fn obsolete_keys_are_warned_about() {
+        let (_, warnings) = parse("ca-file: x\nclient-transport-security: {ca-file: x}\n").unwrap();
+        assert_eq!(
+            warnings,
+            [
+                "unknown key ca-file of the configuration file is ignored",
+                "unknown key client-transport-security.ca-file of the configuration file is ignored"
+            ]
+        );
+    }
+
+    #[test]
+    fn a_value_of_the_wrong_kind_names_its_key() {
+        let error = parse("socket-options: {reuse-port: 7}").unwrap_err();
+        let expected = "expected true or false, found \"7\"".to_owned();
+        assert_eq!(
+            error,
+            Problem::Value {
+                key: "socket-options.reuse-port".to_owned(),
+                expected
+            }
+        );
+        assert!(matches!(parse("- a\n- b\n"), Err(Problem::Syntax(_))));
+        assert!(matches!(parse("a: [1\n"), Err(Problem::Syntax(_))));
+        assert!(matches!(
+            parse("name: {a: [1]}"),
+            Err(Problem::Value { .. })
+        ));
+    }
+
+    #[test]
+    fn mangled_files_set_only_flags_with_a_key() {
+        let good = [
+            "name: m1\nlisten-client-urls: http://localhost:2379\nquota-backend-bytes: \
+             8589934592\n",
+            "client-transport-security:\n  cert-file: a\n  client-cert-auth: true\nlogger: zap\n",
+            "a: &a [*a, {b: !!binary aGVsbG8=}]\n? x\n: - y\n",
+            "auto-compaction-retention: \"1h\"\nlog-outputs: [stderr, \"x\"]\nelection-timeout: \
+             1000\n",
+        ];
+        quorate_testing::mangle::never_panics_on_text(&good, |text| {
+            if let Ok((settings, _)) = parse(text) {
+                assert!(
+                    settings.given().all(|(flag, _)| flag.file_key.is_some()),
+                    "{text}"
+                );
+            }
+        });
+    }
+}
