@@ -23,7 +23,7 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use bytes::{Bytes, BytesMut};
 use h2::client::SendRequest;
-use http::{Request, header};
+use http::{Request, Uri, header, uri::PathAndQuery};
 use prost::Message;
 use quorate_net::tls::{ClientTls, connect::Connector};
 use quorate_proto::etcdserverpb::AuthenticateResponse;
@@ -46,8 +46,8 @@ use crate::{
 pub(crate) struct Http2Connection {
     sender: SendRequest<Bytes>,
     endpoint: Endpoint,
-    /// The URL with its scheme.
-    url: String,
+    /// The head of each request, apart from its path.
+    head: Request<()>,
 }
 
 impl Http2Connection {
@@ -97,10 +97,15 @@ impl Http2Connection {
         .context("it does not answer as an HTTP/2 server")?;
         // Each call notices a broken connection on its stream, so the task has nothing to report.
         tokio::spawn(async move { connection.await.unwrap_or_default() });
+        let head = Request::post(url)
+            .version(http::Version::HTTP_2)
+            .header(header::CONTENT_TYPE, "application/grpc")
+            .header(header::TE, "trailers")
+            .body(())?;
         Ok(Http2Connection {
             sender,
             endpoint: endpoint.clone(),
-            url,
+            head,
         })
     }
 
@@ -111,25 +116,27 @@ impl Http2Connection {
     /// Returns a client of the method at `path`. Each call may take `time_limit`.
     pub(crate) fn method_client(
         &self,
-        path: &str,
+        path: &'static str,
         time_limit: Duration,
         token: Option<Rc<AuthToken>>,
     ) -> MethodClient {
-        let uri = format!("{}{path}", self.url);
-        let request = Request::post(uri)
-            .version(http::Version::HTTP_2)
-            .header(header::CONTENT_TYPE, "application/grpc")
-            .header(header::TE, "trailers")
-            .body(())
-            .expect("an endpoint that has been connected to is a valid authority");
         MethodClient {
             sender: self.sender.clone(),
-            request,
+            request: with_path(&self.head, path),
             token,
             time_limit: TimeLimit::new(time_limit),
             endpoint: self.endpoint.clone(),
         }
     }
+}
+
+/// Returns the head of a request for another method.
+fn with_path(head: &Request<()>, path: &'static str) -> Request<()> {
+    let mut head = head.clone();
+    let mut uri = std::mem::take(head.uri_mut()).into_parts();
+    uri.path_and_query = Some(PathAndQuery::from_static(path));
+    *head.uri_mut() = Uri::from_parts(uri).expect("only the path of a valid URI has changed");
+    head
 }
 
 /// Calls one method, one call at a time.
@@ -182,11 +189,7 @@ impl MethodClient {
 
     /// Sends a login on this client's connection, and returns the token.
     pub(crate) async fn authenticate(&mut self, framed: Bytes) -> Result<String, Failure> {
-        let mut head = self.request.clone();
-        let mut uri = head.uri().clone().into_parts();
-        uri.path_and_query = Some(http::uri::PathAndQuery::from_static(method::AUTHENTICATE));
-        *head.uri_mut() =
-            http::Uri::from_parts(uri).expect("only the path of a valid URI has changed");
+        let head = with_path(&self.request, method::AUTHENTICATE);
         let mut answer = BytesMut::new();
         self.send(head, framed, Some(&mut answer)).await?;
         Ok(decode_framed::<AuthenticateResponse>(answer)?.token)

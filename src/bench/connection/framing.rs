@@ -37,23 +37,26 @@ pub(crate) fn decode_framed<M: Message + Default>(mut answer: BytesMut) -> Resul
 /// `buffer`.
 pub(crate) fn split_messages(
     buffer: &mut BytesMut,
-    chunk: Bytes,
-    each: &mut dyn FnMut(&[u8]),
+    mut chunk: Bytes,
+    each: &mut dyn FnMut(Bytes),
 ) -> Result<(), Failure> {
-    let mut rest = &chunk[..];
-    // Only a message that spans chunks is copied.
-    while !buffer.is_empty() && !rest.is_empty() {
+    while !chunk.is_empty() {
+        if buffer.is_empty()
+            && let Some(length) = complete_length(&chunk)?
+        {
+            chunk.advance(PREFIX_BYTES);
+            each(chunk.split_to(length - PREFIX_BYTES));
+            continue;
+        }
+        // Only a message that spans chunks is copied.
         let missing = framed_length(buffer) - buffer.len();
-        buffer.put((&mut rest).take(missing));
-        if let Some(message) = next_message(&mut &buffer[..])? {
-            each(message);
-            buffer.clear();
+        buffer.reserve(missing);
+        buffer.put((&mut chunk).take(missing));
+        if complete_length(buffer)?.is_some() {
+            buffer.advance(PREFIX_BYTES);
+            each(std::mem::take(buffer).freeze());
         }
     }
-    while let Some(message) = next_message(&mut rest)? {
-        each(message);
-    }
-    buffer.extend_from_slice(rest);
     Ok(())
 }
 
@@ -65,23 +68,19 @@ pub(crate) fn framed_length(start: &[u8]) -> usize {
             .map_or(0, |mut length| length.get_u32() as usize)
 }
 
-/// Removes the first message from `rest`. Returns `None` if it is incomplete.
-fn next_message<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, Failure> {
-    let Some((prefix, after)) = rest.split_first_chunk::<PREFIX_BYTES>() else {
+/// Returns the length of the first message with its prefix, or `None` if it is incomplete.
+fn complete_length(start: &[u8]) -> Result<Option<usize>, Failure> {
+    let Some(&[compressed, ..]) = start.first_chunk::<PREFIX_BYTES>() else {
         return Ok(None);
     };
-    let [compressed, length @ ..] = *prefix;
-    let length = u32::from_be_bytes(length) as usize;
+    let framed = framed_length(start);
+    let length = framed - PREFIX_BYTES;
     if compressed != 0 || length > MESSAGE_BYTES_MAX {
         return Err(Failure::Protocol(format!(
             "a message of {length} bytes with flag {compressed}"
         )));
     }
-    let Some((message, after)) = after.split_at_checked(length) else {
-        return Ok(None);
-    };
-    *rest = after;
-    Ok(Some(message))
+    Ok((framed <= start.len()).then_some(framed))
 }
 
 #[cfg(test)]
@@ -140,12 +139,9 @@ mod tests {
         ]
         .concat();
         quorate_testing::mangle::never_panics(&[good], |bytes| {
-            let mut rest = bytes;
-            let mut read = 0;
-            while let Ok(Some(message)) = next_message(&mut rest) {
-                read += PREFIX_BYTES + message.len();
+            if let Ok(Some(length)) = complete_length(bytes) {
+                assert!((PREFIX_BYTES..=bytes.len()).contains(&length));
             }
-            assert_eq!(read + rest.len(), bytes.len());
         });
     }
 }

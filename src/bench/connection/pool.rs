@@ -68,7 +68,7 @@ impl Pool {
     }
 
     /// Returns a client of the method at `path`, on the connection of client or stream number `n`.
-    pub(crate) fn method_client(&self, n: usize, path: &str) -> MethodClient {
+    pub(crate) fn method_client(&self, n: usize, path: &'static str) -> MethodClient {
         self.connections[n % self.connections.len()].method_client(
             path,
             self.timeout,
@@ -80,7 +80,7 @@ impl Pool {
     pub(crate) async fn call<A: Message + Default>(
         &self,
         n: usize,
-        path: &str,
+        path: &'static str,
         request: &impl Message,
     ) -> Result<A, Failure> {
         self.method_client(n, path).call_for(frame(request)).await
@@ -90,7 +90,7 @@ impl Pool {
     pub(crate) async fn send(
         &self,
         n: usize,
-        path: &str,
+        path: &'static str,
         request: &impl Message,
     ) -> Result<(), Failure> {
         self.method_client(n, path).call(frame(request)).await

@@ -64,13 +64,13 @@ impl Incoming {
     ///
     /// # Errors
     /// The status that ended the stream. A server never ends such a stream normally.
-    pub(crate) async fn receive(&mut self, each: &mut dyn FnMut(&[u8])) -> Result<(), Failure> {
+    pub(crate) async fn receive(&mut self, each: &mut dyn FnMut(Bytes)) -> Result<(), Failure> {
         self.receive_piece(each)
             .await
             .map_err(|error| error.into_failure(&self.endpoint))
     }
 
-    async fn receive_piece(&mut self, each: &mut dyn FnMut(&[u8])) -> Result<(), CallError> {
+    async fn receive_piece(&mut self, each: &mut dyn FnMut(Bytes)) -> Result<(), CallError> {
         if let Some(response) = self.response.as_mut() {
             let (head, body) = response.await?.into_parts();
             self.response = None;

@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
 use prost::Message;
 use quorate_client::watcher::last_revision;
 use quorate_proto::etcdserverpb::{
@@ -98,7 +97,7 @@ impl WatchStream {
     pub(crate) async fn receive(&mut self, each: &dyn Fn(i64)) -> Result<(), Failure> {
         let mut messages = Vec::new();
         self.incoming
-            .receive(&mut |message| messages.push(Bytes::copy_from_slice(message)))
+            .receive(&mut |message| messages.push(message))
             .await?;
         for message in messages {
             let response = WatchResponse::decode(message)

@@ -99,27 +99,33 @@ impl Credentials {
     /// Adds the user to a cluster, and turns authentication on.
     pub(crate) async fn enable_users(&self, endpoint: &Endpoint) -> anyhow::Result<()> {
         let connection = Http2Connection::connect(endpoint, TIMEOUT, Some(&self.tls)).await?;
-        for (method, request) in [
+        for (path, request) in [
             (
-                "UserAdd",
+                "/etcdserverpb.Auth/UserAdd",
                 frame(&AuthUserAddRequest {
                     name: USER.into(),
                     password: self.password.clone(),
                     ..Default::default()
                 }),
             ),
-            ("RoleAdd", frame(&AuthRoleAddRequest { name: USER.into() })),
             (
-                "UserGrantRole",
+                "/etcdserverpb.Auth/RoleAdd",
+                frame(&AuthRoleAddRequest { name: USER.into() }),
+            ),
+            (
+                "/etcdserverpb.Auth/UserGrantRole",
                 frame(&AuthUserGrantRoleRequest {
                     user: USER.into(),
                     role: USER.into(),
                 }),
             ),
-            ("AuthEnable", frame(&AuthEnableRequest {})),
+            (
+                "/etcdserverpb.Auth/AuthEnable",
+                frame(&AuthEnableRequest {}),
+            ),
         ] {
             connection
-                .method_client(&format!("/etcdserverpb.Auth/{method}"), TIMEOUT, None)
+                .method_client(path, TIMEOUT, None)
                 .call(request)
                 .await?;
         }

@@ -274,10 +274,10 @@ impl Stream {
         let mut created = false;
         while !created {
             let mut broken = None;
-            let mut each = |message: &[u8]| match scan(message, |_| ()) {
+            let mut each = |message: Bytes| match scan(&message, |_| ()) {
                 Ok(MessageKind::Created) => created = true,
                 Ok(MessageKind::Events) => {}
-                Ok(MessageKind::Canceled) => broken = Some(cancellation(message)),
+                Ok(MessageKind::Canceled) => broken = Some(cancellation(&message)),
                 Err(error) => broken = Some(Failure::Protocol(error.to_string())),
             };
             let received = tokio::time::timeout(limit, self.incoming.receive(&mut each)).await;
@@ -298,11 +298,11 @@ impl Stream {
     ) -> Failure {
         loop {
             let mut broken = None;
-            let mut each = |message: &[u8]| {
+            let mut each = |message: Bytes| {
                 let now = Instant::now();
                 let since_base = now.duration_since(base);
                 let mut tally = tally.borrow_mut();
-                let kind = scan(message, |stamp| {
+                let kind = scan(&message, |stamp| {
                     tally.add_at(
                         now,
                         since_base.saturating_sub(Duration::from_nanos(stamp)),
@@ -311,7 +311,7 @@ impl Stream {
                     last_event.set(now);
                 });
                 match kind {
-                    Ok(MessageKind::Canceled) => broken = Some(cancellation(message)),
+                    Ok(MessageKind::Canceled) => broken = Some(cancellation(&message)),
                     Ok(MessageKind::Created | MessageKind::Events) => {}
                     Err(e) => broken = Some(Failure::Protocol(e.to_string())),
                 }
