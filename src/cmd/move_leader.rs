@@ -20,7 +20,7 @@ use super::{
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate move-leader <transferee-member-id>")]
 pub(crate) struct Args {
-    /// Member to become the leader, in hexadecimal
+    /// Member to become the leader: its id in hexadecimal, or (not as etcdctl) its name
     #[arg(value_name = "MEMBER", num_args = 0..)]
     args: Vec<OsString>,
 
@@ -34,8 +34,9 @@ impl Args {
         let [target] = &self.args[..] else {
             return Err(CliError::bad_args("move-leader command needs 1 argument"));
         };
-        let to = parse_uint(&key::text(target), 16)
-            .map_err(|error| CliError::caused(Kind::BadArgs, error))?;
+        let who = key::text(target);
+        let parsed = parse_uint(&who, 16).map_err(|error| CliError::caused(Kind::BadArgs, error));
+        let to = member::id_of(context, &who, parsed).await?;
         let output = context.output()?;
         if self.dry_run {
             return member::print_step(context, |view| member::move_leader_plan(view, to)).await;

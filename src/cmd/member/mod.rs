@@ -21,6 +21,7 @@ mod replace;
 mod update;
 
 pub(crate) use guided::print_step;
+pub(crate) use id::id_of;
 use id::unknown_id;
 use quorate_proto::MemberKind;
 use quorate_tools::{cluster::view::View, membership::describe::PlanStep};

@@ -9,7 +9,7 @@ use quorate_tools::{
     membership::describe::{self, PlanStep},
 };
 
-use super::{guided, id::member_id};
+use super::{guided, id::only_member};
 use crate::cmd::support::{
     args::extensions,
     context::Context,
@@ -21,7 +21,7 @@ use crate::cmd::support::{
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate member promote <memberID>")]
 pub(crate) struct Args {
-    /// Member, in hexadecimal
+    /// Member: its id in hexadecimal, or (not as etcdctl) its name
     #[arg(value_name = "ID", num_args = 0..)]
     args: Vec<OsString>,
 
@@ -32,7 +32,7 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let id = member_id(&self.args)?;
+        let id = only_member(context, &self.args).await?;
         if self.dry_run {
             return guided::print_step(context, |view| describe(view, id)).await;
         }

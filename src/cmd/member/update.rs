@@ -6,7 +6,7 @@ use quorate_client::call;
 use quorate_proto::etcdserverpb::MemberUpdateRequest;
 use quorate_tools::{cluster::view::View, membership::describe::PlanStep};
 
-use super::{guided, id::member_id, peer_urls::peer_urls};
+use super::{guided, id::only_member, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
     context::Context,
@@ -18,7 +18,7 @@ use crate::cmd::support::{
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate member update <memberID> [options]")]
 pub(crate) struct Args {
-    /// Member, in hexadecimal
+    /// Member: its id in hexadecimal, or (not as etcdctl) its name
     #[arg(value_name = "ID", num_args = 0..)]
     args: Vec<OsString>,
 
@@ -38,7 +38,7 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let id = member_id(&self.args)?;
+        let id = only_member(context, &self.args).await?;
         let urls = peer_urls(&self.peer_urls)?;
         if self.dry_run {
             return guided::print_step(context, |view| describe(view, id, urls)).await;
