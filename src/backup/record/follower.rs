@@ -26,7 +26,7 @@ use super::{
     changes::Changes,
     end::{End, in_time},
     metrics::Metrics,
-    polls::{Polled, polls},
+    polls::{HashPause, Polled, polls},
     recorder::{RECENT_REVISIONS, Recorder},
     session::{Destination, Session, Source},
     snapshots::Schedule,
@@ -98,6 +98,7 @@ impl Follower {
             keys,
             uploads: Uploads::start(store.clone(), settings.keep, metrics),
             schedule: Schedule::new(settings.snapshot_every, settings.snapshot_after_bytes),
+            hash_pause: HashPause::new(),
         };
         Ok(Self {
             client,

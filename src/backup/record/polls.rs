@@ -1,7 +1,7 @@
 //! Reads what a watch does not show: leases, users, prefix quotas, the compact revision, and
 //! hashes.
 
-use std::{cell::Cell, collections::HashSet, time::Duration};
+use std::{cell::Cell, collections::HashSet, rc::Rc, time::Duration};
 
 use futures_util::{
     Stream, StreamExt,
@@ -19,7 +19,7 @@ use quorate_proto::{
 };
 use quorate_state::etcd::Users;
 use quorate_tools::doctor::may_be_wrong_in_etcd;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 
 use super::metrics::Metrics;
 use crate::{
@@ -104,20 +104,39 @@ pub(super) fn polls<'a>(client: &'a Client, stop_at: &'a Cell<Option<Millis>>) -
     .fuse()
 }
 
-/// Asks for the hash of the history, with pauses.
-pub(super) fn hashes(connection: &Connection, metrics: &Metrics) -> impl Stream<Item = Hash> {
-    let answers = stream::unfold(HASH_PAUSE_MIN, move |pause| async move {
-        sleep(pause).await;
+/// When the next hash is due. The pause outlasts connections, because the hash of a large store
+/// takes minutes, and a broken connection must not cause another one.
+#[derive(Clone)]
+pub(super) struct HashPause(Rc<Cell<Instant>>);
+
+impl HashPause {
+    pub(super) fn new() -> Self {
+        Self(Rc::new(Cell::new(Instant::now() + HASH_PAUSE_MIN)))
+    }
+
+    /// Waits for the end of the pause, runs `hashing`, and begins the next pause. That also follows
+    /// a call that is cancelled, because the cluster has worked on it until then.
+    async fn after<T>(&self, hashing: impl Future<Output = T>) -> T {
+        sleep_until(self.0.get()).await;
         let began = Instant::now();
-        let answer = connection
-            .clone()
-            .maintenance()
-            .hash_kv(HashKvRequest { revision: 0 })
-            .await;
-        Some((
-            answer,
-            HASH_PAUSE_MIN.max(began.elapsed() * HASH_PAUSE_FACTOR),
-        ))
+        scopeguard::defer! {
+            let pause = HASH_PAUSE_MIN.max(began.elapsed() * HASH_PAUSE_FACTOR);
+            self.0.set(Instant::now() + pause);
+        }
+        hashing.await
+    }
+}
+
+/// Asks for the hash of the history, with pauses.
+pub(super) fn hashes(
+    connection: &Connection,
+    pause: &HashPause,
+    metrics: &Metrics,
+) -> impl Stream<Item = Hash> {
+    let answers = stream::repeat(()).then(move |()| async move {
+        let mut maintenance = connection.clone().maintenance();
+        let hashing = maintenance.hash_kv(HashKvRequest { revision: 0 });
+        pause.after(hashing).await
     });
     answers.filter_map(move |answer| async move {
         let mut answer = match answer {
@@ -346,5 +365,32 @@ fn probe(revision: i64) -> RangeRequest {
         revision,
         count_only: true,
         ..RangeRequest::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::timeout;
+
+    use super::*;
+
+    /// Regression: each new connection asked for a hash after two seconds.
+    #[tokio::test]
+    async fn cancelled_hash_delays_that_of_the_next_connection() {
+        let took = Duration::from_millis(50);
+        let pause = HashPause(Rc::new(Cell::new(Instant::now())));
+        let of_connection = pause.clone();
+        let (lose_connection, is_lost) = tokio::sync::oneshot::channel();
+        let hashing = of_connection.after(async {
+            let never = std::future::pending::<()>;
+            timeout(took, never()).await.unwrap_err();
+            lose_connection.send(Instant::now()).unwrap();
+            never().await;
+        });
+        let lost_at = tokio::select! {
+            () = hashing => unreachable!(),
+            lost_at = is_lost => lost_at.unwrap(),
+        };
+        assert!(pause.0.get() >= lost_at + took * HASH_PAUSE_FACTOR);
     }
 }

@@ -16,7 +16,7 @@ use super::{
     changes::{Change, Changes},
     end::End,
     pace::Pace,
-    polls::{Polled, Polls, hashes},
+    polls::{HashPause, Polled, Polls, hashes},
     recorder::Recorder,
     snapshots::{Downloaded, Need, Schedule, download},
     uploads::Uploads,
@@ -42,6 +42,7 @@ pub(super) struct Destination {
     pub keys: PublicKeys,
     pub uploads: Uploads,
     pub schedule: Schedule,
+    pub hash_pause: HashPause,
 }
 
 impl Destination {
@@ -118,7 +119,8 @@ impl<'a> Session<'a> {
     pub(super) async fn run(mut self, mut polls: Polls<'_>) -> Result<(), End> {
         let connection = self.source.connection.clone();
         let metrics = self.destination.uploads.metrics.clone();
-        let mut hashes = pin!(hashes(&connection, &metrics).fuse());
+        let hash_pause = self.destination.hash_pause.clone();
+        let mut hashes = pin!(hashes(&connection, &hash_pause, &metrics).fuse());
         // etcd applies no write while it answers `HashKV`, so it is never asked.
         let may_hash = self.source.changes.is_quorate;
         let mut downloading = pin!(Fuse::terminated());
