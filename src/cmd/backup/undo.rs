@@ -87,7 +87,13 @@ async fn write(client: &Client, plan: &Plan, count: &str) -> Result<(), CliError
         "{} of {count} written or deleted",
         writer.done
     ));
-    written.map_err(|error| error.hint(format!("For the remaining keys, {rerun}.")))?;
+    written.map_err(|error| match error.kind() {
+        Kind::Signal => error.hint(format!("For the remaining keys, {rerun}.")),
+        // A full quota or too little memory would refuse the same writes again.
+        _ => error.hint(format!(
+            "Remove the cause of this error first. For the remaining keys, {rerun}."
+        )),
+    })?;
     if writer.conflicts > 0 {
         let text = format!(
             "{} changed meanwhile, and stayed as they are",

@@ -149,3 +149,27 @@ async fn undo_writes_a_prefix_back_and_spares_keys_that_change_meanwhile() {
         (String::new(), 302)
     );
 }
+
+/// Regression: the only advice was to run the command again, which the cluster refused again.
+#[tokio::test]
+async fn refused_undo_asks_to_remove_the_cause() {
+    let cluster = Cluster::single().await;
+    let endpoints = cluster.endpoints();
+    let backup = Backup::local();
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "app/a", "").await;
+    let point = format!("--rev={}", put(&mut clients, "app/b", "").await);
+    backup.follow(&endpoints, &[]).await.stop(&backup).await;
+    for args in [
+        &["del", "--prefix", "app/"][..],
+        &["quota", "set", "app/", "--keys=1"],
+    ] {
+        command::stdout(&mut command::quorate(&endpoints, args)).await;
+    }
+    let args = [&point, "--prefix=app/", "--into-cluster"];
+    let mut undo = backup.command(&endpoints, "restore", &args);
+    let refused = undo.stdin(Stdio::null()).output().await.unwrap();
+    let error = String::from_utf8_lossy(&refused.stderr);
+    assert!(error.contains("quota"), "{error}");
+    assert!(error.contains("Remove the cause of this error"), "{error}");
+}
