@@ -38,7 +38,8 @@ const TTL_TIME_MAX: Duration = Duration::from_millis(300);
 const REQUESTS_AT_A_TIME: usize = 32;
 /// A hash reads the whole history. With this pause, that takes at most 1 % of a core.
 const HASH_PAUSE_FACTOR: u32 = 100;
-const HASH_PAUSE_MIN: Duration = Duration::from_secs(2);
+const HASH_WORK_MIN: Duration = Duration::from_millis(20);
+const HASH_PAUSE_MIN: Duration = HASH_WORK_MIN.saturating_mul(HASH_PAUSE_FACTOR);
 
 /// The endless polls of one connection.
 pub(super) type Polls<'a> = Fuse<LocalBoxStream<'a, Result<Polled, RpcError>>>;
@@ -106,24 +107,44 @@ pub(super) fn polls<'a>(client: &'a Client, stop_at: &'a Cell<Option<Millis>>) -
 
 /// When the next hash is due. The pause outlasts connections, because the hash of a large store
 /// takes minutes, and a broken connection must not cause another one.
-#[derive(Clone)]
-pub(super) struct HashPause(Rc<Cell<Instant>>);
+pub(super) struct HashPause {
+    due: Cell<Instant>,
+    /// How long the cluster has probably worked on the last hash.
+    work: Cell<Duration>,
+}
 
 impl HashPause {
-    pub(super) fn new() -> Self {
-        Self(Rc::new(Cell::new(Instant::now() + HASH_PAUSE_MIN)))
+    pub(super) fn new() -> Rc<Self> {
+        Rc::new(Self {
+            due: Cell::new(Instant::now() + HASH_PAUSE_MIN),
+            work: Cell::new(HASH_WORK_MIN),
+        })
     }
 
     /// Waits for the end of the pause, runs `hashing`, and begins the next pause. That also follows
-    /// a call that is cancelled, because the cluster has worked on it until then.
-    async fn after<T>(&self, hashing: impl Future<Output = T>) -> T {
-        sleep_until(self.0.get()).await;
+    /// a call that is cancelled.
+    async fn after<T, E>(&self, hashing: impl Future<Output = Result<T, E>>) -> Result<T, E> {
+        sleep_until(self.due.get()).await;
         let began = Instant::now();
-        scopeguard::defer! {
-            let pause = HASH_PAUSE_MIN.max(began.elapsed() * HASH_PAUSE_FACTOR);
-            self.0.set(Instant::now() + pause);
-        }
-        hashing.await
+        let mut has_answer = scopeguard::guard(false, |has_answer| {
+            self.begin(began.elapsed(), has_answer);
+        });
+        let answer = hashing.await;
+        *has_answer = answer.is_ok();
+        answer
+    }
+
+    /// Begins the pause after a call that `took` this long. Without an answer, the member may have
+    /// been frozen instead of working. So the pause then doubles at most.
+    fn begin(&self, took: Duration, has_answer: bool) {
+        let work = if has_answer {
+            took
+        } else {
+            took.min(2 * self.work.get()).max(self.work.get())
+        };
+        self.work.set(work.max(HASH_WORK_MIN));
+        self.due
+            .set(Instant::now() + self.work.get() * HASH_PAUSE_FACTOR);
     }
 }
 
@@ -370,27 +391,38 @@ fn probe(revision: i64) -> RangeRequest {
 
 #[cfg(test)]
 mod tests {
-    use tokio::time::timeout;
+    use futures_util::FutureExt;
 
     use super::*;
 
     /// Regression: each new connection asked for a hash after two seconds.
     #[tokio::test]
-    async fn cancelled_hash_delays_that_of_the_next_connection() {
-        let took = Duration::from_millis(50);
-        let pause = HashPause(Rc::new(Cell::new(Instant::now())));
-        let of_connection = pause.clone();
-        let (lose_connection, is_lost) = tokio::sync::oneshot::channel();
-        let hashing = of_connection.after(async {
-            let never = std::future::pending::<()>;
-            timeout(took, never()).await.unwrap_err();
-            lose_connection.send(Instant::now()).unwrap();
-            never().await;
+    async fn cancelled_hash_is_followed_by_the_pause_of_the_last_one() {
+        let pause = HashPause::new();
+        pause.begin(Duration::from_secs(60), true);
+        pause.due.set(Instant::now());
+        let (started, has_started) = tokio::sync::oneshot::channel();
+        let hashing = pause.after(async {
+            started.send(Instant::now()).unwrap();
+            std::future::pending::<Result<(), ()>>().await
         });
-        let lost_at = tokio::select! {
-            () = hashing => unreachable!(),
-            lost_at = is_lost => lost_at.unwrap(),
+        let cancelled_at = tokio::select! {
+            _ = hashing => unreachable!(),
+            started_at = has_started => started_at.unwrap(),
         };
-        assert!(pause.0.get() >= lost_at + took * HASH_PAUSE_FACTOR);
+        assert!(pause.due.get() >= cancelled_at + Duration::from_secs(6000));
+        assert_eq!(pause.after(async { Ok::<_, ()>(()) }).now_or_never(), None);
+    }
+
+    /// Regression: a member that was frozen for seconds stopped the hashes for ten minutes.
+    #[test]
+    fn call_without_an_answer_at_most_doubles_the_pause() {
+        let pause = HashPause::new();
+        for work_millis in [40, 80, 160] {
+            pause.begin(Duration::from_secs(7), false);
+            assert_eq!(pause.work.get(), Duration::from_millis(work_millis));
+        }
+        pause.begin(Duration::from_millis(1), true);
+        assert!(pause.due.get() <= Instant::now() + HASH_PAUSE_MIN);
     }
 }

@@ -1,6 +1,6 @@
 //! Records what arrives on one connection: changes, polls, hashes and snapshots.
 
-use std::{cell::Cell, pin::pin, time::Duration};
+use std::{cell::Cell, pin::pin, rc::Rc, time::Duration};
 
 use futures_util::{
     FutureExt, StreamExt,
@@ -42,7 +42,7 @@ pub(super) struct Destination {
     pub keys: PublicKeys,
     pub uploads: Uploads,
     pub schedule: Schedule,
-    pub hash_pause: HashPause,
+    pub hash_pause: Rc<HashPause>,
 }
 
 impl Destination {
@@ -119,7 +119,7 @@ impl<'a> Session<'a> {
     pub(super) async fn run(mut self, mut polls: Polls<'_>) -> Result<(), End> {
         let connection = self.source.connection.clone();
         let metrics = self.destination.uploads.metrics.clone();
-        let hash_pause = self.destination.hash_pause.clone();
+        let hash_pause = Rc::clone(&self.destination.hash_pause);
         let mut hashes = pin!(hashes(&connection, &hash_pause, &metrics).fuse());
         // etcd applies no write while it answers `HashKV`, so it is never asked.
         let may_hash = self.source.changes.is_quorate;
