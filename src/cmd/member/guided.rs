@@ -144,14 +144,10 @@ pub(crate) async fn print_step(
 ) -> Result<(), CliError> {
     let output = context.output()?;
     output.check_rows()?;
-    let view = present_view(context).await?;
+    let view = first_status(&mut StatusCollector::new(context.global.client()?), None)
+        .await?
+        .view;
     print_plan(&output, &[plan(&view)?])
-}
-
-/// Asks the cluster for its members and their states.
-pub(super) async fn present_view(context: &Context) -> Result<View, CliError> {
-    let mut collector = StatusCollector::new(context.global.client()?);
-    Ok(first_status(&mut collector, None).await?.view)
 }
 
 /// Refuses formats that cannot print the results, before anything is changed.

@@ -2,26 +2,19 @@
 
 use std::ffi::OsString;
 
-use quorate_client::gotext::parse_uint;
+use quorate_client::{call, gotext::parse_uint};
 use quorate_command_line::Personality;
-use quorate_tools::cluster::view::{Found, View};
+use quorate_proto::etcdserverpb::MemberListRequest;
+use quorate_tools::cluster::{
+    status::member_view,
+    view::{Answer, Found, View},
+};
 
-use super::guided;
 use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind},
     key,
 };
-
-/// An argument with at least this many hexadecimal digits is taken for an id, also if no member has
-/// it. Ids have up to 16 digits, because leading zeros are omitted.
-const ID_DIGITS_MIN: usize = 12;
-
-/// Returns the id that `text` is, unless it is short enough to be a name such as `db1`.
-pub(super) fn long_id(text: &str) -> Option<u64> {
-    let id = u64::from_str_radix(text, 16).ok();
-    id.filter(|_| text.len() >= ID_DIGITS_MIN)
-}
 
 /// Returns the id of the member that the one argument of a subcommand names.
 pub(super) async fn only_member(context: &Context, args: &[OsString]) -> Result<u64, CliError> {
@@ -38,14 +31,23 @@ pub(crate) async fn id_of(
     who: &str,
     parsed: Result<u64, CliError>,
 ) -> Result<u64, CliError> {
-    if context.personality == Personality::Etcdctl || long_id(who).is_some() {
+    if context.personality == Personality::Etcdctl {
         return parsed;
     }
-    let view = guided::present_view(context).await?;
+    // This list needs no quorum, and does not wait for members that are down.
+    let request = MemberListRequest {
+        linearizable: false,
+    };
+    let client = context.global.client()?;
+    let listed = call!(client, Idempotent, cluster.member_list(request)).await?;
+    let members = listed.members.iter();
+    let view = View {
+        members: members.map(|it| member_view(it, Answer::Reached)).collect(),
+    };
     match view.find(who) {
         Found::One(id) => Ok(id),
         Found::Several => Err(ambiguous_name(&view, who)),
-        Found::Missing => parsed.map_err(|_| unknown_member(who)),
+        Found::Missing => parsed.map_err(|_| unknown_member(&view, who)),
     }
 }
 
@@ -79,6 +81,13 @@ pub(crate) fn unknown_id(id: u64) -> CliError {
 }
 
 /// The error for an argument that is neither the id nor the name of a member.
-pub(super) fn unknown_member(who: &str) -> CliError {
-    CliError::new(Kind::General, format!("no member has the id or name {who}"))
+pub(super) fn unknown_member(view: &View, who: &str) -> CliError {
+    let error = CliError::new(Kind::General, format!("no member has the id or name {who}"));
+    match view.members.iter().find(|member| !member.is_started()) {
+        Some(unnamed) => error.hint(format!(
+            "Member {:x} has no name until it has started. Give its id if you mean that one.",
+            unnamed.id
+        )),
+        None => error,
+    }
 }

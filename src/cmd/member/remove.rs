@@ -17,7 +17,7 @@ use quorate_tools::{
 
 use super::{
     guided,
-    id::{long_id, member_id, unknown_member},
+    id::{member_id, unknown_member},
 };
 use crate::cmd::support::{
     args::extensions,
@@ -26,6 +26,11 @@ use crate::cmd::support::{
     key,
     output::Reply,
 };
+
+/// An unknown argument with at least this many hexadecimal digits counts as the id of a removed
+/// member, unless the server knows that it is not. Ids have up to 16 digits, because leading zeros
+/// are omitted.
+const ID_DIGITS_MIN: usize = 12;
 
 const GUIDED: &str = "Shows the quorum before and after the removal. A removal that \
      would lose the quorum is refused. Leadership is moved away before \
@@ -102,14 +107,14 @@ fn target(cluster: &ClusterStatus, who: &str) -> Result<u64, CliError> {
     match view.find(who) {
         Found::One(id) => Ok(id),
         Found::Several => Err(super::id::ambiguous_name(view, who)),
-        Found::Missing => match long_id(who) {
-            Some(id) if cluster.was_removed != Some(false) => {
+        Found::Missing => match u64::from_str_radix(who, 16) {
+            Ok(id) if who.len() >= ID_DIGITS_MIN && cluster.was_removed != Some(false) => {
                 note(format_args!(
                     "no member has the id {who}: it was already removed"
                 ));
                 Ok(id)
             }
-            _ => Err(unknown_member(who)),
+            _ => Err(unknown_member(view, who)),
         },
     }
 }

@@ -234,7 +234,8 @@ fn names_url(endpoint: &str, url: &str) -> bool {
             .is_some_and(|(_, bare)| endpoint == bare)
 }
 
-fn member_view(member: &Member, answer: Answer) -> MemberView {
+/// Returns the view of a listed member that has given this answer.
+pub fn member_view(member: &Member, answer: Answer) -> MemberView {
     let mut peer_urls = member.peer_ur_ls.clone();
     peer_urls.sort();
     MemberView {

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{all_healthy, expect_failure, expect_success, id_of, roles};
-use crate::common::Cluster;
+use crate::common::{Cluster, ServerCommand};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn dry_run_prints_steps_and_changes_nothing() {
@@ -139,6 +139,30 @@ async fn members_can_be_given_by_name_except_to_etcdctl() {
         let error = expect_failure(&endpoints, args, code).await;
         assert!(error.contains(text), "{args:?}: {error}");
     }
+}
+
+/// Docker gives its containers host names of twelve hexadecimal digits.
+#[tokio::test]
+async fn name_may_look_like_an_id_and_new_member_has_none() {
+    const NAME: &str = "3f2a9c1b7d4e";
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &["--name", NAME]);
+    let initial = format!("--initial-cluster={NAME}={}", cluster.members[0].peer_url());
+    cluster.members[0].add_flags(&[&initial]);
+    cluster.members[0].restart().await;
+    let endpoints = cluster.endpoints();
+    let error = expect_failure(&endpoints, &["member", "promote", NAME], 1).await;
+    assert!(error.contains("can only promote a learner"), "{error}");
+
+    let learner = [
+        "member",
+        "add",
+        "m4",
+        "--learner",
+        "--peer-urls=http://127.0.0.1:1",
+    ];
+    expect_success(&endpoints, &learner).await;
+    let error = expect_failure(&endpoints, &["member", "promote", "m4"], 1).await;
+    assert!(error.contains("no name until it has started"), "{error}");
 }
 
 #[tokio::test]
