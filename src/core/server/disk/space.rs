@@ -131,7 +131,7 @@ pub async fn run_space_warnings(server: ServerHandle) {
         let is_disk_nearly_full = usable <= in_use / 4;
         if may_be_near_quota && quota_used(&server).await >= WARN_ABOVE {
             tracing::warn!(
-                in_use,
+                charged,
                 quota = server.config.space_quota(),
                 "the database uses more than 80 % of its quota; see `quorate du`, then delete \
                  keys and compact, or raise --quota-backend-bytes"
