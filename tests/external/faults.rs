@@ -3,12 +3,13 @@
 use crate::{
     common::{
         Cluster, Member, ServerCommand,
-        command::{output, quorate},
+        command::{add_member, output, quorate},
         faults::{
             disk::SmallDisks,
             plan::Class,
             run::{RunConfig, run},
         },
+        put, put_all,
         storage::{self, compact_all, fill, put_batch, put_op, txn},
         wait_until,
     },
@@ -139,6 +140,35 @@ async fn member_with_a_full_disk_accepts_writes_while_the_others_are_a_quorum() 
         written.is_err_and(|status| status.message() == storage::NO_SPACE)
     })
     .await;
+}
+
+#[tokio::test]
+async fn snapshot_that_fills_the_disk_is_reported_and_arrives_when_there_is_space() {
+    let cluster = Cluster::start(1, &["--snapshot-catchup-entries=1"]).await;
+    let mut clients = cluster.clients().await;
+    for number in 0..40 {
+        let mut value = vec![0; 1 << 20];
+        rand::fill(&mut value[..]);
+        put(&mut clients, format!("{number}"), value).await;
+    }
+    // A physical compaction waits for a flush. The log is then cut, if it has enough entries.
+    put_all(&clients, (0..600).map(|_| ("small".into(), String::new()))).await;
+    compact_all(&mut clients).await;
+    let mut learner = add_member(&cluster, "m2", true).await;
+    let data_dir = learner.data_dir.clone();
+    let disk = SmallDisks::mount(std::slice::from_ref(&data_dir), 128);
+    disk.fill(&data_dir, 24 << 20).unwrap();
+    learner.wrap_command(disk.command_prefix());
+    learner.start();
+
+    wait_until("the leader warns of the full disk", async || {
+        let log = cluster.members[0].log_text();
+        let mut warnings = log.lines().filter(|line| line.contains("\"warn\""));
+        warnings.any(|line| line.contains("the receiver's disk is full"))
+    })
+    .await;
+    disk.free(&data_dir).unwrap();
+    learner.ready().await.unwrap();
 }
 
 /// Regression: a restore demanded space for uncompressed values, which the member had never needed.

@@ -48,8 +48,10 @@ pub trait Inbound: Send + Sync + 'static {
     fn link_event(&self, member: u64, event: LinkEvent);
     /// Creates a file for a snapshot that is about to be received. May block.
     ///
-    /// Returns `None` while another snapshot is being received, or while the member is stopping.
-    fn begin_snapshot(&self, header: &wire::Message) -> Option<Box<dyn SnapshotSink>>;
+    /// # Errors
+    /// The reason for the sender: another snapshot is being received, or this one cannot be stored.
+    fn begin_snapshot(&self, header: &wire::Message)
+    -> Result<Box<dyn SnapshotSink>, &'static str>;
     /// Renews leases if this member is the leader. Returns the TTL of each lease in seconds, or 0
     /// if the lease does not exist.
     ///

@@ -117,13 +117,16 @@ impl Inbound for PeerHandler {
         self.server.metrics.snapshot_transfer(member, event);
     }
 
-    fn begin_snapshot(&self, header: &wire::Message) -> Option<Box<dyn SnapshotSink>> {
+    fn begin_snapshot(
+        &self,
+        header: &wire::Message,
+    ) -> Result<Box<dyn SnapshotSink>, &'static str> {
         if let Some(snapshot) = &header.snapshot {
             let offered = &self.server.disk.offered_snapshot;
             offered.store(snapshot.index, Ordering::Relaxed);
         }
         let sink = self.received.begin(header, self.server.node.clone())?;
-        Some(Box::new(MeasuredSink {
+        Ok(Box::new(MeasuredSink {
             sink,
             server: self.server.clone(),
         }))

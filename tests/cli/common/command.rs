@@ -9,7 +9,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::{DEADLINE, wait_for};
+use super::{Cluster, DEADLINE, Member, wait_for};
 
 /// Builds a `quorate etcdctl` command, without environment variables that configure it.
 pub fn etcdctl(endpoints: &[String], args: &[&str]) -> Command {
@@ -139,4 +139,33 @@ pub async fn put_with_retries(endpoints: &[String], key: &str, value: &str) {
             .then_some(())
     })
     .await;
+}
+
+/// Adds a member with `quorate member add`, and configures it with the printed settings.
+pub async fn add_member(cluster: &Cluster, name: &str, learner: bool) -> Member {
+    let mut member = cluster.extra_member(name);
+    let url = format!("--peer-urls={}", member.peer_url());
+    let mut args = vec!["member", "add", name, &url];
+    args.extend(learner.then_some("--learner"));
+    // The cluster refuses a new member until its members have been connected long enough.
+    let printed = wait_for("the member is added", async || {
+        let output = output(&mut quorate(&cluster.endpoints(), &args)).await;
+        output
+            .status
+            .success()
+            .then(|| String::from_utf8(output.stdout).unwrap())
+    })
+    .await;
+    let setting = |variable: &str| {
+        let line = printed
+            .lines()
+            .find_map(|line| line.strip_prefix(variable))
+            .unwrap_or_else(|| panic!("no {variable} in {printed}"));
+        line.trim_matches('"').to_owned()
+    };
+    member.set_initial_cluster(
+        &setting("ETCD_INITIAL_CLUSTER="),
+        &setting("ETCD_INITIAL_CLUSTER_STATE="),
+    );
+    member
 }

@@ -14,7 +14,9 @@ use quorate_proto::etcdserverpb::CompactionRequest;
 use tokio::{process::Command, time::timeout};
 
 use self::name_server::{NameServer, Records, local_srv};
-use crate::common::{Clients, Cluster, DEADLINE, Member, ServerCommand, put, put_all, wait_for};
+use crate::common::{
+    Clients, Cluster, DEADLINE, Member, ServerCommand, command::add_member, put, put_all, wait_for,
+};
 
 /// Builds a `quorate` client command for these endpoints.
 fn quorate(endpoints: &[String], args: &[&str]) -> Command {
@@ -327,35 +329,6 @@ async fn members_and_clients_use_srv_records() {
         ),
         "{text}"
     );
-}
-
-/// Adds a member with `quorate member add`, and configures it with the printed settings.
-async fn add_member(cluster: &Cluster, name: &str, learner: bool) -> Member {
-    let mut member = cluster.extra_member(name);
-    let url = format!("--peer-urls={}", member.peer_url());
-    let mut args = vec!["member", "add", name, &url];
-    args.extend(learner.then_some("--learner"));
-    // The cluster refuses a new member until its members have been connected long enough.
-    let printed = wait_for("the member is added", async || {
-        let output = output(quorate(&cluster.endpoints(), &args)).await;
-        output
-            .status
-            .success()
-            .then(|| String::from_utf8(output.stdout).unwrap())
-    })
-    .await;
-    let setting = |variable: &str| {
-        let line = printed
-            .lines()
-            .find_map(|line| line.strip_prefix(variable))
-            .unwrap_or_else(|| panic!("no {variable} in {printed}"));
-        line.trim_matches('"').to_owned()
-    };
-    member.set_initial_cluster(
-        &setting("ETCD_INITIAL_CLUSTER="),
-        &setting("ETCD_INITIAL_CLUSTER_STATE="),
-    );
-    member
 }
 
 /// Waits until all members have the same hash at the same revision.

@@ -399,7 +399,7 @@ impl Cluster {
             let sink = header
                 .message
                 .as_ref()
-                .and_then(|message| process.assembly.inbound.begin_snapshot(message));
+                .and_then(|message| process.assembly.inbound.begin_snapshot(message).ok());
             let Some(sink) = sink else {
                 return self.end_transfer(number, None);
             };

@@ -219,9 +219,7 @@ pub(super) async fn receive(
         let (header, applied, v2_store) = read_message(&mut body)
             .map_err(|error| error.to_string())?
             .snapshot_for(own)?;
-        let mut sink = inbound
-            .begin_snapshot(&header)
-            .ok_or("another snapshot is being received")?;
+        let mut sink = inbound.begin_snapshot(&header)?;
         sink.etcd_database(&mut body, &applied, v2_store)?;
         sink.finish()
     });

@@ -138,6 +138,8 @@ async fn receive_parts(
 
     let stream_end = tokio::select! {
         stream_end = forward_parts(&mut stream, &parts) => stream_end,
+        // Storing has failed, perhaps before its first report. The sender waits for that report.
+        () = parts.closed() => None,
         () = guard.cancelled() => {
             Some(StreamEnd::Broken(Status::aborted("a newer transfer replaced this one")))
         }
@@ -268,12 +270,10 @@ fn resume_or_begin(
         Previous::Other(receiving) => drop(receiving),
         Previous::None => {}
     }
-    let sink = header
-        .message
-        .as_ref()
-        .and_then(|message| inbound.begin_snapshot(message));
-    let sink =
-        sink.ok_or_else(|| Status::unavailable("this member cannot accept a snapshot now"))?;
+    let message = header.message.as_ref().expect("the header was checked");
+    let sink = inbound
+        .begin_snapshot(message)
+        .map_err(Status::unavailable)?;
     Ok(SnapshotReceiver::new(from, header.nonce, sink))
 }
 

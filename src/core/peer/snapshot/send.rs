@@ -23,7 +23,7 @@ use quorate_runtime::{background, clock};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
-use tracing::{debug, info};
+use tracing::{debug, info, warn};
 
 use super::{
     large_chunks::{announced, rows_bytes, stall_timeout},
@@ -149,6 +149,14 @@ pub(crate) async fn send(
         }
         // A peer that cannot be dialled may still answer heartbeats, and Raft asks again after each.
         Err(SendError::Dial(_)) if !peer.warnings.is_due("snapshot") => {}
+        Err(error @ SendError::Peer(_)) => {
+            if peer.warnings.is_due("refused snapshot") {
+                warn!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer");
+            }
+            // Raft would ask again at the next heartbeat. A longer pause would stop writes for as
+            // long, if the quorum needs this peer.
+            tokio::time::sleep(RETRY_PAUSE_MAX).await;
+        }
         Err(error) => {
             info!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer");
         }

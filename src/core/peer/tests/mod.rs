@@ -95,6 +95,8 @@ struct Recorded {
     disagreeing: Vec<(u64, bool)>,
     /// While this is set, no further rows are stored.
     is_disk_stuck: bool,
+    /// Why no snapshot may begin.
+    snapshot_refusal: Option<&'static str>,
     /// Renewals of the lease [`UNANSWERED`].
     unanswered: usize,
 }
@@ -156,13 +158,19 @@ impl Inbound for Recorder {
         self.0.lock().transfers.push(event);
     }
 
-    fn begin_snapshot(&self, header: &wire::Message) -> Option<Box<dyn SnapshotSink>> {
+    fn begin_snapshot(
+        &self,
+        header: &wire::Message,
+    ) -> Result<Box<dyn SnapshotSink>, &'static str> {
         let mut recorded = self.0.lock();
+        if let Some(reason) = recorded.snapshot_refusal {
+            return Err(reason);
+        }
         recorded.rows.clear();
         recorded.begun += 1;
         drop(recorded);
-        let index = header.snapshot.as_ref()?.index;
-        Some(Box::new(Sink {
+        let index = header.snapshot.as_ref().ok_or("no snapshot")?.index;
+        Ok(Box::new(Sink {
             recorded: self.clone(),
             index,
             is_finished: false,

@@ -8,7 +8,7 @@ use tonic::{Code, Status};
 use super::*;
 use crate::{
     keep_alive::KeepAlive,
-    link_limits::CHUNK_BYTES,
+    link_limits::{CHUNK_BYTES, SNAPSHOT_STALL_TIMEOUT},
     links::{
         dial::{Dialled, dial},
         remote::Peer,
@@ -115,6 +115,24 @@ async fn one_snapshot_at_a_time_is_sent_to_a_peer() {
         two.recorded.0.lock().installed == 2
     })
     .await;
+}
+
+/// Regression: the receiver waited for a chunk and the sender for a report, until the stall timeout.
+#[tokio::test]
+async fn refusal_before_the_first_chunk_reaches_the_sender() {
+    let (one, two) = pair(Source::new(rows("kv", 10, 10))).await;
+    two.recorded.0.lock().snapshot_refusal = Some("busy");
+    one.outbox.send(vec![request(1, 2)]);
+    until("sending ended", || {
+        !one.recorded.0.lock().snapshots_sent.is_empty()
+    })
+    .await;
+    let recorded = one.recorded.0.lock();
+    assert_eq!(recorded.snapshots_sent, [(2, false)]);
+    let Some(SnapshotTransferEvent::SendEnded { took, .. }) = recorded.transfers.last() else {
+        panic!("{:?}", recorded.transfers);
+    };
+    assert!(*took < SNAPSHOT_STALL_TIMEOUT, "{took:?}");
 }
 
 #[tokio::test]

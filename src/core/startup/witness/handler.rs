@@ -261,8 +261,11 @@ impl Inbound for WitnessHandler {
         }
     }
 
-    fn begin_snapshot(&self, _header: &wire::Message) -> Option<Box<dyn SnapshotSink>> {
-        None
+    fn begin_snapshot(
+        &self,
+        _header: &wire::Message,
+    ) -> Result<Box<dyn SnapshotSink>, &'static str> {
+        Err("a witness stores no data")
     }
 
     fn lease_keep_alive(&self, _ids: Vec<i64>, _author: Option<Author>) -> LeaderFuture<Vec<i64>> {

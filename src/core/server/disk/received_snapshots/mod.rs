@@ -59,21 +59,24 @@ impl ReceivedSnapshots {
         }
     }
 
-    /// Starts to receive a snapshot. `None` while there is another one.
+    /// Starts to receive a snapshot.
+    ///
+    /// # Errors
+    /// There is another one, or no file can be created.
     pub fn begin(
         self: &Arc<Self>,
         header: &wire::Message,
         node: NodeHandle,
-    ) -> Option<Box<dyn SnapshotSink>> {
+    ) -> Result<Box<dyn SnapshotSink>, &'static str> {
         let mut slot = self.slot.lock();
         if !matches!(*slot, Slot::Empty) {
-            return None;
+            return Err("another snapshot is being received or installed");
         }
         *slot = Slot::Receiving;
         drop(slot);
         let path = self.files.new_path();
         match self.files.create_unsynced(&path) {
-            Ok(disk) => Some(Box::new(IncomingSnapshot {
+            Ok(disk) => Ok(Box::new(IncomingSnapshot {
                 snapshots: Arc::clone(self),
                 disk: Some(disk),
                 path,
@@ -85,7 +88,7 @@ impl ReceivedSnapshots {
             Err(error) => {
                 tracing::warn!(%error, "cannot store a snapshot from another member");
                 *self.slot.lock() = Slot::Empty;
-                None
+                Err("the receiver cannot create a file; see its log")
             }
         }
     }

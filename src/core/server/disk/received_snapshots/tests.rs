@@ -19,7 +19,9 @@ fn header(index: u64) -> wire::Message {
 }
 
 fn receive(snapshots: &Arc<ReceivedSnapshots>, index: u64) -> Option<u64> {
-    let sink = snapshots.begin(&header(index), NodeHandle::disconnected())?;
+    let sink = snapshots
+        .begin(&header(index), NodeHandle::disconnected())
+        .ok()?;
     Some(finish_at(sink, index, 0).unwrap())
 }
 
