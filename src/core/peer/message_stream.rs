@@ -154,6 +154,9 @@ impl Stream for MessageStream {
                     if self.inbound.is_removed(self.from) {
                         return Poll::Ready(Some(Err(removed_status(&*self.inbound))));
                     }
+                    if let ReturnPath::Open(peer, _) = &self.return_path {
+                        peer.connectivity.on_heard();
+                    }
                     self.inbound.deliver(messages);
                 }
                 Some(Err(status)) => {

@@ -85,7 +85,7 @@ fn reserve(
     let quota_used = charged.saturating_sub(uncounted as u64);
     let quota_left = server.config.space_quota().saturating_sub(quota_used);
     let written = &server.disk.written_since_report;
-    // The others report their space only about once a second, in which a burst could fill a disk.
+    // The others measure their space only once a second, in which a burst could fill a disk.
     let (usable, unreported) = match server.disk.quorum_space.load() {
         Some(usable) => (usable, written.load(Ordering::Relaxed)),
         None => (server.disk.flush.usable_bytes(), 0),

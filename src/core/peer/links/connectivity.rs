@@ -2,13 +2,22 @@
 //!
 //! A peer is connected while both of its streams, control and replicate, are up. It does not matter
 //! which side made the connections.
+//!
+//! This member's own connections end when the peer is silent for [`SILENCE_MAX`]. Those that the
+//! peer has made stay open much longer, because they may be idle. So they count only while
+//! something arrives from the peer.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use quorate_runtime::clock;
 
-use crate::message_type::Route;
+use crate::{
+    link_limits::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT},
+    message_type::Route,
+};
+
+const SILENCE_MAX: Duration = KEEP_ALIVE_INTERVAL.saturating_add(KEEP_ALIVE_TIMEOUT);
 
 /// The side that made the connection of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +36,8 @@ pub struct Connectivity {
 struct State {
     replicate: Sides,
     control: Sides,
+    /// When a message or a ping last arrived on a connection that the peer made.
+    heard_at: Option<Instant>,
     /// Attempts to connect that have failed in the current outage.
     failures: u64,
 }
@@ -47,32 +58,39 @@ struct Slot {
 }
 
 impl Connectivity {
-    /// Since when streams of both kinds have been up. `None` while one of them is down.
+    /// Since when streams of both kinds have been up. `None` while one of them is down, or after
+    /// the peer has been silent for 5 s.
     pub fn active_since(&self) -> Option<Instant> {
-        self.state.lock().active_since()
+        self.state.lock().active_since(clock::now())
+    }
+
+    /// Records that a message or a ping has arrived on a connection that the peer made.
+    pub(crate) fn on_heard(&self) {
+        self.state.lock().on_heard(clock::now());
     }
 
     /// Records that a stream is up. Returns whether this made the peer connected.
     pub(crate) fn link_up(&self, stream: Route, made_by: Side) -> bool {
         let mut state = self.state.lock();
-        let was_active = state.active_since().is_some();
-        state
-            .slot(stream, made_by)
-            .since
-            .get_or_insert_with(clock::now);
-        let is_active = state.active_since().is_some();
-        if is_active {
+        let had_streams = state.has_streams();
+        let now = clock::now();
+        if made_by == Side::Peer {
+            state.on_heard(now);
+        }
+        state.slot(stream, made_by).since.get_or_insert(now);
+        let has_streams = state.has_streams();
+        if has_streams {
             state.failures = 0;
         }
-        is_active && !was_active
+        has_streams && !had_streams
     }
 
     /// Records that a stream was lost. Returns whether this disconnected the peer.
     pub(crate) fn link_down(&self, stream: Route, made_by: Side) -> bool {
         let mut state = self.state.lock();
-        let was_active = state.active_since().is_some();
+        let had_streams = state.has_streams();
         state.slot(stream, made_by).since = None;
-        was_active && state.active_since().is_none()
+        had_streams && !state.has_streams()
     }
 
     /// Returns whether a control stream that the peer opened is up.
@@ -100,9 +118,31 @@ impl Connectivity {
 }
 
 impl State {
-    fn active_since(&self) -> Option<Instant> {
-        let since = |sides: &Sides| sides.own.since.into_iter().chain(sides.peer.since).min();
+    fn active_since(&self, now: Instant) -> Option<Instant> {
+        let since = |sides: &Sides| {
+            let of_peer = sides.peer.since.filter(|_| !self.is_silent(now));
+            sides.own.since.into_iter().chain(of_peer).min()
+        };
         Some(since(&self.replicate)?.max(since(&self.control)?))
+    }
+
+    fn has_streams(&self) -> bool {
+        let is_up = |sides: &Sides| sides.own.since.is_some() || sides.peer.since.is_some();
+        is_up(&self.replicate) && is_up(&self.control)
+    }
+
+    fn is_silent(&self, now: Instant) -> bool {
+        self.heard_at.is_none_or(|at| now >= at + SILENCE_MAX)
+    }
+
+    /// After a silence, the peer's streams count as new.
+    fn on_heard(&mut self, now: Instant) {
+        if self.is_silent(now) {
+            for sides in [&mut self.replicate, &mut self.control] {
+                sides.peer.since = sides.peer.since.map(|_| now);
+            }
+        }
+        self.heard_at = Some(now);
     }
 
     fn slot(&mut self, stream: Route, made_by: Side) -> &mut Slot {
@@ -153,6 +193,22 @@ mod tests {
         assert!(!connectivity.link_down(Route::Control, Side::Own));
         assert_eq!(connectivity.active_since(), since);
         assert!(connectivity.link_down(Route::Replicate, Side::Peer));
+    }
+
+    /// Regression: a frozen member counted as connected for 12 s, so another one could be removed.
+    #[test]
+    fn streams_of_a_silent_peer_do_not_count() {
+        let connectivity = Connectivity::default();
+        connectivity.link_up(Route::Control, Side::Peer);
+        connectivity.link_up(Route::Replicate, Side::Peer);
+        let mut state = connectivity.state.lock();
+        let connected = state.heard_at.unwrap();
+        let second = |count| connected + Duration::from_secs(count);
+        state.on_heard(second(4));
+        assert_eq!(state.active_since(second(8)), Some(connected));
+        assert_eq!(state.active_since(second(9)), None);
+        state.on_heard(second(10));
+        assert_eq!(state.active_since(second(11)), Some(second(10)));
     }
 
     #[test]

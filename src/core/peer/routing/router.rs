@@ -91,9 +91,9 @@ impl Router {
         self.state.lock().routes.is_link_cut(one, other)
     }
 
-    /// See [`Routes::usable_bytes`].
+    /// See [`Routes::set_usable_bytes`].
     pub fn set_usable_bytes(&self, bytes: Option<u64>) {
-        self.state.lock().routes.usable_bytes = bytes;
+        self.state.lock().routes.set_usable_bytes(bytes);
     }
 
     /// See [`Routes::usable_bytes_of`].
@@ -113,7 +113,10 @@ impl Router {
 
     /// Records a ping that has arrived at the member `own`, and returns its response.
     pub(crate) fn respond(&self, own: u64, from: u64, ping: &wire::Ping) -> wire::Pong {
-        let routes = &mut self.state.lock().routes;
+        let State { routes, peers, .. } = &mut *self.state.lock();
+        if let Some(peer) = peers.get(&from) {
+            peer.connectivity.on_heard();
+        }
         if let Some(own_ping) = routes.on_ping(own, from, ping) {
             self.ping.send_replace(own_ping);
         }

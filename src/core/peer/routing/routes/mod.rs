@@ -65,7 +65,9 @@ pub struct Routes {
     /// Until when a peer has asked for a ping at each tick.
     alert_until: u64,
     /// The space for new data on this member's disk, which its responses report.
-    pub usable_bytes: Option<u64>,
+    usable_bytes: Option<u64>,
+    /// That space when the peers were last made to ask for it.
+    announced_bytes: u64,
 }
 
 /// The direct link to one peer. All times are ticks.
@@ -143,6 +145,12 @@ impl Routes {
         }
     }
 
+    /// Sets the space for new data on this member's disk. If that has halved or doubled, the next
+    /// ping is urgent. The peers then ping at once, and the responses have the new value.
+    pub fn set_usable_bytes(&mut self, bytes: Option<u64>) {
+        self.usable_bytes = bytes;
+    }
+
     /// Advances the time, which may end detours. Returns the ping for all peers, if one is due.
     pub fn tick(&mut self) -> Option<wire::Ping> {
         self.now += 1;
@@ -154,7 +162,11 @@ impl Routes {
             link.tick(self.now);
             link.check_direction(self.now);
         }
-        (!is_calm || self.now.is_multiple_of(CALM_PING_TICKS)).then(|| self.ping())
+        let ping = (!is_calm || self.now.is_multiple_of(CALM_PING_TICKS)).then(|| self.ping());
+        if self.has_news_of_space() {
+            self.announced_bytes = self.usable_bytes.unwrap_or(0);
+        }
+        ping
     }
 
     /// Returns whether heartbeats arrive, and no member doubts a link.
@@ -162,11 +174,17 @@ impl Routes {
         self.now >= self.alert_until && !self.has_doubt()
     }
 
-    /// Returns whether this member itself has a reason to check its links at each tick.
+    /// Returns whether this member itself has a reason for pings at each tick.
     fn has_doubt(&self) -> bool {
         let links = || self.links.values();
         links().all(|link| link.heartbeat_at.is_none())
             || links().any(|link| link.is_doubtful(self.now))
+            || self.has_news_of_space()
+    }
+
+    fn has_news_of_space(&self) -> bool {
+        let usable = self.usable_bytes.unwrap_or(0);
+        usable.abs_diff(self.announced_bytes) > usable.min(self.announced_bytes)
     }
 
     /// Returns a ping for all peers, and records that their responses are awaited.

@@ -326,6 +326,21 @@ fn calm_members_ping_at_every_20th_tick() {
     assert!(!network.members[0].is_unreachable_for(&[1, 2]));
 }
 
+/// Regression: writes were refused for up to 20 ticks after a disk had space again.
+#[test]
+fn large_change_of_disk_space_is_known_after_one_tick() {
+    let mut network = LedNetwork::calm();
+    for bytes in [1000, 400, 0, 5000] {
+        network.members[2].set_usable_bytes(Some(bytes));
+        network.run(1);
+        assert_eq!(network.members[1].usable_bytes_of(2), Some(bytes));
+        network.run(22);
+    }
+    network.members[2].set_usable_bytes(Some(4000));
+    network.run(1);
+    assert!(network.members.iter().all(Routes::is_calm));
+}
+
 #[test]
 fn cut_link_of_the_leader_is_noticed_as_soon_during_the_calm() {
     for blocked in [&[(0, 1), (1, 0)][..], &[(0, 1)], &[(1, 0)]] {
