@@ -182,8 +182,16 @@ pub(crate) fn last_run(server: &ServerHandle) -> LastRun {
             .map(|member| (member.id, member.peer_urls))
             .collect(),
         is_etcd_mode: server.state.etcd_mode().replaces_damaged_members,
+        separate_log: separate_log(&server.config),
         ..LastRun::default()
     }
+}
+
+/// Returns [`LastRun::separate_log`]. JSON cannot hold a path that is not UTF-8.
+fn separate_log(config: &ServerConfig) -> Option<(String, String)> {
+    let text = |path: &PathBuf| Some(std::path::absolute(path).ok()?.to_str()?.to_owned());
+    let wal_dir = text(config.wal_dir.as_ref()?)?;
+    Some((text(&config.data_dir)?, wal_dir))
 }
 
 async fn save(data_dir: PathBuf, server: &ServerHandle) {

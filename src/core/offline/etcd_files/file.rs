@@ -87,7 +87,7 @@ fn data_dir_of(path: &Path) -> Option<PathBuf> {
 
 /// Opens the stopped member whose state file is at `path`, if its log is there and can be used.
 fn member_of(path: &Path) -> Result<Option<Survivor>, OfflineError> {
-    match data_dir_of(path).map(|root| Survivor::open(&DataPaths::of(&root))) {
+    match data_dir_of(path).map(|root| Survivor::open(&DataPaths::of_last_run(&root))) {
         Some(Ok(member)) => Ok(Some(member)),
         Some(Err(advice @ OfflineError::RepairedAtStart { .. })) => Err(advice),
         _ => Ok(None),
@@ -95,7 +95,7 @@ fn member_of(path: &Path) -> Result<Option<Survivor>, OfflineError> {
 }
 
 /// Returns a temporary file in etcd's format, with the data of our `member/snap/db` or of a copy of
-/// it. The rest of the log is applied if that is beside the file.
+/// it. The rest of the log is applied if the file is in its data directory.
 fn export_state_file(path: &Path) -> Result<File, OfflineError> {
     let Some(member) = member_of(path)? else {
         // A running member would change the file while it is read.

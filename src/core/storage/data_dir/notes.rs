@@ -24,6 +24,8 @@ pub struct LastRun {
     pub origin: u64,
     /// A revision that a witness's cluster has reached.
     pub revision: i64,
+    /// The absolute paths of the data directory and of `--wal-dir`, if that was set.
+    pub separate_log: Option<(String, String)>,
 }
 
 impl LastRun {

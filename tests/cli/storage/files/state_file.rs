@@ -54,6 +54,27 @@ async fn state_file_is_read_with_the_log_beside_it_or_with_a_warning() {
     }
 }
 
+/// Regression: with `--wal-dir`, a restore of the state file lost the writes of up to 31 s.
+#[tokio::test]
+async fn state_file_is_read_with_a_separate_log_unless_it_is_a_copy() {
+    let log = tempfile::tempdir().unwrap();
+    let flag = format!("--wal-dir={}", text(&log.path().join("wal")));
+    let mut cluster = Cluster::start(1, &[&flag]).await;
+    let mut clients = cluster.clients().await;
+    let data_dir = cluster.members[0].data_dir.clone();
+    let earlier = cluster.dir().join("earlier.db");
+    compact_all(&mut clients).await;
+    copy(&data_dir.join(STATE), &earlier);
+    let revision = put(&mut clients, "key", "value").await;
+    cluster.members[0].kill();
+    copy(&earlier, &data_dir.join(STATE));
+    assert_eq!(status(&data_dir.join(STATE)).unwrap().revision, revision);
+
+    let elsewhere = cluster.dir().join("elsewhere");
+    copy(&data_dir, &elsewhere);
+    assert!(status(&elsewhere.join(STATE)).unwrap().revision < revision);
+}
+
 /// Regression: a page with valid rows of an earlier commit made the member serve old values, or
 /// apply entries twice.
 #[tokio::test]
