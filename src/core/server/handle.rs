@@ -483,7 +483,7 @@ impl ServerHandle {
     }
 
     /// Returns the limit for a proposal of this member. There is none while a member may ignore it.
-    fn memory_limit(&self) -> MemoryLimit {
+    pub fn memory_limit(&self) -> MemoryLimit {
         let members = self.state.members.read();
         if members.format() < FORMAT_OF_MEMORY_LIMITS
             || members.etcd_mode().allows_only_etcd_entries

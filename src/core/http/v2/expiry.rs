@@ -3,13 +3,19 @@
 //! The time of expiry is stored with the node, so restarts and elections do not extend it. The
 //! leader proposes an expiry when such a time has passed. The command names the time, so it has no
 //! effect on a node that was written meanwhile.
+//!
+//! A directory stays if the memory is too small for its delete, which would end all members. It
+//! expires when a client has deleted enough of its keys.
 
+use bytes::Bytes;
 use futures_util::future::join_all;
+use quorate_net::log_limiter::LogLimiter;
 use quorate_server::{CHECK_INTERVAL, ServerHandle};
 use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, Reply},
-    tree::{Action, TreeWrite},
+    key_range::KeyRange,
+    tree::{Action, TreeWrite, path},
 };
 
 use super::stats::Stats;
@@ -22,12 +28,14 @@ const BATCH_MAX: usize = 256;
 
 /// Expires nodes while this member leads. It never returns.
 pub(crate) async fn run(server: &ServerHandle, stats: &Stats) -> std::convert::Infallible {
+    let warnings = LogLimiter::for_peers();
     loop {
-        let due = if may_expire(server) {
+        let mut due = if may_expire(server) {
             due(server)
         } else {
             Vec::new()
         };
+        due.retain(|write| fits_into_memory(server, &write.path, &warnings));
         let mut applied = 0;
         let proposals = due
             .into_iter()
@@ -55,6 +63,30 @@ fn may_expire(server: &ServerHandle) -> bool {
     let state = &server.state;
     let is_corrupt = state.alarms.read().is_raised(AlarmKind::Corrupt);
     server.is_leader() && !is_corrupt && !state.etcd_mode().allows_only_etcd_entries
+}
+
+/// Returns whether an expired node may be deleted at once, and warns if not.
+fn fits_into_memory(server: &ServerHandle, node: &Bytes, warnings: &LogLimiter<Bytes>) -> bool {
+    if server.state.tree.records.read().has_ttl_of_file(node) {
+        return true;
+    }
+    let limit = server.memory_limit();
+    let checked = server.state.store.read_at(0, |view| {
+        let (start, end) = path::range_below(node);
+        limit.permits_delete(view, KeyRange::Between(start, end))
+    });
+    match checked {
+        Ok(Ok((true, _))) => return true,
+        Ok(Ok((false, _))) if warnings.is_due(node.clone()) => tracing::warn!(
+            directory = %String::from_utf8_lossy(node),
+            "this member has too little memory to delete an expired directory; delete its keys \
+             in parts, or give the members more memory"
+        ),
+        // After a compaction during the read, the next round checks again.
+        Ok(_) => {}
+        Err(error) => (server.on_fault)(error.to_string()),
+    }
+    false
 }
 
 /// Returns whether a node expires before the next regular check. A new one lives at least as long,

@@ -14,7 +14,7 @@ use quorate_storage::backend::{KeyTotals, Result};
 use crate::{
     key_range::KeyRange,
     lease::Lessor,
-    mvcc::WriteTxn,
+    mvcc::{View, WriteTxn},
     refusal::{MemoryRefusal, Refusal},
 };
 
@@ -40,10 +40,37 @@ impl MemoryLimit {
         }
     }
 
+    /// Returns the used part of the limit for one lease or of that for all leases, whichever is more.
+    /// Above 1, further keys are refused. Without a limit, it is 0.
+    pub fn used_by_leases(self, lessor: &Lessor) -> f64 {
+        let Some(bytes_max) = self.bytes() else {
+            return 0.0;
+        };
+        let of_each = lessor
+            .iter()
+            .map(|(_, lease)| memory_to_delete(lease.totals()));
+        let of_all = 2 * memory_to_attach(lessor.totals());
+        of_each.fold(of_all, i64::max) as f64 / bytes_max as f64
+    }
+
+    /// Returns whether the keys of `range` may be deleted at once.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
+    pub fn permits_delete(self, view: &View, range: KeyRange) -> Result<bool> {
+        let mut check = self.begin_check();
+        check.add_range(range);
+        check.do_deletes_fit(view)
+    }
+
+    fn bytes(self) -> Option<i64> {
+        (self != Self::NONE).then(|| i64::from(self.mebibytes) << 20)
+    }
+
     /// Begins to check the operations of one command.
     pub(super) fn begin_check(self) -> MemoryCheck {
         MemoryCheck {
-            bytes_max: (self != Self::NONE).then(|| i64::from(self.mebibytes) << 20),
+            bytes_max: self.bytes(),
             attached: KeyTotals::default(),
             deleted: Vec::new(),
             has_full_lease: false,
@@ -122,18 +149,21 @@ impl MemoryCheck {
                 return Ok(Err(MemoryRefusal::KeysOfAllLeases.into()));
             }
         }
-        let Some(bytes_max) = self.bytes_max.filter(|_| !self.deleted.is_empty()) else {
-            return Ok(Ok(()));
+        if !self.deleted.is_empty() && !self.do_deletes_fit(&txn.view())? {
+            return Ok(Err(MemoryRefusal::Delete.into()));
+        }
+        Ok(Ok(()))
+    }
+
+    fn do_deletes_fit(self, view: &View) -> Result<bool> {
+        let Some(bytes_max) = self.bytes_max else {
+            return Ok(true);
         };
-        let view = txn.view();
         let mut deleted = KeyTotals::default();
         for range in without_overlaps(self.deleted) {
             deleted += view.totals(&range, &mut { usize::MAX })?;
         }
-        if memory_to_delete(deleted) > bytes_max {
-            return Ok(Err(MemoryRefusal::Delete.into()));
-        }
-        Ok(Ok(()))
+        Ok(memory_to_delete(deleted) <= bytes_max)
     }
 }
 

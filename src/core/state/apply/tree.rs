@@ -53,7 +53,7 @@ pub(crate) fn write(
                     Ok(changes) => changes,
                     Err(refusal) => return Ok(Err(refusal)),
                 };
-            // An expiry is never refused, because no client would repeat it in parts.
+            // The leader checks an expiry before it proposes it, so that it does not repeat a refused entry.
             if write.action() != Action::Expire
                 && let Err(refusal) = changes.check_memory(txn, limit)?
             {

@@ -117,7 +117,7 @@ impl Records {
     }
 
     /// Whether there is a TTL at this path that does not belong to a directory.
-    fn has_ttl_of_file(&self, path: &[u8]) -> bool {
+    pub fn has_ttl_of_file(&self, path: &[u8]) -> bool {
         let Some(expiry) = self.expiry(path, i64::MAX) else {
             return false;
         };
