@@ -48,6 +48,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reaches member {{ $labels.To }} only through the connections of member {{ $labels.Via }}."
 
+      - alert: QuorateSnapshotsFail
+        expr: increase(etcd_network_snapshot_send_failures{job=~".*quorate.*"}[15m]) >= 3
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot send a snapshot to member {{ $labels.To }}, which stays behind."
+
       - alert: QuorateFrequentElections
         expr: increase(etcd_server_leader_changes_seen_total{job=~".*quorate.*"}[15m]) >= 4
         for: 5m

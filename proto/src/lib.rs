@@ -81,6 +81,9 @@ pub mod metadata {
     /// In a `Status` response, one value for each cut link of the member that is routed around:
     /// `TO via RELAY`, with hexadecimal ids.
     pub const DETOUR: &str = "quorate-detour";
+    /// In the `Status` response of a leader, one value for each member that responds to it:
+    /// `ID lacks COUNT`, with a hexadecimal id and the number of committed entries that it lacks.
+    pub const FOLLOWER: &str = "quorate-follower";
     /// Present in a `Status` response while the member works around its slow disk.
     pub const SLOW_DISK: &str = "quorate-slow-disk";
     /// Present in a `Status` response while the member's disk has only its reserve left.

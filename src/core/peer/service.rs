@@ -20,7 +20,7 @@ use tokio::{
 };
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
-use tracing::{debug, warn};
+use tracing::{debug, info, warn};
 
 use super::{
     accept::Incoming,
@@ -96,6 +96,7 @@ async fn serve_until(
         slot,
         stopping: stopping.clone(),
         warnings: Arc::new(LogLimiter::for_peers()),
+        snapshot_lines: Arc::new(LogLimiter::for_peers()),
     };
     let service = WithPages {
         grpc: PeerServer::new(service).max_decoding_message_size(RECEIVE_BYTES_MAX),
@@ -134,6 +135,8 @@ struct PeerService {
     stopping: watch::Receiver<bool>,
     /// Keyed by the caller and the cluster id that it sent.
     warnings: Arc<LogLimiter<(u64, u64)>>,
+    /// A leader repeats a snapshot that fails each second.
+    snapshot_lines: Arc<LogLimiter<&'static str>>,
 }
 
 impl PeerService {
@@ -294,6 +297,13 @@ impl Peer for PeerService {
         let slot = Arc::clone(&self.slot);
         let ids = self.ids;
         let stopping = self.stopping.clone();
+        let lines = Arc::clone(&self.snapshot_lines);
+        if lines.is_due("began") {
+            info!(
+                peer = %format_args!("{from:x}"),
+                "receiving a snapshot from a peer; this member is behind until that has ended"
+            );
+        }
         spawn_task(async move {
             let receiving =
                 receive::receive(&inbound, &slot, ids, from, request.into_inner(), &answers);
@@ -306,7 +316,9 @@ impl Peer for PeerService {
                     wire::SnapshotResult { applied_index },
                 )),
             });
-            if let Err(status) = &answer {
+            if let Err(status) = &answer
+                && lines.is_due("failed")
+            {
                 warn!(
                     peer = %format_args!("{from:x}"),
                     reason = status.message(),

@@ -80,6 +80,9 @@ pub struct MemberStatus {
     /// The members to which its link is cut, each with the member that relays its calls. That is
     /// the same member if only its own connections work.
     pub detours: BTreeMap<u64, u64>,
+    /// For a leader that runs Quorate, the members that respond to it. Each has the number of
+    /// committed entries that it lacks.
+    pub followers: BTreeMap<u64, u64>,
     /// Whether it works around its own disk, which is slow or stalled.
     pub has_slow_disk: bool,
     /// Whether its disk has only the reserve left.
@@ -223,10 +226,22 @@ impl View {
         self.voters().find(|it| it.kind() == MemberKind::Witness)
     }
 
-    /// `leader`, `follower`, `learner`, `witness`, `standby` or `down`.
+    /// For a member that has not answered here but responds to the leader, returns the number of
+    /// committed entries that it lacks. It may be starting, which includes a received snapshot.
+    pub fn reported_lag(&self, member: &MemberView) -> Option<u64> {
+        let leader = self.get(self.leader()?)?.status()?;
+        let has_answered =
+            !matches!(member.answer, Answer::Unreachable(_)) || member.refuses_login_as_learner();
+        let missing = leader.followers.get(&member.id);
+        missing.copied().filter(|_| !has_answered)
+    }
+
+    /// `leader`, `follower`, `learner`, `witness`, `standby` or `down`. A member that responds only to
+    /// the leader is `running`.
     pub fn role(&self, member: &MemberView) -> &'static str {
         match member.status() {
             None if member.answer == Answer::Reached => "witness",
+            None if self.reported_lag(member).is_some() => "running",
             None => "down",
             Some(_) if member.kind() == MemberKind::Standby => "standby",
             Some(_) if member.is_learner => "learner",
@@ -264,7 +279,13 @@ impl View {
     /// Why a member is not healthy.
     pub fn problem(&self, member: &MemberView) -> Option<String> {
         match &member.answer {
-            Answer::Unreachable(reason) => Some(reason.clone()),
+            Answer::Unreachable(reason) => Some(match self.reported_lag(member) {
+                None => reason.clone(),
+                Some(0) => format!("responds only to the leader: {reason}"),
+                Some(lag) => {
+                    format!("lacks {lag} entries, and responds only to the leader: {reason}")
+                }
+            }),
             Answer::Reached if self.leader().is_none() => Some("sees no leader".to_owned()),
             Answer::Reached => None,
             Answer::Status(status) if status.is_stale => Some(

@@ -8,9 +8,9 @@ use quorate_proto::MemberKind;
 use super::{
     facts::{ClockOffset, Facts},
     finding::{Finding, Severity, Verdict},
-    hashes, links, sites,
+    hashes, links, settings, sites,
 };
-use crate::cluster::overview;
+use crate::cluster::{metrics::Metrics, overview};
 
 /// A member that is this many entries behind causes a warning. etcd refuses writes at 5,000.
 const LAG_WARNING: u64 = 1000;
@@ -33,11 +33,11 @@ pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
         overview::etcd_mode(view).map(|mode| Verdict::ok(mode).note(remedy).of("mode", None)),
     );
     findings.extend(sites::run(view));
-    findings.extend(different_timeouts(members));
+    findings.extend(settings::differences(members));
     findings.extend(
         view.members
             .iter()
-            .filter_map(|member| unhealthy_member(view, member)),
+            .filter_map(|member| unhealthy_member(view, member, members)),
     );
     if !members.is_empty() {
         findings.push(links.of("links", None));
@@ -155,9 +155,12 @@ fn has_connected_group(voters: &[u64], size: usize, cuts: &[[u64; 2]]) -> bool {
 }
 
 /// Reports the problem of `member` with a remedy. Returns `None` if it has no problem.
-fn unhealthy_member(view: &View, member: &MemberView) -> Option<Finding> {
+fn unhealthy_member(view: &View, member: &MemberView, members: &[Facts]) -> Option<Finding> {
     let problem = view.problem(member)?;
-    let verdict = if member.is_learner && !member.is_started() {
+    let leader = members.iter().find(|it| Some(it.id) == view.leader());
+    let verdict = if let Some(snapshot) = leader.and_then(|it| snapshot_for(member, it, &problem)) {
+        snapshot
+    } else if member.is_learner && !member.is_started() {
         Verdict::ok("this learner has not joined yet")
             .note("Start it, and wait until it has caught up.")
     } else if member.is_learner && member.refuses_login_as_learner() {
@@ -181,6 +184,11 @@ fn unhealthy_member(view: &View, member: &MemberView) -> Option<Finding> {
         Verdict::ok(problem).warning(
             "The member runs. Check its disk, and that it can reach a quorum at their peer URLs.",
         )
+    } else if view.reported_lag(member).is_some() {
+        Verdict::ok(problem).warning(
+            "The member runs. If it has just started, wait until it has caught up. Otherwise read \
+             its log, and check that its client URL can be reached from here.",
+        )
     } else {
         let remedy = "Start the member or read its log. If its data is lost, run \
              `quorate member replace`. If it runs, check that its client URL \
@@ -193,6 +201,32 @@ fn unhealthy_member(view: &View, member: &MemberView) -> Option<Finding> {
         member.title()
     };
     Some(verdict.of("member", Some(&name)))
+}
+
+/// Reports the `problem` of a member for which the `leader` sends snapshots. Returns `None` if it
+/// has sent none during the measurements.
+fn snapshot_for(member: &MemberView, leader: &Facts, problem: &str) -> Option<Verdict> {
+    let count = |metrics: &Metrics, name| {
+        let series = format!(
+            "etcd_network_snapshot_send_{name}{{To=\"{:x}\"}}",
+            member.id
+        );
+        metrics.value(&series).unwrap_or(0.0)
+    };
+    let failures = count(&leader.metrics, "failures");
+    let has_failed_now = failures > count(&leader.earlier_metrics, "failures");
+    if !has_failed_now && count(&leader.metrics, "inflights_total") == 0.0 {
+        return None;
+    }
+    let evidence = format!("{problem}; the leader is sending it a snapshot");
+    Some(if failures == 0.0 {
+        Verdict::ok(evidence).warning("Wait until it has the snapshot. A restart would begin anew.")
+    } else {
+        Verdict::ok(format!("{evidence}, and {failures} attempts have failed")).warning(&format!(
+            "If that number grows, read the log of {}. It names the cause, such as a full disk.",
+            leader.name
+        ))
+    })
 }
 
 /// Reports each cut link of `member` that is routed around.
@@ -281,27 +315,6 @@ fn versions(members: &[Facts]) -> Verdict {
     Verdict::ok(each.join(", ")).warning("Finish the upgrade, one member at a time.")
 }
 
-/// A voter refuses to vote until its own election timeout has passed. So a long one delays each
-/// election.
-fn different_timeouts(members: &[Facts]) -> Option<Finding> {
-    let voters = members
-        .iter()
-        .filter(|member| !member.other_voters.is_empty());
-    let timeouts = voters.filter_map(|member| {
-        Some((
-            member.metrics.value("quorate_election_timeout_seconds")?,
-            &member.name,
-        ))
-    });
-    let shortest = timeouts.clone().min_by(|a, b| a.0.total_cmp(&b.0))?.0;
-    let (longest, name) = timeouts.max_by(|a, b| a.0.total_cmp(&b.0))?;
-    let verdict = Verdict::ok(format!(
-        "an election timeout of {longest} s, but another voter has {shortest} s"
-    ))
-    .warning("Give all members the same --heartbeat-interval and --election-timeout.");
-    (longest > 2.0 * shortest).then(|| verdict.of("timeouts", Some(name)))
-}
-
 /// Counts the entries that were committed before the measurements, and are not applied after them.
 /// Under load, the members' first answers differ by thousands of entries that are only in flight.
 fn lag(view: &View, members: &[Facts]) -> Verdict {
@@ -350,8 +363,8 @@ fn alarms(view: &View) -> Verdict {
     )
     .critical_if(
         !alarms.is_empty(),
-        "Delete keys, and run `quorate compaction REVISION`. If the alarm stays, run `quorate \
-         defrag --cluster` and `quorate alarm disarm`.",
+        "Free space as the check \"space\" advises. If the alarm stays, run `quorate defrag \
+         --cluster` and `quorate alarm disarm`.",
     )
 }
 

@@ -13,6 +13,8 @@ pub(crate) struct Facts {
     pub status: MemberStatus,
     /// The voters whose links to this member matter for the quorum. Empty for a learner.
     pub other_voters: Vec<u64>,
+    /// The most bytes in use at any member, which is about the size of a snapshot.
+    pub largest_state: i64,
     /// The metrics before and after the measurements. Empty if they are not available.
     pub earlier_metrics: Metrics,
     pub metrics: Metrics,

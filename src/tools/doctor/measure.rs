@@ -47,11 +47,14 @@ pub(crate) async fn member(
         let voters = view.voters().map(|voter| voter.id);
         voters.filter(|id| *id != member.id).collect()
     };
+    let statuses = view.members.iter().filter_map(MemberView::status);
+    let largest_state = statuses.map(|status| status.db_size_in_use).max();
     let mut facts = Facts {
         id: member.id,
         name: member.name.clone(),
         status: status.clone(),
         other_voters,
+        largest_state: largest_state.unwrap_or(0),
         ..Facts::default()
     };
     let connector = client

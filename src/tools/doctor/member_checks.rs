@@ -47,6 +47,7 @@ pub(crate) fn run(members: &[Facts]) -> Vec<Finding> {
             findings.push(verdict.of(name, Some(&member.name)));
         }
     }
+    findings.extend(members.iter().filter_map(lease_memory));
     for member in members.iter().filter(|member| !member.failures.is_empty()) {
         findings.push(
             Verdict::unknown(&member.failures.join("; "), remedy).of("access", Some(&member.name)),
@@ -72,23 +73,15 @@ fn space(member: &Facts) -> Option<Verdict> {
     let is_quorate = metrics
         .value("quorate_heartbeat_interval_seconds")
         .is_some();
-    let (counted, shrink) = if is_quorate {
+    let counted = if is_quorate {
         // It charges less than its pages if the data would be smaller in etcd.
-        let charged = metrics
-            .value("etcd_mvcc_db_total_size_in_use_in_bytes")
-            .unwrap_or(in_use);
-        (
-            charged,
-            "Delete keys (see `quorate du`) and run `quorate compaction REVISION`, or raise \
-             --quota-backend-bytes.",
-        )
+        let charged = metrics.value("etcd_mvcc_db_total_size_in_use_in_bytes");
+        charged.unwrap_or(in_use)
     } else {
-        (
-            size,
-            "Run `quorate compaction REVISION` and `quorate defrag`, or raise \
-             --quota-backend-bytes.",
-        )
+        size
     };
+    let defrag = format!("`quorate defrag --endpoints {}`", status.endpoint);
+    let shrink = &shrinking_advice(member, (!is_quorate).then_some(defrag.as_str()));
     let (share, limit) = if quota > 0.0 {
         (counted / quota, format!("of {}", bytes(quota)))
     } else {
@@ -115,15 +108,50 @@ fn space(member: &Facts) -> Option<Verdict> {
     )
     .critical_if(share >= 0.95, shrink)
     .warning_if(
-        free.is_some_and(|free| free < in_use),
+        free.is_some_and(|free| free < in_use.max(member.largest_state as f64)),
         "Free space on the disk: a snapshot from the leader would not fit.",
     )
     .warning_if(share >= 0.8, shrink)
     .note_if(
         size > DEFRAG_BYTES_MIN && in_use < size / 2.0,
-        "Run `quorate defrag` to give the unused space back.",
+        &format!("Run {defrag} to give the unused space back."),
     );
     Some(verdict)
+}
+
+/// Returns the remedy for a member near its space quota. etcd needs the command `defrag` too.
+fn shrinking_advice(member: &Facts, defrag: Option<&str>) -> String {
+    let is_saving = |metrics: &Metrics| metrics.value("quorate_snapshots_to_clients") > Some(0.0);
+    if is_saving(&member.earlier_metrics) && is_saving(&member.metrics) {
+        return "A client is saving a snapshot, which keeps compacted history in use. The member's \
+                log has its address. If it has stalled, end it with `quorate client close`. \
+                Then run `quorate doctor` again."
+            .to_owned();
+    }
+    let and_defrag = defrag.map(|it| format!(" and {it}")).unwrap_or_default();
+    let compact_revision = member.metrics.value("etcd_debugging_mvcc_compact_revision");
+    let prevention = if compact_revision.is_some_and(|revision| revision <= 0.0) {
+        " The history was never compacted, so set --auto-compaction-retention."
+    } else {
+        ""
+    };
+    format!(
+        "Run `quorate compaction {}`{and_defrag} to remove the history.{prevention} If that is not \
+         enough, delete keys (see `quorate du`) and compact again, or raise --quota-backend-bytes.",
+        member.status.revision
+    )
+}
+
+/// Rates the memory for the keys of leases. etcd has no such limit, and gets no finding.
+fn lease_memory(member: &Facts) -> Option<Finding> {
+    let used = member.metrics.value("quorate_lease_memory_used_ratio")?;
+    let remedy = "Find the client that leaks keys with `quorate client leases`, or give all members \
+                  more memory. At 100 %, puts with a lease are refused.";
+    let evidence = format!("keys with leases use {:.0} % of their limit", 100.0 * used);
+    let verdict = Verdict::ok(evidence)
+        .warning_if(used >= 0.8, remedy)
+        .critical_if(used >= 1.0, remedy);
+    Some(verdict.of("memory", Some(&member.name)))
 }
 
 /// Rates the time of a sync of the log.

@@ -21,6 +21,7 @@ mod measure;
 mod member_checks;
 mod open_ports;
 mod peer_port;
+mod settings;
 mod sites;
 mod state;
 #[cfg(test)]

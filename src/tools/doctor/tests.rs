@@ -446,6 +446,52 @@ fn voters_with_another_build_or_a_longer_timeout_are_named() {
 }
 
 #[test]
+fn voter_with_a_smaller_quota_or_memory_is_named() {
+    let mut members = quorate(3);
+    set(&mut members[0], "quorate_memory_bytes 8e+09");
+    set(&mut members[1], "quorate_memory_bytes 1e+09");
+    set(&mut members[2], "etcd_server_quota_backend_bytes 1e+07");
+    assert_eq!(
+        problems_of(&members),
+        [("space", Warning), ("memory", Note)]
+    );
+}
+
+/// Regression: a member that needed a snapshot compared its disk with its own, empty state.
+#[test]
+fn disk_must_hold_the_largest_state() {
+    let with_largest_state = |bytes| {
+        problems(|member| {
+            set(member, "quorate_disk_available_bytes 4e+07");
+            member.largest_state = bytes;
+        })
+    };
+    assert_eq!(with_largest_state(30_000_000), []);
+    assert_eq!(with_largest_state(50_000_000), [("space", Warning)]);
+}
+
+/// Regression: each remedy began with deleting keys, also if they were not the cause.
+#[test]
+fn remedy_for_the_space_quota_names_the_cause() {
+    let remedy = |lines: &str| {
+        let mut members = quorate(1);
+        members[0].status.db_size_in_use = 900_000_000;
+        members[0].status.revision = 77;
+        members[0].earlier_metrics = Metrics(lines.to_owned());
+        set(&mut members[0], lines);
+        let findings = diagnose(&mut view(&members), &members);
+        let space = findings.into_iter().find(|it| it.check == "space");
+        space.unwrap().verdict.remedy.unwrap()
+    };
+    let compacted = remedy("etcd_debugging_mvcc_compact_revision 9");
+    assert!(compacted.starts_with("Run `quorate compaction 77`"));
+    assert!(!compacted.contains("--auto-compaction-retention"));
+    let never = remedy("etcd_debugging_mvcc_compact_revision -1");
+    assert!(never.contains("--auto-compaction-retention"));
+    assert!(remedy("quorate_snapshots_to_clients 1").contains("saving a snapshot"));
+}
+
+#[test]
 fn damaged_data_and_a_member_that_fails_during_the_run_are_reported() {
     assert_eq!(
         problems(|member| member.hash = Some(Err("code = DataLoss desc = damaged row".into()))),

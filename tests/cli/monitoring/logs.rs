@@ -4,16 +4,14 @@ use std::time::Duration;
 
 use http::Request;
 use http_body_util::Full;
-use quorate_proto::etcdserverpb::PutRequest;
+use quorate_proto::etcdserverpb::{PutRequest, SnapshotRequest};
 use tokio::time::{Instant, sleep};
 
 use super::{scrape, total, wait_until_positive};
 use crate::common::{
     Cluster, Member,
     http::{enable_users, send},
-    put, put_all,
-    storage::run,
-    wait_until,
+    put, wait_until,
 };
 
 async fn wait_for_line(member: &Member, parts: &[&str]) {
@@ -81,28 +79,20 @@ async fn root_can_change_the_log_level() {
     assert_eq!(set(&token, r#"{"level":"error"}"#).await, 204);
 }
 
-/// Regression: the leader logged ten lines a second about a member with a wrong peer URL.
+/// Regression: a stalled backup filled the space quota, and the log had no line about it.
 #[tokio::test]
-async fn snapshots_for_a_member_that_cannot_be_dialled_are_logged_once() {
-    let cluster = Cluster::start(1, &["--snapshot-catchup-entries=5"]).await;
-    let leader = &cluster.members[0];
-    let pairs = (0..600).map(|number| (format!("key{number}"), "value".into()));
-    put_all(&cluster.clients().await, pairs).await;
-    // A physical compaction waits for a flush, after which the log is cut.
-    run(&cluster, "compaction --physical 2").await.unwrap();
-    let mut learner = cluster.extra_member("learner");
-    let unused = cluster.extra_member("unused").peer_url();
-    let add = format!("member add learner --learner --peer-urls={unused}");
-    run(&cluster, &add).await.unwrap();
-    let both = format!("m1={},learner={unused}", leader.peer_url());
-    learner.set_initial_cluster(&both, "existing");
-    learner.add_flags(&[&format!("--initial-advertise-peer-urls={unused}")]);
-    learner.start();
-
-    wait_until("five snapshots have failed", async || {
-        total(&scrape(leader).await, "etcd_network_snapshot_send_failures") >= 5.0
-    })
-    .await;
-    let log = leader.log_text();
-    assert_eq!(log.matches("could not send a snapshot").count(), 1, "{log}");
+async fn snapshot_for_a_client_is_logged_and_counted_while_it_lasts() {
+    let cluster = Cluster::single().await;
+    let member = &cluster.members[0];
+    let mut clients = cluster.clients().await;
+    for number in 0..16 {
+        put(&mut clients, format!("{number}"), vec![b'v'; 1 << 20]).await;
+    }
+    let unread = clients.maintenance.snapshot(SnapshotRequest {}).await;
+    wait_for_line(member, &["sending database snapshot", "127.0.0.1:"]).await;
+    wait_until_positive(member, "quorate_snapshots_to_clients").await;
+    drop(unread.unwrap());
+    wait_for_line(member, &["a snapshot for a client has failed"]).await;
+    let metrics = scrape(member).await;
+    assert_eq!(total(&metrics, "quorate_snapshots_to_clients"), 0.0);
 }

@@ -24,6 +24,9 @@ const MAY_BE_ZERO: &[&str] = &[
     "open_read",
     "learner",
     "etcd_snap_",
+    // `logs.rs` and `robust/little_memory.rs` have the tests of these.
+    "snapshots_to_clients",
+    "lease_memory",
     // `sites/` has the tests of these.
     "single_copy",
     "witness_down",

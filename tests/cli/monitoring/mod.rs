@@ -6,9 +6,11 @@
 //! | `traces` | spans that arrive at a collector |
 //! | `logs` | slow requests, and changes of the log level |
 //! | `clients`, `holders`, `top`, `slow_requests` | the commands that name a client |
+//! | `absent_members` | what the others report about a member that does not answer |
 //! | `tenants` | the rate of a user, and its share beside others |
 //! | `overload` | which requests wait, and which are refused |
 
+mod absent_members;
 mod clients;
 mod holders;
 mod logs;

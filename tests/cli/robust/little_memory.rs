@@ -10,11 +10,11 @@ use quorate_proto::etcdserverpb::{
 use tonic::{Code, Status};
 
 use crate::common::{
-    Clients, Cluster,
+    Clients, Cluster, doctor,
     http::{enable_users, get, metric, read, send},
     installers::wait_for_log,
     storage::{put_op, run, txn},
-    wait_for,
+    wait_for, wait_until,
 };
 
 /// A delete may then take 16 MiB, a sort 24 MiB, and the events of a revision 12 MiB.
@@ -74,6 +74,25 @@ async fn large_delete_is_refused_and_works_in_parts() {
     txn(&mut clients, twice).await.unwrap();
     let rest = clients.kv.delete_range(delete("a", "c")).await.unwrap();
     assert_eq!(rest.get_ref().deleted, 300);
+}
+
+/// Regression: an expiry had no limit, so it could end all members again after each start.
+#[tokio::test]
+async fn large_directory_expires_only_after_a_part_is_deleted() {
+    let (cluster, mut clients) = member_with_long_keys(300).await;
+    let member = &cluster.members[0];
+    let expire = http::Request::put("/v2/keys/d?dir=true&prevExist=true&ttl=1");
+    let expire = expire.header("host", "member").body(Empty::<Bytes>::new());
+    let (code, answer) = read(send(&member.endpoint(), expire.unwrap()).await).await;
+    assert_eq!(code, 200, "{answer}");
+    wait_for_log(member, "too little memory to delete an expired directory").await;
+
+    let part = clients.kv.delete_range(delete("a", "b")).await.unwrap();
+    assert_eq!(part.get_ref().deleted, 300);
+    wait_until("the rest has expired", async || {
+        get(&member.endpoint(), "/v2/keys/d").await.0 == 404
+    })
+    .await;
 }
 
 /// Regression: the deletes of both branches were added up.
@@ -188,6 +207,8 @@ async fn keys_of_one_lease_and_of_all_leases_are_limited() {
     let metrics = metrics.as_str().unwrap();
     assert!(metrics.contains("quorate_writes_refused_for_memory_total 1\n"));
     wait_for_log(&cluster.members[0], "memory for the keys of all leases").await;
+    let findings = doctor::examine(&cluster, &["--skip-hash"]).await;
+    doctor::assert_has(&findings, &["critical memory keys with leases use 10"]);
     clients.kv.put(leased(0, 1)).await.unwrap();
     // Regression: full leases stopped all locks, and keys that only changed their lease.
     run(&cluster, "lock name true").await.unwrap();

@@ -172,7 +172,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
                 target_version: target.unwrap_or_default(),
             }),
         });
-        *response.metadata_mut() = status_metadata(&self.server);
+        *response.metadata_mut() = status_metadata(&self.server).await;
         let members = self.server.state.members.read();
         if members.etcd_mode().is_on {
             let version = members.cluster_version().unwrap_or_default();
@@ -264,7 +264,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let (credentials, SnapshotRequest {}) = accept_request(&self.server, request)?;
         self.require_root(&credentials).await?;
         Ok(Response::new(
-            snapshot::send_snapshot(&self.server, &self.snapshots).await?,
+            snapshot::send_snapshot(&self.server, &self.snapshots, credentials.address()).await?,
         ))
     }
 

@@ -35,6 +35,7 @@ use tokio::{
 };
 use tokio_stream::{Stream, StreamExt, wrappers::ReceiverStream};
 use tonic::Status;
+use tracing::{info, warn};
 
 /// Backups that are sent at a time. Further requests wait, for at most [`QUEUE_TIMEOUT`].
 const SNAPSHOTS_MAX: usize = 4;
@@ -83,14 +84,15 @@ impl SnapshotSlots {
 /// The messages of a backup.
 pub(crate) type Messages = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, Status>> + Send>>;
 
-/// Starts to send a backup. It contains every write that was acknowledged through this member
-/// before.
+/// Starts to send a backup to the `client`, whose address is logged. It contains every write that was
+/// acknowledged through this member before.
 ///
 /// # Errors
 /// If it waits too long for other backups, or the state cannot be flushed in time.
 pub(crate) async fn send_snapshot(
     server: &ServerHandle,
     slots: &SnapshotSlots,
+    client: &str,
 ) -> Result<Messages, Status> {
     let slot = slots.acquire().await?;
     let held = flushed_records(server).await?;
@@ -98,15 +100,29 @@ pub(crate) async fn send_snapshot(
     let (fail, failed) = oneshot::channel();
     let on_thread = server.clone();
     let waiting = slots.waiting.clone();
+    let client = client.to_owned();
     let sending = move || {
         let _slot = slot;
-        let _timer = on_thread.metrics.backend_snapshot_duration.start_timer();
+        let metrics = &on_thread.metrics;
+        // etcd 3.7 logs the same texts at the beginning and after a success.
+        info!(client, "sending database snapshot to client");
+        metrics.snapshots_to_clients.inc();
+        let timer = metrics.backend_snapshot_duration.start_timer();
         let sent = Blobs::new(&on_thread, messages, waiting)
             .map_err(EtcdFileError::from)
             .and_then(|blobs| send_file(held, blobs));
-        if let Err(error) = sent {
-            // Fails if the client has disconnected.
-            let _ = fail.send(status_of(&on_thread, error));
+        let seconds = timer.stop_and_record();
+        metrics.snapshots_to_clients.dec();
+        match sent {
+            Ok(()) => info!(
+                client,
+                seconds, "successfully sent database snapshot to client"
+            ),
+            Err(error) => {
+                warn!(client, seconds, %error, "a snapshot for a client has failed");
+                // Fails if the client has disconnected.
+                let _ = fail.send(status_of(&on_thread, error));
+            }
         }
     };
     background::spawn_background("snapshot", sending).map_err(|error| {

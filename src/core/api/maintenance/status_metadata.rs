@@ -1,12 +1,17 @@
 //! What a `Status` response reports beyond etcd's fields. `quorate_proto::metadata` has the keys.
 
+use std::time::Duration;
+
 use quorate_proto::metadata;
 use quorate_server::ServerHandle;
 use quorate_state::membership::ORIGIN_IN_ETCD;
 use tonic::metadata::MetadataMap;
 
+/// A `Status` request waits at most this long for the raft thread.
+const FOLLOWERS_TIMEOUT: Duration = Duration::from_millis(250);
+
 /// Returns the metadata of this member's `Status` response.
-pub(super) fn status_metadata(server: &ServerHandle) -> MetadataMap {
+pub(super) async fn status_metadata(server: &ServerHandle) -> MetadataMap {
     let mut map = MetadataMap::new();
     let mut add = |key: &'static str, text: &str| {
         map.append(key, text.parse().expect("the text is ASCII"));
@@ -15,6 +20,9 @@ pub(super) fn status_metadata(server: &ServerHandle) -> MetadataMap {
     for detour in server.transport.detours() {
         let text = format!("{:x} via {:x}", detour.to, detour.via);
         add(metadata::DETOUR, &text);
+    }
+    for (id, count) in missing_entries(server).await.unwrap_or_default() {
+        add(metadata::FOLLOWER, &format!("{id:x} lacks {count}"));
     }
     if let Some(lag) = server.lag() {
         add(metadata::LAG_MILLIS, &lag.as_millis().to_string());
@@ -46,4 +54,17 @@ pub(super) fn status_metadata(server: &ServerHandle) -> MetadataMap {
         }
     }
     map
+}
+
+/// Returns the members that respond to this leader, each with the committed entries that it lacks.
+async fn missing_entries(server: &ServerHandle) -> Option<Vec<(u64, u64)>> {
+    // The raft thread of the only member waits for the disk, and has nothing to report.
+    if !server.is_leader() || server.members().len() == 1 {
+        return None;
+    }
+    let committed = server.node.status().committed;
+    let asking = tokio::time::timeout(FOLLOWERS_TIMEOUT, server.node.followers());
+    let followers = asking.await.ok()??;
+    let missing = |id: &u64| Some((*id, committed.saturating_sub(*followers.matched.get(id)?)));
+    followers.responsive.iter().map(missing).collect()
 }

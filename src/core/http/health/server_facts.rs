@@ -247,6 +247,11 @@ impl ServerHealth {
                 .unwrap_or(i64::MAX),
         );
         metrics.quota_backend_bytes.set(server.config.quota_bytes());
+        let memory = server.config.memory_bytes.try_into();
+        metrics.memory.set(memory.unwrap_or(i64::MAX));
+        let limit = server.memory_limit();
+        let lease_memory = limit.used_by_leases(&server.state.lessor.read());
+        metrics.lease_memory_used.set(lease_memory);
         if let Some((major, minor)) = self.cluster_version().as_deref().and_then(major_and_minor) {
             metrics.set_cluster_version(&format!("{major}.{minor}"));
         }

@@ -213,6 +213,9 @@ async fn transfer(peer: &Peer, source: &dyn SnapshotSource, message: wire::Messa
         .await
         .map_err(|_| SendError::Stalled(SNAPSHOT_STALL_TIMEOUT))?
         .map_err(SendError::Source)?;
+    if peer.warnings.is_due("sending snapshot") {
+        info!(peer = %format_args!("{:x}", peer.id), "sending a snapshot to a peer");
+    }
     let sending = SnapshotSender::new(opened, nonce(), CHUNK_BYTES);
     let header = sending.header().clone();
     let mut reading = ReaderThread::start(sending, busy)?;

@@ -39,7 +39,10 @@ impl Flusher {
         if state.running.is_none() {
             let source = Arc::clone(&self.backend.state().durable);
             match Defragmentation::begin(source, Arc::clone(&self.files)) {
-                Ok(begun) => state.running = Some((begun, self.clock.now())),
+                Ok(begun) => {
+                    tracing::info!("defragmenting");
+                    state.running = Some((begun, self.clock.now()));
+                }
                 Err(error) => state.reply(Err(error)),
             }
         }

@@ -172,6 +172,12 @@ metrics! {
         "The setting --heartbeat-interval";
     election_timeout: Gauge("quorate_election_timeout_seconds"),
         "The setting --election-timeout";
+    memory: IntGauge("quorate_memory_bytes"),
+        "The memory that the member divides into its shares";
+    lease_memory_used: Gauge("quorate_lease_memory_used_ratio"),
+        "The used part of the memory for the keys of the largest lease or of all, whichever is more";
+    snapshots_to_clients: IntGauge("quorate_snapshots_to_clients"),
+        "Snapshots that are being sent to clients";
     disk_available: IntGauge("quorate_disk_available_bytes"),
         "Free space on the disk of the data or of the log, whichever is less; -1 if unknown";
     tls_expiry: IntGaugeVec("quorate_tls_expiry_timestamp_seconds", ["port", "kind", "file"]),
