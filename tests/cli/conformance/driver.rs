@@ -409,10 +409,11 @@ impl Driver {
 /// Whether etcd was asked for its current hash, and has answered with that of an earlier compaction
 /// at revision 0. Such an answer names no revision. This fault is the only recorded one that Quorate
 /// does not repeat; `promises` tests the right answer.
-fn is_frozen_hash(recorded: &Step) -> bool {
+pub fn is_frozen_hash(recorded: &Step) -> bool {
+    const HASH_OF_NOTHING: u32 = 1_084_519_789;
     recorded.op == "HashKV"
         && recorded.req.get("revision").is_none()
-        && recorded.ans.get("hash").is_some()
+        && recorded.ans["hash"] == HASH_OF_NOTHING
         && recorded.ans.get("hash_revision").is_none()
 }
 

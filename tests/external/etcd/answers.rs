@@ -20,7 +20,7 @@ use crate::{
         command, env_number, http, wait_until,
     },
     conformance::{
-        driver::{Driver, Step},
+        driver::{Driver, Step, is_frozen_hash},
         modes::Mode,
     },
     programs::ETCD_RELEASES,
@@ -85,7 +85,7 @@ async fn generated_requests_get_the_answers_of_the_cluster_version() {
             tested.draw.has_unknown_sorts = release != ETCD_RELEASES[0];
             tested.run(mode, steps).await;
             for (step, expected) in tested.steps.iter().zip(&expected) {
-                if of_cluster(step) != of_cluster(expected) {
+                if of_cluster(step) != of_cluster(expected) && !is_frozen_hash(expected) {
                     let Step { op, req, ans } = step;
                     differences.push(format!(
                         "{release} {mode:?} {op} {req}\n  got      {ans}\n  expected {}",

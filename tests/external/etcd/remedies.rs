@@ -186,7 +186,7 @@ async fn check_passes_when_a_full_etcd_has_space_again() {
     refused_step(
         &cluster,
         &CHECK,
-        "`quorate compaction REVISION`, `quorate defrag --cluster` and `quorate alarm disarm`",
+        "`quorate defrag --cluster` and `quorate alarm disarm`",
     )
     .await;
     step(&cluster, &["del", "0001", "1"]).await;
@@ -437,7 +437,7 @@ async fn check_passes_when_the_member_with_another_list_is_replaced() {
     member.terminate().await;
     falsify_member_list(member);
     member.restart().await;
-    refused_step(&cluster, &CHECK, "the lists differ between").await;
+    refused_step(&cluster, &CHECK, "differs between m1 and").await;
 
     cluster.members[0].terminate().await;
     cluster.members[0].set_command(etcd);
