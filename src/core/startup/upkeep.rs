@@ -18,7 +18,7 @@ use quorate_server::{
 };
 use quorate_storage::data_dir::{
     etcd_files::{kept_etcd_files, remove_kept_etcd_files},
-    notes::LastRun,
+    notes::{LastRun, SeparateLog},
 };
 
 /// The pause after an attempt to transfer leadership, because writes wait during each attempt.
@@ -172,6 +172,7 @@ pub(crate) fn last_run(server: &ServerHandle) -> LastRun {
         .members()
         .into_iter()
         .partition(|member| member.id == server.identity.member_id);
+    let wal_dir = server.config.wal_dir.as_ref();
     LastRun {
         own_peer_urls: own
             .into_iter()
@@ -182,16 +183,9 @@ pub(crate) fn last_run(server: &ServerHandle) -> LastRun {
             .map(|member| (member.id, member.peer_urls))
             .collect(),
         is_etcd_mode: server.state.etcd_mode().replaces_damaged_members,
-        separate_log: separate_log(&server.config),
+        separate_log: wal_dir.and_then(|it| SeparateLog::new(&server.config.data_dir, it)),
         ..LastRun::default()
     }
-}
-
-/// Returns [`LastRun::separate_log`]. JSON cannot hold a path that is not UTF-8.
-fn separate_log(config: &ServerConfig) -> Option<(String, String)> {
-    let text = |path: &PathBuf| Some(std::path::absolute(path).ok()?.to_str()?.to_owned());
-    let wal_dir = text(config.wal_dir.as_ref()?)?;
-    Some((text(&config.data_dir)?, wal_dir))
 }
 
 async fn save(data_dir: PathBuf, server: &ServerHandle) {

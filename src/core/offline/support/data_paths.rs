@@ -1,9 +1,6 @@
 //! Where a member's data is.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use quorate_config::ServerConfig;
 use quorate_storage::data_dir::notes::LastRun;
@@ -25,15 +22,12 @@ impl DataPaths {
         }
     }
 
-    /// A data directory, given by its canonical path, with the log of its last run. A copy of the directory does not get the
-    /// separate log of its original, which may have later writes.
+    /// A data directory with the log of its last run.
     pub(crate) fn of_last_run(data_dir: &Path) -> Self {
-        let is_same = |saved| fs::canonicalize(saved).is_ok_and(|real| real == data_dir);
         let separate_log = LastRun::read(data_dir).separate_log;
-        let own_log = separate_log.filter(|(saved, _)| is_same(saved.clone()));
         Self {
             data_dir: data_dir.to_path_buf(),
-            wal_dir: own_log.map(|(_, wal_dir)| wal_dir.into()),
+            wal_dir: separate_log.and_then(|log| log.directory_for(data_dir)),
         }
     }
 

@@ -1,6 +1,10 @@
 //! The files `last-run`, `damaged` and `replaced`, which one run of a member writes for the next.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    time::SystemTime,
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -24,8 +28,39 @@ pub struct LastRun {
     pub origin: u64,
     /// A revision that a witness's cluster has reached.
     pub revision: i64,
-    /// The absolute paths of the data directory and of `--wal-dir`, if that was set.
-    pub separate_log: Option<(String, String)>,
+    /// The log of `--wal-dir`, if that was set.
+    pub separate_log: Option<SeparateLog>,
+}
+
+/// Where the log of a data directory is, for commands that have no flag for that.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SeparateLog {
+    path: String,
+    /// When the folder `member` was created. A copy has another time. It must not use the log, which
+    /// may have later writes.
+    member_created: SystemTime,
+}
+
+impl SeparateLog {
+    /// Describes the log in `wal_dir`. Returns `None` if its path is not UTF-8, or if the file
+    /// system reports no times of creation.
+    pub fn new(root: &Path, wal_dir: &Path) -> Option<Self> {
+        Some(Self {
+            path: std::path::absolute(wal_dir).ok()?.to_str()?.to_owned(),
+            member_created: member_created(root)?,
+        })
+    }
+
+    /// Returns the log's directory, unless `root` is only a copy of its data directory.
+    pub fn directory_for(self, root: &Path) -> Option<PathBuf> {
+        (member_created(root)? == self.member_created).then(|| self.path.into())
+    }
+}
+
+fn member_created(root: &Path) -> Option<SystemTime> {
+    let created = fs::metadata(member_dir(root)).ok()?.created().ok()?;
+    // A file system behind FUSE may report 0.
+    (created > SystemTime::UNIX_EPOCH).then_some(created)
 }
 
 impl LastRun {

@@ -70,9 +70,12 @@ async fn state_file_is_read_with_a_separate_log_unless_it_is_a_copy() {
     copy(&earlier, &data_dir.join(STATE));
     assert_eq!(status(&data_dir.join(STATE)).unwrap().revision, revision);
 
-    let elsewhere = cluster.dir().join("elsewhere");
-    copy(&data_dir, &elsewhere);
-    assert!(status(&elsewhere.join(STATE)).unwrap().revision < revision);
+    // Regression: a copy that was put back got the writes that it was meant to undo.
+    let moved = cluster.dir().join("moved");
+    fs::rename(&data_dir, &moved).unwrap();
+    copy(&moved, &data_dir);
+    assert!(status(&data_dir.join(STATE)).unwrap().revision < revision);
+    assert_eq!(status(&moved.join(STATE)).unwrap().revision, revision);
 }
 
 /// Regression: a page with valid rows of an earlier commit made the member serve old values, or
