@@ -218,15 +218,15 @@ fn snapshot_for(member: &MemberView, leader: &Facts, problem: &str) -> Option<Ve
     if !has_failed_now && count(&leader.metrics, "inflights_total") == 0.0 {
         return None;
     }
-    let evidence = format!("{problem}; the leader is sending it a snapshot");
-    Some(if failures == 0.0 {
-        Verdict::ok(evidence).warning("Wait until it has the snapshot. A restart would begin anew.")
-    } else {
-        Verdict::ok(format!("{evidence}, and {failures} attempts have failed")).warning(&format!(
-            "If that number grows, read the log of {}. It names the cause, such as a full disk.",
-            leader.name
-        ))
-    })
+    let verdict = Verdict::ok(format!(
+        "{problem}; the leader is sending it a snapshot, and {failures} attempts have failed since \
+         the leader's start"
+    ));
+    Some(verdict.warning(&format!(
+        "Wait until it has the snapshot, because a restart would begin anew. If further attempts \
+         fail, the log of {} names the cause.",
+        leader.name
+    )))
 }
 
 /// Reports each cut link of `member` that is routed around.

@@ -119,38 +119,49 @@ fn space(member: &Facts) -> Option<Verdict> {
     Some(verdict)
 }
 
-/// Returns the remedy for a member near its space quota. etcd needs the command `defrag` too.
+/// Returns the remedy for a member near its space quota. The steps that delete no key come first.
+/// etcd needs the command `defrag` too.
 fn shrinking_advice(member: &Facts, defrag: Option<&str>) -> String {
+    let mut steps = Vec::new();
     let is_saving = |metrics: &Metrics| metrics.value("quorate_snapshots_to_clients") > Some(0.0);
     if is_saving(&member.earlier_metrics) && is_saving(&member.metrics) {
-        return "A client is saving a snapshot, which keeps compacted history in use. The member's \
-                log has its address. If it has stalled, end it with `quorate client close`. \
-                Then run `quorate doctor` again."
-            .to_owned();
+        steps.push(
+            "A client is saving a snapshot, which keeps compacted history. If it has stalled, run \
+             `quorate client close --from ADDRESS` with the address in this member's log."
+                .to_owned(),
+        );
     }
-    let and_defrag = defrag.map(|it| format!(" and {it}")).unwrap_or_default();
-    let compact_revision = member.metrics.value("etcd_debugging_mvcc_compact_revision");
-    let prevention = if compact_revision.is_some_and(|revision| revision <= 0.0) {
-        " The history was never compacted, so set --auto-compaction-retention."
-    } else {
-        ""
-    };
-    format!(
-        "Run `quorate compaction {}`{and_defrag} to remove the history.{prevention} If that is not \
-         enough, delete keys (see `quorate du`) and compact again, or raise --quota-backend-bytes.",
-        member.status.revision
-    )
+    let revision = member.status.revision;
+    let compacted = member.metrics.value("etcd_debugging_mvcc_compact_revision");
+    if compacted.is_none_or(|compacted| compacted < revision as f64) {
+        steps.push(format!(
+            "Run `quorate compaction {revision}` to remove the history."
+        ));
+    }
+    if compacted.is_some_and(|compacted| compacted <= 0.0) {
+        steps.push("It was never compacted, so set --auto-compaction-retention.".to_owned());
+    }
+    steps.extend(defrag.map(|command| format!("Run {command}.")));
+    steps.push(
+        "While space is short, delete keys (see `quorate du`) and compact, or raise \
+         --quota-backend-bytes."
+            .to_owned(),
+    );
+    steps.join(" ")
 }
 
 /// Rates the memory for the keys of leases. etcd has no such limit, and gets no finding.
 fn lease_memory(member: &Facts) -> Option<Finding> {
     let used = member.metrics.value("quorate_lease_memory_used_ratio")?;
-    let remedy = "Find the client that leaks keys with `quorate client leases`, or give all members \
-                  more memory. At 100 %, puts with a lease are refused.";
-    let evidence = format!("keys with leases use {:.0} % of their limit", 100.0 * used);
-    let verdict = Verdict::ok(evidence)
-        .warning_if(used >= 0.8, remedy)
-        .critical_if(used >= 1.0, remedy);
+    let verdict = Verdict::ok(format!(
+        "{:.0} % of the memory for the keys of one lease, or of all leases, is in use",
+        100.0 * used
+    ))
+    .warning_if(
+        used >= 0.8,
+        "Find the largest leases with `quorate client leases`, or give all members more memory. \
+         At 100 %, these leases get no further keys.",
+    );
     Some(verdict.of("memory", Some(&member.name)))
 }
 

@@ -30,7 +30,7 @@ fn timeouts(members: &[Facts]) -> Option<Finding> {
 fn quotas(members: &[Facts]) -> Option<Finding> {
     let ((least, name), (most, _)) = extremes(members, "etcd_server_quota_backend_bytes")?;
     let verdict = Verdict::ok(format!("a space quota of {}", compared(least, most))).warning(
-        "Give all members the same --quota-backend-bytes. The smallest quota stops the writes of all.",
+        "Give all members the same --quota-backend-bytes. A member above its quota raises an alarm that stops the writes of all.",
     );
     Some(verdict.of("space", Some(name)))
 }
@@ -44,20 +44,26 @@ fn memory(members: &[Facts]) -> Option<Finding> {
     Some(verdict.of("memory", Some(name)))
 }
 
-/// Returns the smallest and the largest positive value of a metric, if they differ too much.
+/// Returns the smallest and the largest value of a metric, if they differ too much. A negative value
+/// stands for no limit.
 fn extremes<'f>(members: &'f [Facts], metric: &str) -> Option<(Setting<'f>, Setting<'f>)> {
     let voters = members
         .iter()
         .filter(|member| !member.other_voters.is_empty());
     let settings = voters
         .filter_map(|member| Some((member.metrics.value(metric)?, member.name.as_str())))
-        .filter(|(value, _)| *value > 0.0);
+        .map(|(value, name)| (if value < 0.0 { f64::INFINITY } else { value }, name));
     let smallest = settings.clone().min_by(|a, b| a.0.total_cmp(&b.0))?;
     let largest = settings.max_by(|a, b| a.0.total_cmp(&b.0))?;
     (largest.0 > 2.0 * smallest.0).then_some((smallest, largest))
 }
 
 fn compared(least_bytes: f64, most_bytes: f64) -> String {
-    let [least, most] = [least_bytes, most_bytes].map(|bytes| human_bytes(bytes as u64));
+    let least = human_bytes(least_bytes as u64);
+    let most = if most_bytes.is_finite() {
+        human_bytes(most_bytes as u64)
+    } else {
+        "no limit".to_owned()
+    };
     format!("{least}, but another voter has {most}")
 }

@@ -455,6 +455,9 @@ fn voter_with_a_smaller_quota_or_memory_is_named() {
         problems_of(&members),
         [("space", Warning), ("memory", Note)]
     );
+    let mut members = quorate(3);
+    set(&mut members[0], "etcd_server_quota_backend_bytes -1");
+    assert_eq!(problems_of(&members), [("space", Warning)]);
 }
 
 /// Regression: a member that needed a snapshot compared its disk with its own, empty state.
@@ -486,6 +489,7 @@ fn remedy_for_the_space_quota_names_the_cause() {
     let compacted = remedy("etcd_debugging_mvcc_compact_revision 9");
     assert!(compacted.starts_with("Run `quorate compaction 77`"));
     assert!(!compacted.contains("--auto-compaction-retention"));
+    assert!(remedy("etcd_debugging_mvcc_compact_revision 77").starts_with("While space is short"));
     let never = remedy("etcd_debugging_mvcc_compact_revision -1");
     assert!(never.contains("--auto-compaction-retention"));
     assert!(remedy("quorate_snapshots_to_clients 1").contains("saving a snapshot"));

@@ -10,7 +10,7 @@ use quorate_proto::etcdserverpb::{
 use tonic::{Code, Status};
 
 use crate::common::{
-    Clients, Cluster, doctor,
+    Clients, Cluster, Member, doctor,
     http::{enable_users, get, metric, read, send},
     installers::wait_for_log,
     storage::{put_op, run, txn},
@@ -81,10 +81,7 @@ async fn large_delete_is_refused_and_works_in_parts() {
 async fn large_directory_expires_only_after_a_part_is_deleted() {
     let (cluster, mut clients) = member_with_long_keys(300).await;
     let member = &cluster.members[0];
-    let expire = http::Request::put("/v2/keys/d?dir=true&prevExist=true&ttl=1");
-    let expire = expire.header("host", "member").body(Empty::<Bytes>::new());
-    let (code, answer) = read(send(&member.endpoint(), expire.unwrap()).await).await;
-    assert_eq!(code, 200, "{answer}");
+    put_v2(member, "/d?dir=true&prevExist=true&ttl=1").await;
     wait_for_log(member, "too little memory to delete an expired directory").await;
 
     let part = clients.kv.delete_range(delete("a", "b")).await.unwrap();
@@ -93,6 +90,37 @@ async fn large_directory_expires_only_after_a_part_is_deleted() {
         get(&member.endpoint(), "/v2/keys/d").await.0 == 404
     })
     .await;
+}
+
+/// Regression: such directories filled each batch of expiries, so no other node expired.
+#[tokio::test]
+async fn many_large_directories_do_not_keep_other_nodes() {
+    let cluster = Cluster::start(1, &[MEMORY]).await;
+    let member = &cluster.members[0];
+    let mut clients = cluster.clients().await;
+    for chain in 0..5 {
+        let directory = |depth| format!("/{chain}{}", "/d".repeat(depth));
+        for first in (0..500).step_by(100) {
+            let key = |number| directory(60) + &long_key("a", number);
+            let puts = (first..first + 100).map(|number| put_op(key(number), ""));
+            txn(&mut clients, puts).await.unwrap();
+        }
+        for path in (0..60).map(directory) {
+            put_v2(member, &format!("{path}?dir=true&prevExist=true&ttl=1")).await;
+        }
+    }
+    put_v2(member, "/lock?value=held&ttl=1").await;
+    wait_until("the lock has expired", async || {
+        get(&member.endpoint(), "/v2/keys/lock").await.0 == 404
+    })
+    .await;
+}
+
+async fn put_v2(member: &Member, path_and_query: &str) {
+    let request = http::Request::put(format!("/v2/keys{path_and_query}")).header("host", "member");
+    let request = request.body(Empty::<Bytes>::new()).unwrap();
+    let (code, answer) = read(send(&member.endpoint(), request).await).await;
+    assert!(matches!(code, 200 | 201), "{answer}");
 }
 
 /// Regression: the deletes of both branches were added up.
@@ -208,7 +236,7 @@ async fn keys_of_one_lease_and_of_all_leases_are_limited() {
     assert!(metrics.contains("quorate_writes_refused_for_memory_total 1\n"));
     wait_for_log(&cluster.members[0], "memory for the keys of all leases").await;
     let findings = doctor::examine(&cluster, &["--skip-hash"]).await;
-    doctor::assert_has(&findings, &["critical memory keys with leases use 10"]);
+    doctor::assert_has(&findings, &["warning memory 10"]);
     clients.kv.put(leased(0, 1)).await.unwrap();
     // Regression: full leases stopped all locks, and keys that only changed their lease.
     run(&cluster, "lock name true").await.unwrap();

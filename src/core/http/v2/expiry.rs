@@ -30,12 +30,11 @@ const BATCH_MAX: usize = 256;
 pub(crate) async fn run(server: &ServerHandle, stats: &Stats) -> std::convert::Infallible {
     let warnings = LogLimiter::for_peers();
     loop {
-        let mut due = if may_expire(server) {
-            due(server)
+        let due = if may_expire(server) {
+            next_batch(server, &warnings)
         } else {
             Vec::new()
         };
-        due.retain(|write| fits_into_memory(server, &write.path, &warnings));
         let mut applied = 0;
         let proposals = due
             .into_iter()
@@ -63,6 +62,27 @@ fn may_expire(server: &ServerHandle) -> bool {
     let state = &server.state;
     let is_corrupt = state.alarms.read().is_raised(AlarmKind::Corrupt);
     server.is_leader() && !is_corrupt && !state.etcd_mode().allows_only_etcd_entries
+}
+
+/// Returns the commands for the first nodes that have expired and may be deleted.
+fn next_batch(server: &ServerHandle, warnings: &LogLimiter<Bytes>) -> Vec<TreeWrite> {
+    let mut batch = Vec::new();
+    let mut skipped = 0;
+    loop {
+        let wanted = BATCH_MAX - batch.len();
+        let candidates = due(server, batch.len() + skipped, wanted);
+        let are_last = candidates.len() < wanted;
+        for write in candidates {
+            if fits_into_memory(server, &write.path, warnings) {
+                batch.push(write);
+            } else {
+                skipped += 1;
+            }
+        }
+        if are_last || batch.len() == BATCH_MAX {
+            return batch;
+        }
+    }
 }
 
 /// Returns whether an expired node may be deleted at once, and warns if not.
@@ -98,14 +118,15 @@ fn is_due_soon(server: &ServerHandle) -> bool {
     first.is_some_and(|(at, _)| at <= next_check)
 }
 
-/// Returns the commands for the first nodes that have expired.
-fn due(server: &ServerHandle) -> Vec<TreeWrite> {
+/// Returns the commands for up to `count` expired nodes, after the `first` ones.
+fn due(server: &ServerHandle, first: usize, count: usize) -> Vec<TreeWrite> {
     let records = server.state.tree.records.read();
     let now_millis = server.clock.unix_millis();
     let due = records
         .deadlines()
         .take_while(|(at, _)| at.saturating_add(GRACE_MILLIS) <= now_millis)
-        .take(BATCH_MAX);
+        .skip(first)
+        .take(count);
     due.map(|(at, path)| TreeWrite {
         action: Action::Expire.into(),
         path,
