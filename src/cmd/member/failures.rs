@@ -2,7 +2,7 @@
 
 use quorate_client::Error as RpcError;
 use quorate_tools::{
-    cluster::view::View,
+    cluster::view::{MemberView, View},
     membership::{
         Goal, Obstacle, describe,
         failure::{FailureKind, TOO_MANY_LEARNERS, classify},
@@ -46,7 +46,11 @@ pub(crate) fn explain_obstacle(view: &View, refusal: &Obstacle) -> CliError {
     let cli = CliError::new(Kind::General, refusal.to_string());
     match refusal {
         Obstacle::QuorumLost { .. } => {
-            let unhealthy = describe::unhealthy(view);
+            let mut unhealthy = describe::unhealthy(view);
+            let has_slow_disk = |it: &&MemberView| it.status().is_some_and(|it| it.has_slow_disk);
+            let slow = view.voters().filter(has_slow_disk);
+            unhealthy
+                .extend(slow.map(|it| format!("{} (its disk is slow or stalled)", it.title())));
             let reason = if unhealthy.is_empty() {
                 String::new()
             } else {

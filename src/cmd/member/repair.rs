@@ -44,6 +44,7 @@ impl Args {
         let mut collector = StatusCollector::new(context.global.client()?);
         let view = guided::first_status(&mut collector, None).await?.view;
         let member = find_member(&view, &self.member)?;
+        check_quorum_without(&view, member)?;
         let client = context.session()?.client;
         call!(client, AtMostOnce, storage.repair(RepairRequest { member }))
             .await
@@ -71,6 +72,21 @@ impl Args {
             row!["id" => Cell::member(member), "result" => "repaired"],
         )
     }
+}
+
+/// Refuses to stop a member that the quorum needs. The server checks only which members are connected.
+fn check_quorum_without(view: &View, id: u64) -> Result<(), CliError> {
+    let Some(member) = view.get(id) else {
+        return Ok(());
+    };
+    // A member that serves nothing is no loss.
+    let serves = member.status().is_some() || view.reported_lag(member).is_some();
+    if !serves || view.can_spare(member) {
+        return Ok(());
+    }
+    let text = "a repair needs a quorum of healthy voters besides the repaired member";
+    Err(CliError::new(Kind::General, text)
+        .hint("Run `quorate status`, and bring the others back first."))
 }
 
 /// Waits until the alarm of the member is gone, and the member answers. With `--join`, it may also

@@ -13,6 +13,9 @@ use quorate_proto::MemberKind;
 /// A standby that is this far behind makes the cluster degraded.
 pub const STANDBY_LAG_WARNING: Duration = Duration::from_secs(5);
 
+/// A member that lacks at most this many entries counts as up to date.
+const IN_FLIGHT_ENTRIES_MAX: u64 = 100;
+
 /// The members and their status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct View {
@@ -356,16 +359,33 @@ impl View {
         }
     }
 
-    /// The votes after the removal of `member`.
+    /// The votes after the removal of `member`. A voter whose disk is being worked around does not
+    /// count as healthy then, because it may acknowledge no write.
     pub fn tally_without(&self, member: &MemberView) -> VoteCount {
-        let mut votes = self.tally();
-        if !member.is_learner {
-            votes.voters -= 1;
-            if self.is_healthy(member) {
-                votes.healthy -= 1;
-            }
+        let rest = || self.voters().filter(|voter| voter.id != member.id);
+        VoteCount {
+            voters: rest().count(),
+            healthy: rest().filter(|voter| self.is_reliable(voter)).count(),
         }
-        votes
+    }
+
+    /// Whether the others stay a quorum while `member` is stopped. A voter that cannot be reached
+    /// from here counts if the leader reports that it is up to date.
+    pub fn can_spare(&self, member: &MemberView) -> bool {
+        let votes = |voter: &&MemberView| {
+            voter.id != member.id && (self.is_reliable(voter) || self.is_only_unreached(voter))
+        };
+        self.voters().filter(votes).count() >= self.tally().quorum()
+    }
+
+    /// Whether a member has not answered here, but follows the leader closely.
+    pub fn is_only_unreached(&self, member: &MemberView) -> bool {
+        self.reported_lag(member)
+            .is_some_and(|lag| lag <= IN_FLIGHT_ENTRIES_MAX)
+    }
+
+    fn is_reliable(&self, member: &MemberView) -> bool {
+        self.is_healthy(member) && !member.status().is_some_and(|status| status.has_slow_disk)
     }
 
     /// The votes after the promotion of the learner `member`.
@@ -528,6 +548,48 @@ mod tests {
                 healthy: 0
             }
         );
+    }
+
+    fn with_status(id: u64, change: impl FnOnce(&mut MemberStatus)) -> MemberView {
+        let mut status = MemberStatus {
+            leader: 1,
+            ..MemberStatus::default()
+        };
+        change(&mut status);
+        voter(id, Answer::Status(status))
+    }
+
+    /// Regression: a healthy member was removed beside a stalled disk, which stopped all writes.
+    #[test]
+    fn quorum_does_not_rely_on_a_disk_that_is_worked_around() {
+        let members = (1..=3).map(|id| with_status(id, |it| it.has_slow_disk = id == 3));
+        let view = View {
+            members: members.collect(),
+        };
+        for (at, is_safe) in [(1, false), (2, true)] {
+            let member = &view.members[at];
+            assert_eq!(view.tally_without(member).has_quorum(), is_safe);
+            assert_eq!(view.can_spare(member), is_safe);
+        }
+    }
+
+    #[test]
+    fn unreached_voter_counts_only_if_the_leader_reports_it_as_up_to_date() {
+        for (lag, role, counts) in [
+            (None, "down", false),
+            (Some(9000), "running", false),
+            (Some(2), "running", true),
+        ] {
+            let view = View {
+                members: vec![
+                    with_status(1, |it| it.followers.extend(lag.map(|lag| (3, lag)))),
+                    with_status(2, |_| {}),
+                    voter(3, Answer::Unreachable("refused".to_owned())),
+                ],
+            };
+            assert_eq!(view.role(&view.members[2]), role);
+            assert_eq!(view.can_spare(&view.members[1]), counts);
+        }
     }
 
     #[test]

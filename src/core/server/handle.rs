@@ -482,6 +482,11 @@ impl ServerHandle {
         }
     }
 
+    /// Whether the member `id` is this one, or is connected to it.
+    pub fn is_connected_to(&self, id: u64) -> bool {
+        id == self.identity.member_id || self.transport.active_since(id).is_some()
+    }
+
     /// Returns the limit for a proposal of this member. There is none while a member may ignore it.
     pub fn memory_limit(&self) -> MemoryLimit {
         let members = self.state.members.read();

@@ -22,7 +22,7 @@ use quorate_peer::{Ids, PackedRows, RepairClient, SnapshotSink};
 use quorate_proto::is_witness;
 use quorate_raft::{LogFault, OLDER_COPY, start_after_repair};
 use quorate_runtime::clock::now;
-use quorate_server::NewStateFile;
+use quorate_server::{NewStateFile, corruption::REPAIR_REQUESTED};
 use quorate_state::{apply::read_applied, membership::Membership};
 use quorate_storage::{
     backend::{DAMAGE_REMEDY, Durable, Table},
@@ -134,7 +134,8 @@ pub(crate) async fn repair_if_damaged(
     let mut repair = Repair {
         dir,
         owner: identity.log_owner(),
-        is_allowed: config.auto_repair,
+        // `alarm disarm` may have removed the request from the cluster meanwhile.
+        is_allowed: config.auto_repair || reason.contains(REPAIR_REQUESTED),
     };
     let mut answered = now();
     let mut failure = "no other member is known".to_owned();

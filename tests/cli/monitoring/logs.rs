@@ -7,7 +7,7 @@ use http_body_util::Full;
 use quorate_proto::etcdserverpb::{PutRequest, SnapshotRequest};
 use tokio::time::{Instant, sleep};
 
-use super::{scrape, total, wait_until_positive};
+use super::{scrape, wait_until_positive};
 use crate::common::{
     Cluster, Member,
     http::{enable_users, send},
@@ -94,5 +94,5 @@ async fn snapshot_for_a_client_is_logged_and_counted_while_it_lasts() {
     drop(unread.unwrap());
     wait_for_line(member, &["a snapshot for a client has failed"]).await;
     let metrics = scrape(member).await;
-    assert_eq!(total(&metrics, "quorate_snapshots_to_clients"), 0.0);
+    assert!(metrics.contains("\nquorate_snapshots_to_clients 0\n"));
 }

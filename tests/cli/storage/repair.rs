@@ -3,10 +3,13 @@
 use std::{fs, os::unix::fs::FileExt, path::Path};
 
 use quorate_proto::etcdserverpb::{AlarmType, MemberListRequest, RangeRequest};
+use quorate_storage::data_dir::notes::mark_damaged;
 
 use crate::{
     common::{
-        Clients, Cluster, put, range_all,
+        Clients, Cluster,
+        command::{output, quorate},
+        put, range_all,
         storage::{alarms, compact_all, put_op, run, txn},
         wait_for, wait_until,
     },
@@ -238,4 +241,27 @@ async fn damaged_applied_entry_does_not_end_the_quorum() {
     })
     .await;
     put(&mut clients, "last", "").await;
+}
+
+/// Regression: the silent member still counted as connected, so the repair ended the quorum.
+#[tokio::test]
+async fn repair_is_refused_just_after_another_member_has_frozen() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let leader = cluster.members[1].endpoint();
+    let repair = ["member", "repair", "m1", "--command-timeout=2s"];
+    cluster.members[2].pause();
+    let refused = output(&mut quorate(&[leader], &repair)).await;
+    let text = String::from_utf8(refused.stderr).unwrap();
+    assert!(text.contains("needs a quorum"), "{text}");
+}
+
+/// Regression: after `alarm disarm`, the member waited for a second request.
+#[tokio::test]
+async fn requested_repair_goes_on_without_its_alarm() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    let member = &mut cluster.members[0];
+    member.terminate().await;
+    mark_damaged(&member.data_dir, "an operator has requested a repair").unwrap();
+    member.restart().await;
+    assert!(member.log_text().contains("this member is repaired"));
 }

@@ -69,7 +69,10 @@ async fn transfer_leadership(server: ServerHandle, target: u64) -> Result<(), St
         return Err(ApiError::BadLeaderTransferee.into());
     }
     let deadline = now() + server.config.request_timeout();
-    let repeat_until = now() + server.config.election_timeout;
+    // Raft gives a transfer up in the last tick of the election timeout. A repetition after that would
+    // block the writes for as long again.
+    let margin = 2 * server.config.heartbeat_interval;
+    let repeat_until = now() + server.config.election_timeout.saturating_sub(margin);
     server.node.transfer_leader(target);
     while server.node.status().leader != target {
         if now() >= deadline {

@@ -10,7 +10,7 @@
 //! - A new member is added as a learner, and is promoted only when it has caught up with the
 //!   leader.
 //! - A healthy old member is removed after the new one votes. Leadership is moved away from it
-//!   first.
+//!   first. The same holds for one that cannot be reached from here, but follows the leader.
 //! - An old member that is down is removed first. It takes part in no decision, its removal makes
 //!   no quorum larger, and servers refuse to add members while too many are down.
 //! - An old member whose peer URLs the new one takes over is also removed first, because two
@@ -131,7 +131,9 @@ fn replacement(
         if old.failed_checks < DOWN_AFTER_CHECKS {
             return Ok(Step::ConfirmDown(old.id));
         }
-        return remove_first();
+        if !view.is_only_unreached(old) {
+            return remove_first();
+        }
     }
 
     match present {

@@ -8,12 +8,15 @@ use crate::handle::ServerHandle;
 /// The reason why a member stops whose hash is not that of a quorum.
 pub const DIFFERS_FROM_PEERS: &str = "found data inconsistency with peers";
 
+/// The reason why a member stops whose repair was requested.
+pub const REPAIR_REQUESTED: &str = "an operator has requested a repair";
+
 /// Returns the fault with which this member must stop, if the cluster has excluded it.
 pub fn exclusion(server: &ServerHandle) -> Option<String> {
     let alarms = server.state.alarms.read();
     let own = server.identity.member_id;
     let reason = if alarms.has(AlarmKind::RepairRequested, own) {
-        "an operator has requested a repair"
+        REPAIR_REQUESTED
     } else {
         DIFFERS_FROM_PEERS
     };
@@ -30,11 +33,9 @@ pub fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
         .filter(|known| !known.is_learner)
         .map(|voter| voter.id)
         .collect();
-    let is_connected =
-        |id| id == server.identity.member_id || server.transport.active_since(id).is_some();
     voters
         .iter()
-        .filter(|id| **id != member && is_connected(**id))
+        .filter(|id| **id != member && server.is_connected_to(**id))
         .count()
         >= quorum(voters.len())
 }

@@ -214,7 +214,7 @@ impl Manager {
         let members = self.server.members();
         let is_linked = |url: &String| {
             let mut at_url = members.iter().filter(|it| it.peer_urls.contains(url));
-            at_url.any(|member| self.is_connected(member.id))
+            at_url.any(|member| self.server.is_connected_to(member.id))
         };
         let mut urls = own.listed.clone();
         urls.retain(|url| !is_linked(url) && !own.peer_urls.contains(url));
@@ -365,11 +365,11 @@ impl Manager {
     /// Returns the leader, or 0 without a link to it. A learner never forgets a lost leader.
     fn leader(&self) -> u64 {
         let leader = self.server.node.status().leader;
-        if self.is_connected(leader) { leader } else { 0 }
-    }
-
-    fn is_connected(&self, id: u64) -> bool {
-        id == self.server.identity.member_id || self.server.transport.active_since(id).is_some()
+        if self.server.is_connected_to(leader) {
+            leader
+        } else {
+            0
+        }
     }
 
     fn report_for(&self, caller: u64) -> Report {
@@ -381,7 +381,7 @@ impl Manager {
             name: member.name.clone(),
             peer_urls: member.peer_urls.clone(),
             is_learner: member.is_learner,
-            is_connected: self.is_connected(member.id),
+            is_connected: self.server.is_connected_to(member.id),
         };
         // A member whose log has failed is about to stop. It must not rank as a survivor.
         let last = self.log.state().map(|log| log.last).unwrap_or_default();

@@ -25,12 +25,17 @@ pub(super) async fn wait_until_dispensable(
     let clock = &participant.clock;
     let mut repetition = Repetition::default();
     let mut unknown_since: Option<Instant> = None;
+    let mut last_committed = None;
     loop {
         // This is announced before the survey. Of two members that stop together, at least one
         // therefore sees that the other is leaving.
         let own = announce(Stopping::Leaving);
         let survey = participant.survey(own, Vec::new()).await;
-        match effect_of_stop(&survey) {
+        // Under load, a healthy follower may always lack the newest entries. So the index is that of
+        // the round before.
+        let committed = survey.cluster().committed;
+        let required = last_committed.replace(committed).unwrap_or(committed);
+        match effect_of_stop(&survey, required) {
             StopEffect::Harmless => return,
             // A stalled voter must not end the wait. But when a whole cluster is uninstalled, the
             // addresses of its members may vanish, which looks the same.

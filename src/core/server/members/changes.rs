@@ -134,8 +134,7 @@ pub async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), ChangeE
 
 /// Refuses to leave a witness with a single full voter, unless the removed one is down anyway.
 fn check_witness_keeps_voters(server: &ServerHandle, id: u64) -> Result<(), Refusal> {
-    let is_running = id == server.identity.member_id || server.transport.active_since(id).is_some();
-    if is_running && server.state.members.read().is_needed_beside_witness(id) {
+    if server.is_connected_to(id) && server.state.members.read().is_needed_beside_witness(id) {
         return Err(SitesRefusal::TooFewFullVoters.into());
     }
     Ok(())
@@ -161,7 +160,7 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
         return Err(ChangeError::Unhealthy);
     }
     // An unreachable member is not part of the current quorum.
-    let is_down = id != server.identity.member_id && server.transport.active_since(id).is_none();
+    let is_down = !server.is_connected_to(id);
     // The connected voters must be one more than a majority of those that remain. Source: etcd 3.7,
     // `server/etcdserver/server.go`.
     let remaining = voters.len().saturating_sub(1);
@@ -183,8 +182,9 @@ fn others_have_direct_quorum(server: &ServerHandle, voters: &[u64]) -> bool {
     others.iter().any(|&candidate| {
         let mut reached = others.clone();
         reached.retain(|id| !server.transport.is_link_cut(candidate, *id));
-        let is_running = server.transport.active_since(candidate).is_some();
-        is_running && !is_witness(candidate) && connected(server, &reached) >= quorum(others.len())
+        server.is_connected_to(candidate)
+            && !is_witness(candidate)
+            && connected(server, &reached) >= quorum(others.len())
     })
 }
 
@@ -224,7 +224,7 @@ async fn move_leadership_from(server: &ServerHandle, id: u64) -> bool {
     let own = server.identity.member_id;
     if own == id {
         server.node.hand_over();
-    } else if !server.is_learner() {
+    } else if !server.is_learner() && !server.node.status().slow_disk {
         server.node.transfer_leader(own);
     }
     let mut leadership = server.node.leadership();
@@ -283,8 +283,18 @@ async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeErr
     if matched * 10 < leader_index * READY_TENTHS {
         return Err(ChangeError::LearnerNotReady);
     }
-    if server.config.strict_reconfig_check && !server.state.members.read().may_promote() {
-        return Err(Refusal::NotEnoughStarted.into());
+    if server.config.strict_reconfig_check {
+        let members = server.state.members.read();
+        if !members.may_promote() {
+            return Err(Refusal::NotEnoughStarted.into());
+        }
+        // etcd 3.7 promotes a learner that has died, even if that ends the quorum.
+        let voters: Vec<u64> = members.voters().map(|voter| voter.id).chain([id]).collect();
+        let runs = |id: &&u64| server.is_connected_to(**id);
+        if !server.is_connected_to(id) && voters.iter().filter(runs).count() < quorum(voters.len())
+        {
+            return Err(ChangeError::LearnerNotReady);
+        }
     }
     let change = MemberChange::new(
         Operation::Promote,

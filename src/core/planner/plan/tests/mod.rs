@@ -430,6 +430,23 @@ fn removing_survives_every_interruption_or_is_refused() {
     }
 }
 
+/// Regression: a voter was removed first, although only its client port could not be reached.
+#[test]
+fn member_that_follows_the_leader_is_not_removed_first() {
+    let goal = Goal::Replace {
+        old: 1,
+        new: new_member(NEW_URL),
+    };
+    let mut view = Model::new(3, &[1]).view();
+    view.members[0].failed_checks = 3;
+    assert_eq!(plan(&view, &goal, true), Ok(Step::Remove(1)));
+    let Answer::Status(leader) = &mut view.members[2].answer else {
+        unreachable!()
+    };
+    leader.followers.insert(1, 0);
+    assert_eq!(plan(&view, &goal, true), Ok(Step::AddLearner));
+}
+
 #[test]
 fn healthy_member_is_removed_last_and_dead_one_first() {
     let goal = Goal::Replace {

@@ -19,16 +19,23 @@ pub(crate) enum StopEffect {
     CostsQuorum { staying: u64 },
 }
 
-pub(crate) fn effect_of_stop(survey: &Survey) -> StopEffect {
+/// Returns what the stop of the surveying member would do. The quorum relies only on voters that have
+/// the log up to the index `committed`. Others catch up, or have a stalled disk.
+pub(crate) fn effect_of_stop(survey: &Survey, committed: u64) -> StopEffect {
     let own = survey.own.id;
     let voters: Vec<u64> = survey.cluster().voters().map(|voter| voter.id).collect();
     let needed = quorum(voters.len());
     let others = voters.iter().copied().filter(|id| *id != own);
     let answers = others.filter_map(|id| Some((id, survey.peer(id)?)));
 
-    let is_reliable =
-        |other: &MemberReport| other.has_caught_up && other.stopping != Stopping::Leaving;
-    let reliable = answers.clone().filter(|(_, other)| is_reliable(other));
+    let is_reliable = |id, other: &MemberReport| {
+        let (_, last_index) = other.log_end;
+        let has_log = last_index >= committed || is_witness(id);
+        has_log && other.has_caught_up && other.stopping != Stopping::Leaving
+    };
+    let reliable = answers
+        .clone()
+        .filter(|(id, other)| is_reliable(*id, other));
     // This member may be the only relay, so one of the others must reach a quorum directly.
     let keeps_quorum = reliable.clone().any(|(candidate, report)| {
         let direct = reliable.clone().filter(|(id, other)| {

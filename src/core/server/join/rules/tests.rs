@@ -142,27 +142,35 @@ fn member_is_removed_only_if_it_is_unlisted_and_leaving() {
 
 #[test]
 fn stop_relies_only_on_members_that_have_caught_up_and_stay() {
-    let beside =
-        |third| effect_of_stop(&survey(&[healthy(1), healthy(2), third])) == StopEffect::Harmless;
+    let beside = |third| {
+        effect_of_stop(&survey(&[healthy(1), healthy(2), third]), 10) == StopEffect::Harmless
+    };
     assert!(beside(member(3, |it| it.stopping = Stopping::Waiting)));
     assert!(!beside(member(3, |it| it.stopping = Stopping::Leaving)));
     assert!(!beside(member(3, |it| it.has_caught_up = false)));
+    assert!(!beside(member(3, |it| it.log_end = (2, 9))));
     assert!(!beside(member(3, |it| it.relayed = vec![2])));
     assert!(!beside(newcomer(3)));
 }
 
 #[test]
 fn missing_answer_of_a_connected_voter_is_no_lost_quorum() {
-    assert_eq!(effect_of_stop(&survey(&[healthy(1)])), StopEffect::Harmless);
+    assert_eq!(
+        effect_of_stop(&survey(&[healthy(1)]), 10),
+        StopEffect::Harmless
+    );
     let connected = member(1, |it| it.members[1].is_connected = true);
-    assert_eq!(effect_of_stop(&survey(&[connected])), StopEffect::Unknown);
+    assert_eq!(
+        effect_of_stop(&survey(&[connected]), 10),
+        StopEffect::Unknown
+    );
 }
 
 #[test]
 fn stalled_voter_without_a_link_is_no_lost_quorum() {
     let mut asked = survey(&[healthy(1)]);
     asked.answers.insert(url(2), Err(format!("{TIMED_OUT} 3s")));
-    assert_eq!(effect_of_stop(&asked), StopEffect::Unknown);
+    assert_eq!(effect_of_stop(&asked, 10), StopEffect::Unknown);
 }
 
 #[test]
