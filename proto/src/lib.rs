@@ -81,9 +81,9 @@ pub mod metadata {
     /// In a `Status` response, one value for each cut link of the member that is routed around:
     /// `TO via RELAY`, with hexadecimal ids.
     pub const DETOUR: &str = "quorate-detour";
-    /// In the `Status` response of a leader, one value for each member that responds to it:
-    /// `ID lacks COUNT`, with a hexadecimal id and the number of committed entries that it lacks.
-    pub const FOLLOWER: &str = "quorate-follower";
+    /// In the `Status` response of a leader, one value for itself and each member that responds to it:
+    /// `ID has INDEX`, with a hexadecimal id and the index up to which it has synced the log.
+    pub const SYNCED: &str = "quorate-synced";
     /// Present in a `Status` response while the member works around its slow disk.
     pub const SLOW_DISK: &str = "quorate-slow-disk";
     /// Present in a `Status` response while the member's disk has only its reserve left.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use quorate_client::{Client, call};
 use quorate_proto::{etcdserverpb::AlarmType, storage::RepairRequest};
 use quorate_tools::cluster::{
+    spare::can_spare,
     status::StatusCollector,
     view::{Found, View},
 };
@@ -44,8 +45,23 @@ impl Args {
         let mut collector = StatusCollector::new(context.global.client()?);
         let view = guided::first_status(&mut collector, None).await?.view;
         let member = find_member(&view, &self.member)?;
-        check_quorum_without(&view, member)?;
         let client = context.session()?.client;
+        // The server checks only which members are connected.
+        if !can_spare(&client, &view, member).await? {
+            let text = "a repair needs a quorum of healthy voters besides the repaired member";
+            let hint = "Run `quorate doctor`, and bring the others back first.";
+            return Err(CliError::new(Kind::General, text).hint(hint));
+        }
+        if view
+            .leader()
+            .and_then(|id| view.get(id)?.status())
+            .is_none()
+        {
+            note(format_args!(
+                "Warning: the leader cannot be reached from here, so the disks of the other members \
+                 were not tested"
+            ));
+        }
         call!(client, AtMostOnce, storage.repair(RepairRequest { member }))
             .await
             .map_err(own_call_error)?;
@@ -74,21 +90,6 @@ impl Args {
     }
 }
 
-/// Refuses to stop a member that the quorum needs. The server checks only which members are connected.
-fn check_quorum_without(view: &View, id: u64) -> Result<(), CliError> {
-    let Some(member) = view.get(id) else {
-        return Ok(());
-    };
-    // A member that serves nothing is no loss.
-    let serves = member.status().is_some() || view.reported_lag(member).is_some();
-    if !serves || view.can_spare(member) {
-        return Ok(());
-    }
-    let text = "a repair needs a quorum of healthy voters besides the repaired member";
-    Err(CliError::new(Kind::General, text)
-        .hint("Run `quorate status`, and bring the others back first."))
-}
-
 /// Waits until the alarm of the member is gone, and the member answers. With `--join`, it may also
 /// have replaced itself under a new id.
 async fn until_repaired(client: &Client, collector: &mut StatusCollector, member: u64) {
@@ -107,14 +108,19 @@ async fn until_repaired(client: &Client, collector: &mut StatusCollector, member
             continue;
         }
         if let Ok(status) = guided::first_status(collector, None).await
-            && status
-                .view
-                .get(member)
-                .is_none_or(|member| member.status().is_some())
+            && is_back(&status.view, member)
         {
             return;
         }
     }
+}
+
+/// Whether a member runs again, although it may not answer this client, or has been removed.
+fn is_back(view: &View, id: u64) -> bool {
+    view.get(id).is_none_or(|member| {
+        let has_answered = member.status().is_some() || member.refuses_login_as_learner();
+        has_answered || view.is_only_unreached(member)
+    })
 }
 
 fn find_member(view: &View, name: &str) -> Result<u64, CliError> {

@@ -106,7 +106,8 @@ pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// The same for the stream of entries. It also ends when the stream of control messages does.
 pub(crate) const KEEP_ALIVE_INTERVAL_REPLICATE: Duration = Duration::from_secs(4);
 /// Idle time after which the called side sends a ping. This side only has to remove dead
-/// connections, because those of a silent peer do not count anyway. One that measures round trips is never idle for so long.
+/// connections, because those of a silent peer do not count anyway. One that measures round trips
+/// is never idle for so long.
 pub(crate) const KEEP_ALIVE_INTERVAL_SERVER: Duration = Duration::from_secs(6);
 /// How late a sign of life may be.
 pub(crate) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(3);

@@ -83,9 +83,9 @@ pub struct MemberStatus {
     /// The members to which its link is cut, each with the member that relays its calls. That is
     /// the same member if only its own connections work.
     pub detours: BTreeMap<u64, u64>,
-    /// For a leader that runs Quorate, the members that respond to it. Each has the number of
-    /// committed entries that it lacks.
-    pub followers: BTreeMap<u64, u64>,
+    /// For a leader that runs Quorate, itself and the members that respond to it. Each has the index
+    /// up to which it has synced the log.
+    pub synced: BTreeMap<u64, u64>,
     /// Whether it works around its own disk, which is slow or stalled.
     pub has_slow_disk: bool,
     /// Whether its disk has only the reserve left.
@@ -235,8 +235,8 @@ impl View {
         let leader = self.get(self.leader()?)?.status()?;
         let has_answered =
             !matches!(member.answer, Answer::Unreachable(_)) || member.refuses_login_as_learner();
-        let missing = leader.followers.get(&member.id);
-        missing.copied().filter(|_| !has_answered)
+        let synced = leader.synced.get(&member.id).filter(|_| !has_answered)?;
+        Some(leader.committed.saturating_sub(*synced))
     }
 
     /// `leader`, `follower`, `learner`, `witness`, `standby` or `down`. A member that responds only to
@@ -369,22 +369,14 @@ impl View {
         }
     }
 
-    /// Whether the others stay a quorum while `member` is stopped. A voter that cannot be reached
-    /// from here counts if the leader reports that it is up to date.
-    pub fn can_spare(&self, member: &MemberView) -> bool {
-        let votes = |voter: &&MemberView| {
-            voter.id != member.id && (self.is_reliable(voter) || self.is_only_unreached(voter))
-        };
-        self.voters().filter(votes).count() >= self.tally().quorum()
-    }
-
     /// Whether a member has not answered here, but follows the leader closely.
     pub fn is_only_unreached(&self, member: &MemberView) -> bool {
         self.reported_lag(member)
             .is_some_and(|lag| lag <= IN_FLIGHT_ENTRIES_MAX)
     }
 
-    fn is_reliable(&self, member: &MemberView) -> bool {
+    /// Whether a member is healthy, and its disk is not being worked around.
+    pub fn is_reliable(&self, member: &MemberView) -> bool {
         self.is_healthy(member) && !member.status().is_some_and(|status| status.has_slow_disk)
     }
 
@@ -569,7 +561,6 @@ mod tests {
         for (at, is_safe) in [(1, false), (2, true)] {
             let member = &view.members[at];
             assert_eq!(view.tally_without(member).has_quorum(), is_safe);
-            assert_eq!(view.can_spare(member), is_safe);
         }
     }
 
@@ -582,13 +573,16 @@ mod tests {
         ] {
             let view = View {
                 members: vec![
-                    with_status(1, |it| it.followers.extend(lag.map(|lag| (3, lag)))),
+                    with_status(1, |it| {
+                        it.committed = 9000;
+                        it.synced.extend(lag.map(|lag| (3, 9000 - lag)));
+                    }),
                     with_status(2, |_| {}),
                     voter(3, Answer::Unreachable("refused".to_owned())),
                 ],
             };
             assert_eq!(view.role(&view.members[2]), role);
-            assert_eq!(view.can_spare(&view.members[1]), counts);
+            assert_eq!(view.is_only_unreached(&view.members[2]), counts);
         }
     }
 

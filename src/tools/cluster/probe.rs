@@ -9,8 +9,8 @@ use quorate_proto::{
     CANNOT_COMMIT,
     etcdserverpb::{Member, RangeRequest, StatusRequest},
     metadata::{
-        DETOUR, ETCD_MODE, FOLLOWER, FULL_DISK, LAG_MILLIS, PREFERRED, QUORATE, REACHES_WITNESS,
-        SINGLE_COPY, SLOW_DISK, STALE,
+        DETOUR, ETCD_MODE, FULL_DISK, LAG_MILLIS, PREFERRED, QUORATE, REACHES_WITNESS, SINGLE_COPY,
+        SLOW_DISK, STALE, SYNCED,
     },
 };
 use tokio::time::Instant;
@@ -105,9 +105,9 @@ pub(super) async fn probe_endpoint(
     let detours = detours
         .filter_map(|text| parse_detour(text.to_str().ok()?))
         .collect();
-    let followers = metadata.get_all(FOLLOWER).into_iter();
-    let followers = followers
-        .filter_map(|text| parse_follower(text.to_str().ok()?))
+    let synced = metadata.get_all(SYNCED).into_iter();
+    let synced = synced
+        .filter_map(|text| parse_synced(text.to_str().ok()?))
         .collect();
     let header = status.header.unwrap_or_default();
 
@@ -141,7 +141,7 @@ pub(super) async fn probe_endpoint(
                 .then_some(status.storage_version),
             read_error,
             detours,
-            followers,
+            synced,
             has_slow_disk: metadata.contains_key(SLOW_DISK),
             has_full_disk: metadata.contains_key(FULL_DISK),
             reaches_witness: metadata.contains_key(REACHES_WITNESS),
@@ -160,10 +160,10 @@ fn parse_detour(text: &str) -> Option<(u64, u64)> {
     id(to).zip(id(via))
 }
 
-/// Reads a value of [`FOLLOWER`].
-fn parse_follower(text: &str) -> Option<(u64, u64)> {
-    let (id, count) = text.split_once(" lacks ")?;
-    u64::from_str_radix(id, 16).ok().zip(count.parse().ok())
+/// Reads a value of [`SYNCED`].
+fn parse_synced(text: &str) -> Option<(u64, u64)> {
+    let (id, index) = text.split_once(" has ")?;
+    u64::from_str_radix(id, 16).ok().zip(index.parse().ok())
 }
 
 /// Tries a linearizable read of any key. Returns the reason of a failure.

@@ -2,7 +2,9 @@
 
 use std::{fs, os::unix::fs::FileExt, path::Path};
 
-use quorate_proto::etcdserverpb::{AlarmType, MemberListRequest, RangeRequest};
+use quorate_proto::etcdserverpb::{
+    AlarmRequest, AlarmType, MemberListRequest, RangeRequest, alarm_request::AlarmAction,
+};
 use quorate_storage::data_dir::notes::mark_damaged;
 
 use crate::{
@@ -253,6 +255,20 @@ async fn repair_is_refused_just_after_another_member_has_frozen() {
     let refused = output(&mut quorate(&[leader], &repair)).await;
     let text = String::from_utf8(refused.stderr).unwrap();
     assert!(text.contains("needs a quorum"), "{text}");
+}
+
+/// Regression: the alarm refused the entry with which the command tests the other members.
+#[tokio::test]
+async fn repair_is_requested_while_an_alarm_refuses_writes() {
+    let cluster = Cluster::start(3, &[]).await;
+    let alarm = AlarmRequest {
+        action: AlarmAction::Activate.into(),
+        alarm: AlarmType::Corrupt.into(),
+        member_id: 0,
+    };
+    let mut clients = cluster.clients().await;
+    clients.maintenance.alarm(alarm).await.unwrap();
+    run(&cluster, "member repair m3 --no-wait").await.unwrap();
 }
 
 /// Regression: after `alarm disarm`, the member waited for a second request.

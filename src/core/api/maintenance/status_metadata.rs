@@ -1,6 +1,6 @@
 //! What a `Status` response reports beyond etcd's fields. `quorate_proto::metadata` has the keys.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use quorate_proto::metadata;
 use quorate_server::ServerHandle;
@@ -21,8 +21,8 @@ pub(super) async fn status_metadata(server: &ServerHandle) -> MetadataMap {
         let text = format!("{:x} via {:x}", detour.to, detour.via);
         add(metadata::DETOUR, &text);
     }
-    for (id, count) in missing_entries(server).await.unwrap_or_default() {
-        add(metadata::FOLLOWER, &format!("{id:x} lacks {count}"));
+    for (id, index) in synced_indexes(server).await.unwrap_or_default() {
+        add(metadata::SYNCED, &format!("{id:x} has {index}"));
     }
     if let Some(lag) = server.lag() {
         add(metadata::LAG_MILLIS, &lag.as_millis().to_string());
@@ -56,15 +56,15 @@ pub(super) async fn status_metadata(server: &ServerHandle) -> MetadataMap {
     map
 }
 
-/// Returns the members that respond to this leader, each with the committed entries that it lacks.
-async fn missing_entries(server: &ServerHandle) -> Option<Vec<(u64, u64)>> {
+/// Returns this leader and the members that respond to it, each with the index that it has synced.
+async fn synced_indexes(server: &ServerHandle) -> Option<BTreeMap<u64, u64>> {
     // The raft thread of the only member waits for the disk, and has nothing to report.
     if !server.is_leader() || server.members().len() == 1 {
         return None;
     }
-    let committed = server.node.status().committed;
     let asking = tokio::time::timeout(FOLLOWERS_TIMEOUT, server.node.followers());
-    let followers = asking.await.ok()??;
-    let missing = |id: &u64| Some((*id, committed.saturating_sub(*followers.matched.get(id)?)));
-    followers.responsive.iter().map(missing).collect()
+    let mut followers = asking.await.ok()??;
+    let runs = |id| id == server.identity.member_id || followers.responsive.contains(&id);
+    followers.matched.retain(|id, _| runs(*id));
+    Some(followers.matched)
 }

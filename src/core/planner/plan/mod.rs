@@ -131,7 +131,7 @@ fn replacement(
         if old.failed_checks < DOWN_AFTER_CHECKS {
             return Ok(Step::ConfirmDown(old.id));
         }
-        if !view.is_only_unreached(old) {
+        if !view.is_only_unreached(old) || !view.tally_without(old).has_quorum() {
             return remove_first();
         }
     }
@@ -279,7 +279,8 @@ fn removal(
         let rest = view
             .full_voters()
             .filter(|voter| voter.id != member.id && view.is_healthy(voter));
-        if let Some(next) = rest.min_by_key(|voter| (view.lag(voter), voter.id)) {
+        let rank = |voter: &&MemberView| (!view.is_reliable(voter), view.lag(voter), voter.id);
+        if let Some(next) = rest.min_by_key(rank) {
             return Ok(Step::MoveLeader {
                 from: member.id,
                 to: next.id,

@@ -443,8 +443,27 @@ fn member_that_follows_the_leader_is_not_removed_first() {
     let Answer::Status(leader) = &mut view.members[2].answer else {
         unreachable!()
     };
-    leader.followers.insert(1, 0);
+    leader.synced.insert(1, leader.committed);
     assert_eq!(plan(&view, &goal, true), Ok(Step::AddLearner));
+    // A learner would be left behind if the replacement could not finish.
+    view.members[1].answer = view.members[0].answer.clone();
+    let refused = plan(&view, &goal, true);
+    assert!(matches!(refused, Err(Obstacle::QuorumLost { .. })));
+}
+
+#[test]
+fn leadership_is_not_moved_to_a_slow_disk() {
+    let mut view = Model::new(5, &[]).view();
+    let Answer::Status(first) = &mut view.members[0].answer else {
+        unreachable!()
+    };
+    first.has_slow_disk = true;
+    let goal = Goal::Remove {
+        id: 5,
+        even_if_quorum_is_lost: false,
+    };
+    let step = plan(&view, &goal, true);
+    assert_eq!(step, Ok(Step::MoveLeader { from: 5, to: 2 }));
 }
 
 #[test]
