@@ -1,5 +1,7 @@
 //! Fault runs with full disks, which need a mount namespace, and with Go's client.
 
+use quorate_proto::etcdserverpb::DeleteRangeRequest;
+
 use crate::{
     common::{
         Cluster, Member, ServerCommand,
@@ -9,6 +11,7 @@ use crate::{
             plan::Class,
             run::{RunConfig, run},
         },
+        http::metric,
         put, put_all,
         storage::{self, compact_all, fill, put_batch, put_op, txn},
         wait_until,
@@ -90,6 +93,52 @@ async fn full_disk_refuses_puts_until_keys_are_deleted() {
     compact_all(&mut clients).await;
     wait_until("there is space", async || {
         put_batch(&mut clients, batches).await
+    })
+    .await;
+}
+
+/// Regression: each refused put added an entry to the log, and the member stopped when that was full.
+#[tokio::test]
+async fn member_survives_a_disk_that_another_program_has_filled() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &["--compression=false"]);
+    let data_dir = cluster.members[0].data_dir.clone();
+    let disk = SmallDisks::mount(std::slice::from_ref(&data_dir), 512);
+    cluster.members[0].wrap_command(disk.command_prefix());
+    cluster.members[0].restart().await;
+    let mut clients = cluster.clients().await;
+    assert!(put_batch(&mut clients, 0).await);
+    compact_all(&mut clients).await;
+    disk.fill(&data_dir, 0).unwrap();
+    wait_until("the member has measured its disk", async || {
+        metric(&cluster.members[0].endpoint(), "quorate_disk_usable_bytes").await < 1.0
+    })
+    .await;
+
+    let before = clients.status().await.unwrap().raft_index;
+    for _ in 0..1000 {
+        let refusal = txn(&mut clients, [put_op("key", "")]).await.unwrap_err();
+        assert_eq!(refusal.message(), storage::NO_SPACE);
+    }
+    assert!(clients.status().await.unwrap().raft_index < before + 500);
+    // These entries change no key, and exceed the zeros that the log writes ahead.
+    for _ in 0..30 {
+        let key: Vec<u8> = std::iter::repeat_with(rand::random).take(10_000).collect();
+        let delete = DeleteRangeRequest {
+            key: key.into(),
+            ..Default::default()
+        };
+        clients.kv.delete_range(delete).await.unwrap();
+    }
+
+    // The flush of these deletes needs a larger state file.
+    storage::run(&cluster, "del --prefix 0").await.unwrap();
+    let revision = clients.status().await.unwrap().header.unwrap().revision;
+    let compact = format!("compaction --physical {revision}");
+    storage::run(&cluster, &compact).await.unwrap();
+
+    disk.free(&data_dir).unwrap();
+    wait_until("puts are accepted", async || {
+        txn(&mut clients, [put_op("key", "")]).await.is_ok()
     })
     .await;
 }

@@ -208,6 +208,7 @@ impl Assembly {
                 reserved_space: 0.into(),
                 quorum_space: None.into(),
                 written_since_report: 0.into(),
+                last_cut_for_space: None.into(),
                 offered_snapshot: 0.into(),
             },
             quorum: QuorumParts {

@@ -114,6 +114,8 @@ pub struct DiskParts {
     pub quorum_space: AtomicCell<Option<u64>>,
     /// Bytes of the writes that have passed the check for space since `quorum_space` was set.
     pub written_since_report: AtomicU64,
+    /// When a write that was refused for a full disk last made this member cut its log.
+    pub last_cut_for_space: AtomicCell<Option<Instant>>,
     /// The index of the last snapshot that a leader has offered to this member, or 0.
     pub offered_snapshot: AtomicU64,
 }

@@ -19,6 +19,8 @@ use tonic::Status;
 
 /// Pause before a flush that a write waits for.
 const FLUSH_PAUSE: Duration = Duration::from_millis(2);
+/// Refused writes add at most one entry to the log in this time, or they would use up its last space.
+const CUT_PAUSE: Duration = Duration::from_secs(1);
 /// Bytes that a lease counts against the space quota. Source: etcd 3.7, `server/storage/quota.go`.
 pub(crate) const LEASE_COST_BYTES: usize = 64;
 /// Bytes that a put counts besides its key and value. Source: etcd 3.7, `server/storage/quota.go`.
@@ -126,15 +128,7 @@ async fn check_short_space(
                 server.flush_applied().await?;
             }
             Err(Shortage::DiskFull) => {
-                // The sweep must not wait for the hash of a compaction now.
-                let compacted = server.state.store.compact_revision();
-                server.disk.sweep.compacted(compacted);
-                // Old log entries may be what fills the disk. The log is cut only when an entry is
-                // added, so this proposes a command without effect.
-                server
-                    .propose(Command::Alarm(AlarmRequest::default()))
-                    .await?
-                    .map_err(ApiError::from)?;
+                free_disk_space(server).await?;
                 return Err(ApiError::NoSpace.into());
             }
             Err(Shortage::QuotaFull) if !has_swept => {
@@ -161,6 +155,28 @@ async fn check_short_space(
         }
     }
     Err(Unavailable::Timeout.into())
+}
+
+/// Lets the sweep and the log free what they can.
+async fn free_disk_space(server: &ServerHandle) -> Result<(), Status> {
+    // The sweep must not wait for the hash of a compaction now.
+    let compacted = server.state.store.compact_revision();
+    server.disk.sweep.compacted(compacted);
+
+    let now = server.clock.now();
+    let last_cut = &server.disk.last_cut_for_space;
+    if last_cut.load().is_some_and(|last| now < last + CUT_PAUSE) {
+        return Ok(());
+    }
+    last_cut.store(Some(now));
+    // Old log entries may be what fills the disk. The log is cut only when an entry is added, so
+    // this proposes a command without effect.
+    let without_effect = Command::Alarm(AlarmRequest::default());
+    server
+        .propose(without_effect)
+        .await?
+        .map_err(ApiError::from)?;
+    Ok(())
 }
 
 /// Returns the bytes that a put counts against the space quota.

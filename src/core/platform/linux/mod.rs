@@ -18,7 +18,7 @@ pub use process::{
     lower_thread_priority, open_files_max, own_program, process_facts, process_usage,
 };
 pub use resident::resident_memory;
-use rustix::fs::{Advice, MemfdFlags, fadvise, memfd_create};
+use rustix::fs::{Advice, FallocateFlags, MemfdFlags, fadvise, fallocate, memfd_create};
 pub use timer::Timer;
 
 /// Whether data survives a power failure after `fsync`, or after a write with `O_DSYNC`.
@@ -52,6 +52,12 @@ pub fn start_reading(file: &File, offset: u64, bytes: NonZero<u64>) -> io::Resul
 pub fn start_writing(file: &File, offset: u64, bytes: NonZero<u64>) {
     // This is only advice. The next sync reports errors.
     let _ = fadvise(file, offset, Some(bytes), Advice::DontNeed);
+}
+
+/// Tries to allocate disk space for a part of a file, which may lie beyond its end. The length stays.
+pub fn allocate(file: &File, offset: u64, bytes: u64) {
+    // Without space or support, later writes allocate it, and report their errors.
+    let _ = fallocate(file, FallocateFlags::KEEP_SIZE, offset, bytes);
 }
 
 /// Waits for the pages of a file that are being written, and starts to write its other changed

@@ -47,6 +47,9 @@ pub fn start_reading(file: &File, offset: u64, bytes: NonZero<u64>) -> io::Resul
 /// Does nothing, because macOS has no such advice. The next sync writes the pages.
 pub fn start_writing(_file: &File, _offset: u64, _bytes: NonZero<u64>) {}
 
+/// Does nothing. Later writes allocate the space.
+pub fn allocate(_file: &File, _offset: u64, _bytes: u64) {}
+
 /// Fails, because only Linux has an abstract namespace for Unix sockets.
 ///
 /// # Errors

@@ -55,6 +55,9 @@ pub trait BackendFiles: Send + Sync + 'static {
     fn log_disk_space(&self) -> Option<DiskSpace> {
         None
     }
+    /// Tries to allocate disk space behind the file in use, which has this length. Small flushes then
+    /// succeed although another program has filled the disk.
+    fn allocate_behind(&self, _file_bytes: u64) {}
     /// Removes an unused file.
     fn remove(&self, path: &Path);
 }
@@ -66,6 +69,10 @@ impl BackendFiles for DataDir {
 
     fn log_disk_space(&self) -> Option<DiskSpace> {
         DataDir::log_disk_space(self)
+    }
+
+    fn allocate_behind(&self, file_bytes: u64) {
+        self.allocate_behind_state(file_bytes);
     }
 
     fn new_path(&self) -> PathBuf {

@@ -143,6 +143,19 @@ impl DataDir {
         self.state_disk.space()
     }
 
+    /// Tries to allocate disk space behind the state file, which has this length: 4 MiB, but at most
+    /// 1/256 of the free space.
+    pub fn allocate_behind_state(&self, file_bytes: u64) {
+        const BYTES_MAX: u64 = 4 << 20;
+        const FREE_PART: u64 = 256;
+        let free = self.state_disk_space().map_or(0, |disk| disk.free);
+        let bytes = BYTES_MAX.min(free / FREE_PART);
+        // The next commit reports a file that cannot be written.
+        if let Ok(file) = File::options().write(true).open(state_file(&self.root)) {
+            quorate_platform::allocate(&file, file_bytes, bytes);
+        }
+    }
+
     /// Measures the disk of the log.
     pub fn log_disk_space(&self) -> Option<DiskSpace> {
         self.log_disk.space()

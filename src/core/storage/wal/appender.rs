@@ -29,6 +29,8 @@ const ZEROS_BYTES: u64 = 128 << 10;
 /// They are written in single pages. Linux would cache a larger write in one piece, and count all of
 /// it as written at each later change.
 const PAGE_BYTES: u64 = 4096;
+/// Disk space is allocated this part (1/8) of a segment ahead. See [`Appender::allocate_ahead`].
+const ALLOCATED_PART: u64 = 8;
 
 /// How a log is written.
 #[derive(Clone, Copy, Debug)]
@@ -79,6 +81,8 @@ pub(super) struct Appender {
     end: Place,
     /// The offset up to which zeros follow it.
     zeros_end: u64,
+    /// The offset up to which disk space was requested.
+    allocated_end: u64,
     /// A moving average of the size of the records.
     average_bytes: u64,
     builder: RecordBuilder,
@@ -108,6 +112,7 @@ impl Appender {
             file: Arc::new(file),
             end: tail.end,
             zeros_end: 0,
+            allocated_end: 0,
             average_bytes: 2 * SMALL_RECORD_BYTES,
             builder: RecordBuilder::default(),
             mark,
@@ -149,6 +154,7 @@ impl Appender {
         self.end.segment = number;
         self.end.offset = HEADER_BYTES as u64;
         self.zeros_end = 0;
+        self.allocated_end = 0;
         Ok(())
     }
 
@@ -163,8 +169,22 @@ impl Appender {
         if self.average_bytes < SMALL_RECORD_BYTES && self.end.offset >= self.zeros_end {
             self.write_zeros()?;
         }
+        self.allocate_ahead();
         self.file.sync_data()?;
         Ok(head)
+    }
+
+    /// Allocates space for the next records, when half of that is used. If another program then
+    /// fills the disk, the member can still log deletes, elections and the ends of leases. etcd 3.7
+    /// allocates whole segments, in `server/storage/wal/file_pipeline.go`.
+    fn allocate_ahead(&mut self) {
+        let ahead = self.segment_bytes / ALLOCATED_PART;
+        let begin = self.end.offset;
+        if self.allocated_end < self.segment_bytes.min(begin + ahead / 2) {
+            self.allocated_end = self.segment_bytes.min(begin + ahead);
+            let bytes = self.allocated_end.saturating_sub(begin);
+            quorate_platform::allocate(&self.file, begin, bytes);
+        }
     }
 
     /// Fills the space after the last record with zeros, as PostgreSQL does for its log.

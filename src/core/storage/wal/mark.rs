@@ -80,6 +80,8 @@ impl MarkFile {
     /// Opens the file, or creates an empty one.
     pub(super) fn open(path: PathBuf, log_id: u64) -> Result<Self, LogFault> {
         let file = private_file().open(&path).map_err(io_fault(&path))?;
+        // The disk may be full by the time of the first write.
+        quorate_platform::allocate(&file, 0, MARK_BYTES as u64);
         Ok(Self { path, file, log_id })
     }
 

@@ -27,10 +27,14 @@ const BYTES_PER_REPORTED_COMMIT: usize = 4 * 1024 * 1024;
 const CATCH_UP_BYTES_MIN: u64 = 2 << 30;
 
 impl Flusher {
-    /// Publishes the size of the file and the space that is left for it.
+    /// Publishes the size of the file and the space that is left for it. If the size has changed,
+    /// space for further growth is allocated.
     pub(super) fn measure_disk(&self) -> Result<()> {
         let durable = &self.backend.state().durable;
         let sizes = durable.sizes()?;
+        if sizes.allocated != self.signal.disk_sizes().allocated {
+            self.files.allocate_behind(sizes.allocated);
+        }
         self.signal.set_disk_sizes(sizes);
 
         let disk = durable.read()?;
