@@ -78,7 +78,7 @@ pub(crate) fn move_leader_plan(view: &View, to: u64) -> Result<PlanStep, CliErro
             format!("member {} is a {role}, and cannot lead", member.title()),
         ));
     }
-    let from = match view.leader().and_then(|id| view.get(id)) {
+    let from = match view.leading_member() {
         Some(leader) => leader.title(),
         None => "no member".to_owned(),
     };

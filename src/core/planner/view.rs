@@ -195,7 +195,7 @@ impl View {
     /// Sets the answer of a started witness from the reports of the others. If the leader has
     /// answered, only its report counts.
     pub fn assess_witness(&mut self) {
-        let leader = self.leader().and_then(|id| self.get(id)?.status());
+        let leader = self.leader_status();
         let mut others = self.members.iter().filter_map(MemberView::status);
         let answer = match leader {
             Some(leader) if leader.reaches_witness => Answer::Reached,
@@ -212,6 +212,16 @@ impl View {
     /// Finds a member by its id.
     pub fn get(&self, id: u64) -> Option<&MemberView> {
         self.members.iter().find(|member| member.id == id)
+    }
+
+    /// The leader, if it is in the list of members.
+    pub fn leading_member(&self) -> Option<&MemberView> {
+        self.get(self.leader()?)
+    }
+
+    /// The status of the leader, if it has answered.
+    pub fn leader_status(&self) -> Option<&MemberStatus> {
+        self.leading_member()?.status()
     }
 
     /// The members that are no learners.
@@ -232,7 +242,7 @@ impl View {
     /// For a member that has not answered here but responds to the leader, returns the number of
     /// committed entries that it lacks. It may be starting, which includes a received snapshot.
     pub fn reported_lag(&self, member: &MemberView) -> Option<u64> {
-        let leader = self.get(self.leader()?)?.status()?;
+        let leader = self.leader_status()?;
         let has_answered =
             !matches!(member.answer, Answer::Unreachable(_)) || member.refuses_login_as_learner();
         let synced = leader.synced.get(&member.id).filter(|_| !has_answered)?;
@@ -401,7 +411,7 @@ impl View {
     /// Index of the last committed entry: as the leader reports it, or else the highest that any
     /// member reports.
     pub fn committed(&self) -> Option<u64> {
-        let leader = self.leader().and_then(|id| self.get(id)?.status());
+        let leader = self.leader_status();
         if let Some(leader) = leader {
             return Some(leader.committed);
         }

@@ -68,7 +68,7 @@ async fn of_quorate(
 ) -> Result<Listing<LeaseFacts>, Error> {
     let mut replies = ask_each!(members, Idempotent, storage.list_leases(*request)).await?;
     // The list of the leader comes first, because a follower may still have leases that have ended.
-    let leader = members.view.leader().and_then(|id| members.view.get(id));
+    let leader = members.view.leading_member();
     let is_leader = |name: &String| leader.is_some_and(|leader| leader.name == *name);
     replies.received.sort_by_key(|(name, _)| !is_leader(name));
     let mut lists = replies.received.into_iter().map(|(_, reply)| reply);

@@ -16,7 +16,7 @@ pub(super) fn run(view: &View) -> Vec<Finding> {
 /// Rates the number of copies, in a cluster with a witness and a leader that answers.
 fn copies(view: &View) -> Option<Verdict> {
     view.witness()?;
-    let leader = view.get(view.leader()?)?.status()?;
+    let leader = view.leader_status()?;
     Some(if leader.has_single_copy {
         Verdict::ok("new writes have a single copy").critical_if(
             true,
@@ -49,7 +49,7 @@ fn standby(member: &MemberView) -> Option<Finding> {
 /// Reports whether a preferred member leads, if one answers.
 fn preference(view: &View) -> Option<Verdict> {
     let is_preferred = |member: &MemberView| member.status().is_some_and(|it| it.is_preferred);
-    let leader = view.get(view.leader()?)?;
+    let leader = view.leading_member()?;
     if is_preferred(leader) {
         return Some(Verdict::ok(format!("{} leads, as preferred", leader.name)));
     }
