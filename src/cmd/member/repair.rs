@@ -5,7 +5,6 @@ use std::time::Duration;
 use quorate_client::{Client, call};
 use quorate_proto::{etcdserverpb::AlarmType, storage::RepairRequest};
 use quorate_tools::cluster::{
-    spare::can_spare,
     status::StatusCollector,
     view::{Found, View},
 };
@@ -46,22 +45,6 @@ impl Args {
         let view = guided::first_status(&mut collector, None).await?.view;
         let member = find_member(&view, &self.member)?;
         let client = context.session()?.client;
-        // The server checks only which members are connected.
-        if !can_spare(&client, &view, member).await? {
-            let text = "a repair needs a quorum of healthy voters besides the repaired member";
-            let hint = "Run `quorate doctor`, and bring the others back first.";
-            return Err(CliError::new(Kind::General, text).hint(hint));
-        }
-        if view
-            .leader()
-            .and_then(|id| view.get(id)?.status())
-            .is_none()
-        {
-            note(format_args!(
-                "Warning: the leader cannot be reached from here, so the disks of the other members \
-                 were not tested"
-            ));
-        }
         call!(client, AtMostOnce, storage.repair(RepairRequest { member }))
             .await
             .map_err(own_call_error)?;

@@ -23,15 +23,15 @@ use quorate_security::{audit::Change, users::Caller};
 use quorate_server::{
     ServerHandle, Work,
     api_error::{ApiError, read_result},
-    corruption::has_quorum_without,
     list_leases,
-    members::changes::NewRole,
+    members::{changes::NewRole, current::are_current},
     watch::handle::WatchHandle,
 };
 use quorate_state::{
     alarm::AlarmKind,
     apply::Command,
     key_range::Grouping,
+    membership::quorum,
     mvcc::{MvccStore, RevisionRefusal, usage_by_prefix},
     prefix_quota::PrefixQuotaChange,
     user_rate::is_rate,
@@ -96,7 +96,7 @@ impl ExtensionsService {
         Response::new(Quotas { quotas })
     }
 
-    /// Checks that the caller is root, and that the connected voters are a quorum without `member`.
+    /// Checks that the caller is root, and that the current voters are a quorum without `member`.
     async fn check_repair(
         &self,
         credentials: &RequestCredentials,
@@ -122,7 +122,10 @@ impl ExtensionsService {
         if self.server.state.members.read().witness().is_some() {
             self.check_repair_beside_witness(member).await?;
         }
-        if has_quorum_without(&self.server, member) {
+        let mut others = self.server.voter_ids();
+        let needed = quorum(others.len());
+        others.retain(|id| *id != member);
+        if are_current(&self.server, &others, needed).await {
             Ok(caller)
         } else {
             Err(ApiError::TooManyDamaged.into())

@@ -41,6 +41,12 @@ pub trait Transport: Send + Sync + 'static {
         false
     }
 
+    /// Asks a member whether it has synced the log up to `index`, or a witness a mark that far.
+    /// Returns `false` if the call fails. The caller limits the time.
+    fn has_synced(&self, _member: u64, _index: u64) -> BoxFuture<'static, bool> {
+        Box::pin(ready(true))
+    }
+
     /// Opens a new connection to each other member, and closes it again. A link that is up proves
     /// nothing about TLS files that have changed since.
     fn try_handshakes(&self) -> BoxFuture<'static, Vec<Handshake>> {

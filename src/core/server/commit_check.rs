@@ -10,8 +10,7 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use quorate_peer::message_type::HEARTBEAT;
-use quorate_proto::{etcdserverpb::AlarmRequest, peer as wire};
-use quorate_state::apply::Command;
+use quorate_proto::peer as wire;
 
 use super::handle::ServerHandle;
 
@@ -61,8 +60,7 @@ pub(super) async fn run_commit_check(server: &ServerHandle) {
         if now.committed > before.committed || now.leader == 0 {
             continue;
         }
-        let without_effect = Command::Alarm(AlarmRequest::default());
-        if let Err(error) = server.propose(without_effect).await {
+        if let Err(error) = server.propose_without_effect().await {
             let index = now.committed + 1;
             let is_new = server.quorum.overdue_index.swap(index, Relaxed) != index;
             if is_new && cannot_commit(server) {

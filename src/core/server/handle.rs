@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use quorate_config::{ServerConfig, limits};
 use quorate_peer::SharedTransport;
-use quorate_proto::etcdserverpb::{ResponseHeader, alarm_request::AlarmAction};
+use quorate_proto::etcdserverpb::{AlarmRequest, ResponseHeader, alarm_request::AlarmAction};
 use quorate_runtime::clock::{self, Clock};
 use quorate_security::{
     audit::Change,
@@ -181,6 +181,16 @@ impl ServerHandle {
     pub async fn propose(&self, command: Command) -> Result<Result<Reply, Refusal>, Unavailable> {
         self.propose_for(&Author::default(), Writer::default(), command)
             .await
+    }
+
+    /// Adds an entry to the log that changes nothing, and waits until it is applied here. No alarm
+    /// refuses it, and etcd knows it too.
+    ///
+    /// # Errors
+    /// Those of [`Self::propose`].
+    pub async fn propose_without_effect(&self) -> Result<(), Unavailable> {
+        let list_alarms = Command::Alarm(AlarmRequest::default());
+        self.propose(list_alarms).await.map(drop)
     }
 
     /// Proposes a command for a user, and waits until it is applied here or refused.
@@ -482,6 +492,12 @@ impl ServerHandle {
             account: Arc::clone(writer.memory.unwrap_or(&self.admission.memory)),
             reserved_bytes: writer.reserved_bytes,
         }
+    }
+
+    /// The ids of all voters, including a witness.
+    pub fn voter_ids(&self) -> Vec<u64> {
+        let members = self.state.members.read();
+        members.voters().map(|voter| voter.id).collect()
     }
 
     /// Whether the member `id` is this one, or is connected to it.

@@ -110,6 +110,13 @@ impl Transport for LateOutbox {
         }
     }
 
+    fn has_synced(&self, member: u64, index: u64) -> BoxFuture<'static, bool> {
+        match self.outbox() {
+            Some(outbox) => outbox.has_synced(member, index),
+            None => Box::pin(std::future::ready(false)),
+        }
+    }
+
     fn detours(&self) -> Vec<Detour> {
         self.outbox()
             .map(|outbox| outbox.detours())

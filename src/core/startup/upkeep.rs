@@ -85,13 +85,7 @@ async fn follow_peers(server: ServerHandle, outbox: Arc<Outbox>) {
     loop {
         server.next_check(!outbox.router.is_calm()).await;
         let own = server.identity.member_id;
-        let mut others: Vec<_> = server
-            .state
-            .members
-            .read()
-            .voters()
-            .map(|voter| voter.id)
-            .collect();
+        let mut others = server.voter_ids();
         others.retain(|id| *id != own);
         share_disk_space(&server, &outbox, &others, &mut last_missed);
 

@@ -8,7 +8,6 @@ pub mod members;
 pub(crate) mod metrics;
 pub mod overview;
 mod probe;
-pub mod spare;
 pub mod status;
 
 pub use quorate_planner::view;

@@ -19,6 +19,7 @@
 //! | `storage`, `migration` | data for the tests of these subjects |
 //! | `remedies` | follows the advice of errors |
 //! | `faults` | fault injection, load and checkers |
+//! | `frozen_thread` | stops one thread of a member |
 //!
 //! `tests/external` uses these helpers too.
 //!
@@ -37,6 +38,8 @@ mod connect;
 pub mod doctor;
 mod environment;
 pub mod faults;
+#[cfg(target_os = "linux")]
+pub mod frozen_thread;
 pub mod http;
 pub mod http_1_proxy;
 pub mod installers;

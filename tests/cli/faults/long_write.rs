@@ -10,13 +10,11 @@ use quorate_proto::{
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::{
-    frozen_thread::FrozenThread,
-    leases::{TTL_SECS, grant, renew},
-};
+use super::leases::{TTL_SECS, grant, renew};
 use crate::common::{
     Clients, Cluster,
     auth::{self, DENIED, log_in, refused, with_token},
+    frozen_thread::FrozenThread,
     http, wait_until,
 };
 

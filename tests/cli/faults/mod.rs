@@ -3,12 +3,12 @@
 mod abandoned;
 mod cut_off;
 mod failover;
-#[cfg(target_os = "linux")]
-mod frozen_thread;
 mod leases;
 #[cfg(target_os = "linux")]
 mod long_write;
 mod old_leader;
+#[cfg(target_os = "linux")]
+mod stalled_disk;
 
 use crate::common::{
     ServerCommand,

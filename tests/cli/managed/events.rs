@@ -127,6 +127,22 @@ async fn size_follows_the_list_and_old_directories_are_set_aside() {
     assert!(group.has_set_aside(3, 1) && group.has_set_aside(4, 1));
 }
 
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn stop_waits_for_a_disk_that_has_stalled_since_the_last_write() {
+    use crate::common::frozen_thread::FrozenThread;
+
+    let mut group = Group::running(3, 3, &[STOP_WAIT]).await;
+    group.cluster.move_leader(0).await;
+    group.check(3).await;
+    let disk = FrozenThread::named(group.at(2), "wal").await;
+    group.at(1).signal(Signal::TERM);
+    group.logs(1, "delays its stop").await;
+    group.write(0).await;
+    drop(disk);
+    wait_for("the exit", async || group.at(1).exited()).await;
+}
+
 #[tokio::test]
 async fn stop_waits_while_it_would_cost_the_quorum() {
     let mut group = Group::new(3, 3, &[STOP_WAIT]);

@@ -291,7 +291,7 @@ async fn last_full_member_can_do_without_its_witness() {
 }
 
 #[tokio::test]
-async fn witness_with_a_stalled_disk_is_not_ready_and_can_be_stopped() {
+async fn witness_with_a_stalled_disk_is_not_relied_on_and_can_be_stopped() {
     let mut sites = two_and_witness().await;
     // The next write of its file goes into a full pipe.
     let path = sites.cluster.dir().join("pipe");
@@ -301,7 +301,8 @@ async fn witness_with_a_stalled_disk_is_not_ready_and_can_be_stopped() {
     let temporary = sites.remote.data_dir.join("member/witness.tmp");
     let link = async || fs::hard_link(&path, &temporary).is_ok();
     wait_until("the witness does not write its file", link).await;
-    write(sites.at(0), "new mark").await;
+    let repair = ["member", "repair", "m2"];
+    refused_step(&sites.cluster, &repair, "needs a quorum").await;
 
     let is_reported = async || sites.remote.log_text().contains("the disk is stalled");
     wait_until("the witness reports its disk", is_reported).await;

@@ -250,7 +250,7 @@ async fn damaged_applied_entry_does_not_end_the_quorum() {
 async fn repair_is_refused_just_after_another_member_has_frozen() {
     let mut cluster = Cluster::stable(3, &[]).await;
     let leader = cluster.members[1].endpoint();
-    let repair = ["member", "repair", "m1", "--command-timeout=2s"];
+    let repair = ["member", "repair", "m1", "--command-timeout=30s"];
     cluster.members[2].pause();
     let refused = output(&mut quorate(&[leader], &repair)).await;
     let text = String::from_utf8(refused.stderr).unwrap();

@@ -6,15 +6,14 @@ use std::{
 };
 
 use quorate_proto::etcdserverpb::{
-    AlarmRequest, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction,
-    request_op::Request,
+    PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request,
 };
 use quorate_server::{
     ServerHandle, Unavailable,
     api_error::{ApiError, read_fault},
     disk::space::uncounted_bytes,
 };
-use quorate_state::{alarm::AlarmKind, apply::Command};
+use quorate_state::alarm::AlarmKind;
 use tonic::Status;
 
 /// Pause before a flush that a write waits for.
@@ -169,14 +168,8 @@ async fn free_disk_space(server: &ServerHandle) -> Result<(), Status> {
         return Ok(());
     }
     last_cut.store(Some(now));
-    // Old log entries may be what fills the disk. The log is cut only when an entry is added, so
-    // this proposes a command without effect.
-    let without_effect = Command::Alarm(AlarmRequest::default());
-    server
-        .propose(without_effect)
-        .await?
-        .map_err(ApiError::from)?;
-    Ok(())
+    // Old log entries may be what fills the disk. The log is cut only when an entry is added.
+    Ok(server.propose_without_effect().await?)
 }
 
 /// Returns the bytes that a put counts against the space quota.

@@ -365,6 +365,11 @@ impl Transport for Outbox {
         self.router.on_heartbeat(from);
     }
 
+    fn has_synced(&self, member: u64, index: u64) -> BoxFuture<'static, bool> {
+        let answer = self.ask_cluster(member);
+        Box::pin(async move { answer.await.is_ok_and(|it| it.last_index >= index) })
+    }
+
     fn active_since(&self, member: u64) -> Option<Instant> {
         self.peers
             .load()

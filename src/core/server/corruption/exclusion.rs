@@ -26,13 +26,8 @@ pub fn exclusion(server: &ServerHandle) -> Option<String> {
 }
 
 /// Whether the connected voters are a quorum without `member`.
-pub fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
-    let voters: Vec<_> = server
-        .members()
-        .iter()
-        .filter(|known| !known.is_learner)
-        .map(|voter| voter.id)
-        .collect();
+pub(super) fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
+    let voters = server.voter_ids();
     voters
         .iter()
         .filter(|id| **id != member && server.is_connected_to(**id))

@@ -17,5 +17,5 @@ mod threads;
 mod verdict;
 
 pub use comparison::Comparison;
-pub use exclusion::{DIFFERS_FROM_PEERS, REPAIR_REQUESTED, exclusion, has_quorum_without};
+pub use exclusion::{DIFFERS_FROM_PEERS, REPAIR_REQUESTED, exclusion};
 pub use threads::CheckThreads;

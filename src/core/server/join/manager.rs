@@ -30,7 +30,10 @@ use super::{
 };
 use crate::{
     handle::ServerHandle,
-    members::changes::{ChangeError, change_members, promote_member_here},
+    members::{
+        changes::{ChangeError, change_members, check_remaining_voters, promote_member_here},
+        current::find_current,
+    },
 };
 
 /// Newcomers that the leader considers in one round. Further ones are ignored, and ask again.
@@ -204,7 +207,17 @@ impl Manager {
                 self.server.node.transfer_leader(staying);
             }
         };
-        stop_delay::wait_until_dispensable(&self.participant, announce, hand_over).await;
+        let find_behind = || async {
+            let mut others = self.server.voter_ids();
+            others.retain(|id| {
+                *id != self.server.identity.member_id && self.server.is_connected_to(*id)
+            });
+            let current = find_current(&self.server, &others, others.len()).await;
+            others.retain(|id| !current.contains(id));
+            others
+        };
+        stop_delay::wait_until_dispensable(&self.participant, find_behind, announce, hand_over)
+            .await;
     }
 
     /// Asks only the URLs at which another cluster can be: those without a link, and callers.
@@ -332,6 +345,9 @@ impl Manager {
             Change::Promote(id) => (Operation::Promote, with_id(id)),
         };
         let audited = audit::Change::of_members(operation, &member);
+        if operation == Operation::Remove {
+            check_remaining_voters(&self.server, member.id).await?;
+        }
         if operation == Operation::Promote {
             promote_member_here(&self.server, member.id).await?;
         } else {

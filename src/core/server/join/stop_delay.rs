@@ -15,27 +15,25 @@ const SLOW_VOTER_ELECTIONS: u32 = 30;
 
 /// Waits until the other members keep their quorum without this one. The caller limits the time.
 ///
-/// `announce` sets the state that this member reports, and returns its report. `on_delay` gets a
-/// voter that stays, whenever the stop would cost the quorum.
-pub(super) async fn wait_until_dispensable(
+/// - `find_behind` returns the connected voters that are not [current](crate::members::current).
+/// - `announce` sets the state that this member reports, and returns its report.
+/// - `on_delay` gets a voter that stays, whenever the stop would cost the quorum.
+pub(super) async fn wait_until_dispensable<F: Future<Output = Vec<u64>>>(
     participant: &Participant,
+    find_behind: impl Fn() -> F,
     announce: impl Fn(Stopping) -> Report,
     on_delay: impl Fn(u64),
 ) {
     let clock = &participant.clock;
     let mut repetition = Repetition::default();
     let mut unknown_since: Option<Instant> = None;
-    let mut last_committed = None;
     loop {
+        let behind = find_behind().await;
         // This is announced before the survey. Of two members that stop together, at least one
         // therefore sees that the other is leaving.
         let own = announce(Stopping::Leaving);
         let survey = participant.survey(own, Vec::new()).await;
-        // Under load, a healthy follower may always lack the newest entries. So the index is that of
-        // the round before.
-        let committed = survey.cluster().committed;
-        let required = last_committed.replace(committed).unwrap_or(committed);
-        match effect_of_stop(&survey, required) {
+        match effect_of_stop(&survey, &behind) {
             StopEffect::Harmless => return,
             // A stalled voter must not end the wait. But when a whole cluster is uninstalled, the
             // addresses of its members may vanish, which looks the same.

@@ -71,6 +71,8 @@ impl WitnessManager {
             *self.stopping.lock() = stopping;
             self.report()
         };
-        stop_delay::wait_until_dispensable(&self.participant, announce, |_| {}).await;
+        // A witness cannot propose an entry to test the others.
+        let find_behind = || async { Vec::new() };
+        stop_delay::wait_until_dispensable(&self.participant, find_behind, announce, |_| {}).await;
     }
 }

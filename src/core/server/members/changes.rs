@@ -1,8 +1,8 @@
 //! Membership changes for requests: checks, and the proposal.
 //!
 //! Checks on the member list run twice: here, so that a refusal costs no log entry, and again when
-//! the entry is applied (`membership::change`). Which members are connected can only be checked
-//! here.
+//! the entry is applied (`membership::change`). Which members are connected and
+//! [current](super::current) can only be checked here.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -12,6 +12,7 @@ use quorate_state::{
     refusal::{Refusal, SitesRefusal},
 };
 
+use super::current::are_current;
 use crate::{handle::ServerHandle, unavailable::Unavailable};
 
 /// How long a member must have been connected to count as connected. Source: etcd 3.7,
@@ -28,7 +29,7 @@ pub enum ChangeError {
     Refused(#[from] Refusal),
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
-    /// Too few members are connected for the cluster to survive the change safely.
+    /// Too few members are current for the cluster to survive the change safely.
     #[error("unhealthy cluster")]
     Unhealthy,
     #[error("the learner is not in sync with the leader")]
@@ -67,18 +68,17 @@ pub async fn add_member(
         server.linearizable().await?;
         server.state.members.read().check_new_kind(kind)?;
     }
-    let voters: Vec<u64> = server
-        .state
-        .members
-        .read()
-        .voters()
-        .map(|member| member.id)
-        .collect();
+    let voters = server.voter_ids();
     if server.config.strict_reconfig_check {
         if !is_learner && !server.state.members.read().may_add_voter() {
             return Err(Refusal::NotEnoughStarted.into());
         }
-        if voters.len() > 1 && connected(server, &voters) < quorum(voters.len() + 1) {
+        let needed = quorum(voters.len() + 1);
+        if voters.len() > 1 && connected(server, &voters) < needed {
+            return Err(ChangeError::Unhealthy);
+        }
+        // Until the new voter runs, the others must be a quorum without it.
+        if voters.len() > 1 && !is_learner && !are_current(server, &voters, needed).await {
             return Err(ChangeError::Unhealthy);
         }
     }
@@ -104,6 +104,7 @@ pub async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), ChangeE
     check_witness_keeps_voters(server, id)?;
     if server.config.strict_reconfig_check {
         check_removal(server, id)?;
+        check_remaining_voters(server, id).await?;
     }
     let moved = move_leadership_from(server, id).await;
     // Of two members, the remaining one would need the vote of the removed one if it did not
@@ -172,6 +173,20 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     } else {
         Err(ChangeError::Unhealthy)
     }
+}
+
+/// Refuses the removal of a voter that runs, unless a quorum of the remaining ones is current.
+pub(crate) async fn check_remaining_voters(
+    server: &ServerHandle,
+    id: u64,
+) -> Result<(), ChangeError> {
+    let mut remaining = server.voter_ids();
+    let may_be_needed = remaining.contains(&id) && server.is_connected_to(id);
+    remaining.retain(|voter| *voter != id);
+    if may_be_needed && !are_current(server, &remaining, quorum(remaining.len())).await {
+        return Err(ChangeError::Unhealthy);
+    }
+    Ok(())
 }
 
 /// Returns whether one of the other voters reaches a majority of them without a relay. This member
@@ -284,15 +299,14 @@ async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeErr
         return Err(ChangeError::LearnerNotReady);
     }
     if server.config.strict_reconfig_check {
-        let members = server.state.members.read();
-        if !members.may_promote() {
+        if !server.state.members.read().may_promote() {
             return Err(Refusal::NotEnoughStarted.into());
         }
         // etcd 3.7 promotes a learner that has died, even if that ends the quorum.
-        let voters: Vec<u64> = members.voters().map(|voter| voter.id).chain([id]).collect();
-        let runs = |id: &&u64| server.is_connected_to(**id);
-        if !server.is_connected_to(id) && voters.iter().filter(runs).count() < quorum(voters.len())
-        {
+        let mut voters = server.voter_ids();
+        let is_learner = !voters.contains(&id);
+        voters.push(id);
+        if is_learner && !are_current(server, &voters, quorum(voters.len())).await {
             return Err(ChangeError::LearnerNotReady);
         }
     }

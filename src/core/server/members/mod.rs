@@ -2,6 +2,7 @@
 //!
 //! - [`publishing`] announces a starting member once it has caught up.
 //! - [`changes`] checks and proposes changes of the membership.
+//! - [`current`] tests on which members a quorum can rely.
 //! - [`cluster_version`] decides which version of etcd the cluster reports.
 //! - [`mod@format`] raises the format of the cluster when all members are upgraded.
 //! - [`preference`] returns leadership to a preferred member.
@@ -11,6 +12,7 @@
 
 pub mod changes;
 pub(crate) mod cluster_version;
+pub mod current;
 pub(crate) mod directory_conflicts;
 pub(crate) mod format;
 pub(crate) mod preference;

@@ -19,9 +19,9 @@ pub(crate) enum StopEffect {
     CostsQuorum { staying: u64 },
 }
 
-/// Returns what the stop of the surveying member would do. The quorum relies only on voters that have
-/// the log up to the index `committed`. Others catch up, or have a stalled disk.
-pub(crate) fn effect_of_stop(survey: &Survey, committed: u64) -> StopEffect {
+/// Returns what the stop of the surveying member would do. The quorum cannot rely on the voters
+/// that are `behind`, because they catch up or have a stalled disk.
+pub(crate) fn effect_of_stop(survey: &Survey, behind: &[u64]) -> StopEffect {
     let own = survey.own.id;
     let voters: Vec<u64> = survey.cluster().voters().map(|voter| voter.id).collect();
     let needed = quorum(voters.len());
@@ -29,9 +29,7 @@ pub(crate) fn effect_of_stop(survey: &Survey, committed: u64) -> StopEffect {
     let answers = others.filter_map(|id| Some((id, survey.peer(id)?)));
 
     let is_reliable = |id, other: &MemberReport| {
-        let (_, last_index) = other.log_end;
-        let has_log = last_index >= committed || is_witness(id);
-        has_log && other.has_caught_up && other.stopping != Stopping::Leaving
+        !behind.contains(&id) && other.has_caught_up && other.stopping != Stopping::Leaving
     };
     let reliable = answers
         .clone()
@@ -43,8 +41,13 @@ pub(crate) fn effect_of_stop(survey: &Survey, committed: u64) -> StopEffect {
         });
         direct.count() >= needed && !is_witness(candidate)
     });
-    // A witness votes for no member that lacks the last writes.
-    if !voters.contains(&own) || (keeps_quorum && !survey.cluster().has_single_copy) {
+    // The only copy of the last writes needs the witness, which votes for no other member.
+    let is_needed_for_single_copy = if is_witness(own) {
+        answers.clone().any(|(_, other)| other.has_single_copy)
+    } else {
+        survey.cluster().has_single_copy
+    };
+    if !voters.contains(&own) || (keeps_quorum && !is_needed_for_single_copy) {
         return StopEffect::Harmless;
     }
     let answering = answers.clone().count();

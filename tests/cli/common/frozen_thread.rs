@@ -4,7 +4,7 @@
 
 use std::{fs, io, ptr};
 
-use crate::common::{Member, wait_until};
+use super::{Member, wait_until};
 
 /// A thread that continues when this is dropped. That must happen on the thread that has frozen it,
 /// and before its process is killed.

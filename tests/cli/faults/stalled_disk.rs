@@ -1,0 +1,120 @@
+//! No operation makes the quorum of an idle cluster rely on a disk that has just stalled.
+//!
+//! A frozen thread of the log stands in for that disk.
+
+use quorate_proto::etcdserverpb::{MemberAddRequest, MemberRemoveRequest, RangeRequest};
+
+use crate::common::{
+    Clients, Cluster, Member,
+    frozen_thread::FrozenThread,
+    put,
+    remedies::{refused_step, step},
+    retry,
+};
+
+const UNHEALTHY: &str = "etcdserver: unhealthy cluster";
+
+#[tokio::test]
+async fn leader_keeps_the_voters_that_the_quorum_needs() {
+    check_changes_beside_a_stalled_disk(0).await;
+}
+
+#[tokio::test]
+async fn follower_keeps_the_voters_that_the_quorum_needs() {
+    check_changes_beside_a_stalled_disk(1).await;
+}
+
+#[tokio::test]
+async fn stalled_member_keeps_the_voters_that_the_quorum_needs() {
+    check_changes_beside_a_stalled_disk(2).await;
+}
+
+/// The first member leads, and the disk of the third stalls. The member `at` gets the requests.
+async fn check_changes_beside_a_stalled_disk(at: usize) {
+    let cluster = Cluster::start(3, &[]).await;
+    cluster.move_leader(0).await;
+    let mut clients = Clients::to(&cluster.members[at].endpoint()).await;
+    wait_until_changes_are_accepted(&mut clients).await;
+    let id = id_of(&cluster.members[1]).await;
+    let _disk = FrozenThread::named(&cluster.members[2], "wal").await;
+
+    let removal = clients.cluster.member_remove(MemberRemoveRequest { id });
+    assert_eq!(removal.await.unwrap_err().message(), UNHEALTHY);
+    let addition = clients.cluster.member_add(new_member(false));
+    assert_eq!(addition.await.unwrap_err().message(), UNHEALTHY);
+    put(&mut clients, "key", "value").await;
+}
+
+#[tokio::test]
+async fn member_with_a_stalled_disk_is_removed() {
+    let cluster = Cluster::start(3, &[]).await;
+    let mut clients = cluster.clients().await;
+    wait_until_changes_are_accepted(&mut clients).await;
+    let id = id_of(&cluster.members[2]).await;
+    let _disk = FrozenThread::named(&cluster.members[2], "wal").await;
+
+    let removal = clients.cluster.member_remove(MemberRemoveRequest { id });
+    assert_eq!(removal.await.unwrap().into_inner().members.len(), 2);
+    put(&mut clients, "key", "value").await;
+}
+
+#[tokio::test]
+async fn repair_is_refused_beside_a_stalled_disk() {
+    let cluster = Cluster::start(3, &[]).await;
+    let disk = FrozenThread::named(&cluster.members[2], "wal").await;
+    refused_step(&cluster, &["member", "repair", "m2"], "needs a quorum").await;
+    drop(disk);
+    step(&cluster, &["member", "repair", "m2", "--no-wait"]).await;
+}
+
+#[tokio::test]
+async fn learner_of_a_single_voter_is_promoted_only_with_a_working_disk() {
+    let cluster = Cluster::single().await;
+    let mut learner = cluster.extra_member("learner");
+    let urls = format!("--peer-urls={}", learner.peer_url());
+    step(&cluster, &["member", "add", "learner", "--learner", &urls]).await;
+    let leader = cluster.members[0].peer_url();
+    let both = format!("m1={leader},learner={}", learner.peer_url());
+    learner.set_initial_cluster(&both, "existing");
+    // The learner must keep nine tenths of the log.
+    let mut clients = cluster.clients().await;
+    for _ in 0..30 {
+        put(&mut clients, "key", "value").await;
+    }
+    learner.restart().await;
+
+    let promote = ["member", "promote", "learner"];
+    let disk = FrozenThread::named(&learner, "wal").await;
+    refused_step(&cluster, &promote, "in sync with leader").await;
+    put(&mut clients, "key", "value").await;
+    drop(disk);
+    step(&cluster, &promote).await;
+}
+
+/// Adds and removes a learner. That is refused until all links are five seconds old.
+async fn wait_until_changes_are_accepted(clients: &mut Clients) {
+    let added = retry("a learner is added", async || {
+        clients.cluster.member_add(new_member(true)).await.ok()
+    });
+    let id = added.await.into_inner().member.unwrap().id;
+    let removal = clients.cluster.member_remove(MemberRemoveRequest { id });
+    removal.await.unwrap();
+}
+
+fn new_member(is_learner: bool) -> MemberAddRequest {
+    MemberAddRequest {
+        peer_ur_ls: vec!["http://127.0.0.1:1".into()],
+        is_learner,
+    }
+}
+
+/// Returns the id of a member, after it has applied all writes.
+async fn id_of(member: &Member) -> u64 {
+    let request = RangeRequest {
+        key: "key".into(),
+        ..RangeRequest::default()
+    };
+    let mut clients = Clients::to(&member.endpoint()).await;
+    let reply = clients.kv.range(request).await.unwrap();
+    reply.into_inner().header.unwrap().member_id
+}
