@@ -18,6 +18,7 @@ use crate::{
         http::get,
         put,
         sites::{CUT, Sites},
+        storage::with_unreachable_learner,
         wait_until, wait_until_writable,
     },
     programs,
@@ -216,6 +217,13 @@ async fn status_and_an_alert_name_a_stalled_disk() {
         line.is_some_and(|line| line.starts_with(&victim.name)),
         "{page}"
     );
+}
+
+#[tokio::test]
+async fn real_prometheus_alerts_when_snapshots_fail() {
+    let (cluster, _learner) = with_unreachable_learner().await;
+    let prometheus = Prometheus::start(&cluster, &immediate_rules()).await;
+    prometheus.wait_for_alert("SnapshotsFail", true).await;
 }
 
 #[tokio::test]

@@ -125,7 +125,7 @@ impl ExtensionsService {
         let mut others = self.server.voter_ids();
         let needed = quorum(others.len());
         others.retain(|id| *id != member);
-        if are_current(&self.server, &others, needed).await {
+        if are_current(&self.server, others, needed).await {
             Ok(caller)
         } else {
             Err(ApiError::TooManyDamaged.into())

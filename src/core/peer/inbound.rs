@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::{BoxFuture, ready};
 use quorate_proto::peer as wire;
 use quorate_state::auth::Author;
 
@@ -86,6 +87,12 @@ pub trait Inbound: Send + Sync + 'static {
     fn repair_step(&self, member: u64, step: RepairStep) -> LeaderFuture<bool>;
     /// Returns the cluster as this member knows it, and whether `member` was removed from it.
     fn cluster(&self, member: u64) -> wire::ClusterAnswer;
+
+    /// Tests whether enough of certain members acknowledge a new entry. Returns `None` if this member
+    /// does not lead.
+    fn are_current(&self, _query: wire::CurrentQuery) -> BoxFuture<'static, Option<bool>> {
+        Box::pin(ready(None))
+    }
 
     /// Returns `None` unless other members may run etcd: in etcd mode, and before a new member
     /// knows its cluster.

@@ -385,6 +385,17 @@ impl Peer for PeerService {
         }))
     }
 
+    async fn are_current(
+        &self,
+        request: Request<wire::CurrentQuery>,
+    ) -> Result<Response<wire::CurrentReply>, Status> {
+        self.admit(request.metadata())?;
+        let verdict = self.inbound.are_current(request.into_inner()).await;
+        let are_current =
+            verdict.ok_or_else(|| Status::unavailable("this member does not lead"))?;
+        Ok(Response::new(wire::CurrentReply { are_current }))
+    }
+
     async fn hash_kv(
         &self,
         request: Request<wire::HashQuery>,

@@ -41,10 +41,14 @@ pub trait Transport: Send + Sync + 'static {
         false
     }
 
-    /// Asks a member whether it has synced the log up to `index`, or a witness a mark that far.
-    /// Returns `false` if the call fails. The caller limits the time.
-    fn has_synced(&self, _member: u64, _index: u64) -> BoxFuture<'static, bool> {
-        Box::pin(ready(true))
+    /// Asks the leader whether enough of certain members acknowledge a new entry. Returns `None` if
+    /// the call fails, or that member does not lead. The caller limits the time.
+    fn are_current(
+        &self,
+        _leader: u64,
+        _query: wire::CurrentQuery,
+    ) -> BoxFuture<'static, Option<bool>> {
+        Box::pin(ready(Some(true)))
     }
 
     /// Opens a new connection to each other member, and closes it again. A link that is up proves

@@ -100,8 +100,6 @@ pub struct Status {
     /// As reported by [`super::Node::applied`].
     pub applied: u64,
     pub last_index: u64,
-    /// The index up to which this member has synced the log.
-    pub synced: u64,
     /// This member is the only voter, leads, and has committed in its term. Its commit index can be
     /// used for reads without a read-index round.
     pub decides_alone: bool,

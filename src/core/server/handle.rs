@@ -505,6 +505,12 @@ impl ServerHandle {
         id == self.identity.member_id || self.transport.active_since(id).is_some()
     }
 
+    /// Whether this member reaches the member `id` only through a relay.
+    pub(crate) fn is_relayed(&self, id: u64) -> bool {
+        let detours = self.transport.detours();
+        detours.iter().any(|it| it.to == id && it.has_relay())
+    }
+
     /// Returns the limit for a proposal of this member. There is none while a member may ignore it.
     pub fn memory_limit(&self) -> MemoryLimit {
         let members = self.state.members.read();

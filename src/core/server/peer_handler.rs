@@ -5,6 +5,7 @@ use std::{
     sync::{Arc, OnceLock, atomic::Ordering},
 };
 
+use futures_util::future::BoxFuture;
 use prost::Message;
 use quorate_config::limits::SERVER_VERSION;
 use quorate_peer::{
@@ -25,6 +26,7 @@ use super::{
     leases::renewals::{lease_time_left_here, renew_leases_here},
     members::{
         changes::{ChangeError, promote_member_here},
+        current,
         directory_conflicts::DirectoryConflicts,
         removal::RemovalConfirmations,
     },
@@ -173,6 +175,11 @@ impl Inbound for PeerHandler {
                 }
             })
         })
+    }
+
+    fn are_current(&self, query: wire::CurrentQuery) -> BoxFuture<'static, Option<bool>> {
+        let server = self.server.clone();
+        Box::pin(async move { current::test_here(&server, &query).await })
     }
 
     fn hash(&self, scope: HashScope) -> LeaderFuture<wire::HashReply> {

@@ -110,10 +110,14 @@ impl Transport for LateOutbox {
         }
     }
 
-    fn has_synced(&self, member: u64, index: u64) -> BoxFuture<'static, bool> {
+    fn are_current(
+        &self,
+        leader: u64,
+        query: wire::CurrentQuery,
+    ) -> BoxFuture<'static, Option<bool>> {
         match self.outbox() {
-            Some(outbox) => outbox.has_synced(member, index),
-            None => Box::pin(std::future::ready(false)),
+            Some(outbox) => outbox.are_current(leader, query),
+            None => Box::pin(std::future::ready(None)),
         }
     }
 

@@ -9,7 +9,7 @@ use quorate_proto::etcdserverpb::{
 use tokio::{process::Command, time::timeout};
 use tonic::Status;
 
-use super::{Clients, Cluster, DEADLINE, header_revision};
+use super::{Clients, Cluster, DEADLINE, Member, header_revision, put_all};
 
 pub const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
 
@@ -115,4 +115,24 @@ pub async fn fill(clients: &mut Clients) -> usize {
         }
     }
     panic!("no write was refused");
+}
+
+/// Returns a single voter, and its running learner. That needs a snapshot, but does not listen at
+/// the URL to which the leader sends it.
+pub async fn with_unreachable_learner() -> (Cluster, Member) {
+    let cluster = Cluster::start(1, &["--snapshot-catchup-entries=5"]).await;
+    let leader = &cluster.members[0];
+    let pairs = (0..600).map(|number| (format!("key{number}"), "value".into()));
+    put_all(&cluster.clients().await, pairs).await;
+    // A physical compaction waits for a flush, after which the log is cut.
+    run(&cluster, "compaction --physical 2").await.unwrap();
+    let mut learner = cluster.extra_member("learner");
+    let unused = cluster.extra_member("unused").peer_url();
+    let add = format!("member add learner --learner --peer-urls={unused}");
+    run(&cluster, &add).await.unwrap();
+    let both = format!("m1={},learner={unused}", leader.peer_url());
+    learner.set_initial_cluster(&both, "existing");
+    learner.add_flags(&[&format!("--initial-advertise-peer-urls={unused}")]);
+    learner.start();
+    (cluster, learner)
 }

@@ -67,6 +67,17 @@ async fn repair_is_refused_beside_a_stalled_disk() {
     step(&cluster, &["member", "repair", "m2", "--no-wait"]).await;
 }
 
+/// No entry is committed during the test, so an earlier one must not count.
+#[tokio::test]
+async fn repair_is_refused_if_the_disk_of_the_leader_has_stalled_too() {
+    let cluster = Cluster::start(3, &[]).await;
+    cluster.move_leader(0).await;
+    put(&mut cluster.clients().await, "key", "value").await;
+    let _of_leader = FrozenThread::named(&cluster.members[0], "wal").await;
+    let _of_follower = FrozenThread::named(&cluster.members[2], "wal").await;
+    refused_step(&cluster, &["member", "repair", "m2"], "needs a quorum").await;
+}
+
 #[tokio::test]
 async fn learner_of_a_single_voter_is_promoted_only_with_a_working_disk() {
     let cluster = Cluster::single().await;

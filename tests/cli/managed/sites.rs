@@ -45,6 +45,23 @@ async fn witness_and_members_return_after_the_loss_of_their_disks() {
     assert!(step(&group.cluster, &count).await.contains("\"Count\" : 3"));
 }
 
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn stop_of_a_witness_waits_for_a_stalled_disk() {
+    use crate::common::frozen_thread::FrozenThread;
+
+    let mut group = Group::new(3, 3, &["--stop-wait=10m"]);
+    group.at(0).add_flags(&["--witness"]);
+    group.start(0..3);
+    wait_for_status(&group, "Healthy: voters 3, quorum 2, healthy 3").await;
+    let disk = FrozenThread::named(group.at(2), "wal").await;
+    group.at(0).signal(rustix::process::Signal::TERM);
+    group.logs(0, "delays its stop").await;
+    group.write(1).await;
+    drop(disk);
+    wait_until("the exit", async || group.at(0).exited().is_some()).await;
+}
+
 /// The member may replace itself under a new id, for which the command must not wait in vain.
 #[tokio::test]
 async fn repair_of_one_of_two_members_ends() {

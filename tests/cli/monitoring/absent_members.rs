@@ -3,7 +3,11 @@
 use quorate_proto::etcdserverpb::{MemberRemoveRequest, StatusRequest};
 
 use super::{rows, scrape, total};
-use crate::common::{Clients, Cluster, doctor, put, put_all, storage::run, wait_until};
+use crate::common::{
+    Clients, Cluster, doctor, put,
+    storage::{run, with_unreachable_learner},
+    wait_until,
+};
 
 /// Regression: it counted as connected for 12 s, in which the removal of a healthy member was
 /// accepted. That ended the quorum.
@@ -32,21 +36,8 @@ async fn frozen_member_is_inactive_before_its_own_connections_end() {
 /// Regression: it was called down, and the leader logged ten lines a second about it.
 #[tokio::test]
 async fn member_that_cannot_get_its_snapshot_is_named_as_running() {
-    let cluster = Cluster::start(1, &["--snapshot-catchup-entries=5"]).await;
+    let (cluster, _learner) = with_unreachable_learner().await;
     let leader = &cluster.members[0];
-    let pairs = (0..600).map(|number| (format!("key{number}"), "value".into()));
-    put_all(&cluster.clients().await, pairs).await;
-    // A physical compaction waits for a flush, after which the log is cut.
-    run(&cluster, "compaction --physical 2").await.unwrap();
-    let mut learner = cluster.extra_member("learner");
-    let unused = cluster.extra_member("unused").peer_url();
-    let add = format!("member add learner --learner --peer-urls={unused}");
-    run(&cluster, &add).await.unwrap();
-    let both = format!("m1={},learner={unused}", leader.peer_url());
-    learner.set_initial_cluster(&both, "existing");
-    learner.add_flags(&[&format!("--initial-advertise-peer-urls={unused}")]);
-    learner.start();
-
     wait_until("five snapshots have failed", async || {
         total(&scrape(leader).await, "etcd_network_snapshot_send_failures") >= 5.0
     })

@@ -24,6 +24,13 @@ async fn alarm_ends_after_every_second_key_is_deleted() {
         cluster.members[0].log_text().contains("80 % of its quota")
     })
     .await;
+    let log = cluster.members[0].log_text();
+    let warning = log.lines().find(|line| line.contains("80 % of its quota"));
+    let warning: serde_json::Value = serde_json::from_str(warning.unwrap()).unwrap();
+    assert!(
+        warning["charged"].as_u64().unwrap() >= 1_600_000,
+        "{warning}"
+    );
     for batch in 0..batches {
         txn(
             &mut clients,

@@ -253,6 +253,10 @@ fn relay_removes_itself_only_after_the_link_is_repaired() {
         wait_for_status(&detour_to(&scenario, 1)).await;
         let refusal = remove(scenario.ids[2]).await;
         assert_eq!(refusal.as_deref(), Some("etcdserver: unhealthy cluster"));
+        let repair = ["member", "repair", "m3", "--no-wait"];
+        let refused = output(&mut quorate(&[endpoint(2)], &repair)).await;
+        let errors = String::from_utf8_lossy(&refused.stderr);
+        assert!(errors.contains("needs a quorum"), "{errors}");
 
         network.heal();
         wait_until("the relay is removed", async || {

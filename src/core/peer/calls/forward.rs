@@ -151,7 +151,7 @@ impl Outbox {
 
     /// Makes a call that its caller may repeat. It fails with `Unavailable` as soon as the link
     /// moves to another route, because the response would probably never arrive on the old one.
-    fn call_until_route_changes<T, F>(
+    pub(crate) fn call_until_route_changes<T, F>(
         &self,
         leader: u64,
         call: impl FnOnce(Result<Client, Status>) -> F,

@@ -62,8 +62,6 @@ pub struct MemberReport {
     /// witness reports zeros.
     pub log_end: (u64, u64),
     pub members: Vec<KnownMember>,
-    /// The ids of the members that it reaches only through a relay.
-    pub relayed: Vec<u64>,
     /// Whether it has applied all that was committed before its start.
     pub has_caught_up: bool,
     /// Whether it leads with a witness, and no other member is up to date.

@@ -365,9 +365,15 @@ impl Transport for Outbox {
         self.router.on_heartbeat(from);
     }
 
-    fn has_synced(&self, member: u64, index: u64) -> BoxFuture<'static, bool> {
-        let answer = self.ask_cluster(member);
-        Box::pin(async move { answer.await.is_ok_and(|it| it.last_index >= index) })
+    fn are_current(
+        &self,
+        leader: u64,
+        query: wire::CurrentQuery,
+    ) -> BoxFuture<'static, Option<bool>> {
+        let reply = self.call_until_route_changes(leader, |client| async move {
+            Ok(client?.are_current(query).await?.into_inner())
+        });
+        Box::pin(async move { Some(reply.await.ok()?.are_current) })
     }
 
     fn active_since(&self, member: u64) -> Option<Instant> {

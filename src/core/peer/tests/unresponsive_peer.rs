@@ -181,6 +181,13 @@ impl Peer for UnresponsivePeer {
         Ok(Response::new(wire::MovedMembers::default()))
     }
 
+    async fn are_current(
+        &self,
+        _: Request<wire::CurrentQuery>,
+    ) -> Result<Response<wire::CurrentReply>, Status> {
+        Err(Status::unimplemented("deaf"))
+    }
+
     async fn promote_member(
         &self,
         _: Request<wire::MemberId>,

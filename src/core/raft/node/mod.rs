@@ -298,7 +298,6 @@ impl Node {
             committed: raft.raft_log.committed,
             applied: self.applied,
             last_index: raft.raft_log.last_index(),
-            synced: raft.raft_log.persisted,
             decides_alone: alone && raft.commit_to_current_term(),
             is_cut_off: self.is_cut_off(),
             slow_disk: self.disk.is_slow,

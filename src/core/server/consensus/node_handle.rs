@@ -45,8 +45,6 @@ pub struct NodeStatus {
     /// The applied index as reported to the loop. The state machine may be ahead of it.
     pub applied: u64,
     pub last_index: u64,
-    /// See [`Status::synced`].
-    pub synced: u64,
     /// Whether there is no other member, not even a learner. It is set only when this member has
     /// applied every entry that a removed member may have served to clients.
     pub is_alone: bool,
@@ -71,7 +69,6 @@ pub struct PublishedStatus {
     committed: AtomicU64,
     applied: AtomicU64,
     last_index: AtomicU64,
-    synced: AtomicU64,
     is_alone: AtomicBool,
     slow_disk: AtomicBool,
     hears_witness: AtomicBool,
@@ -102,7 +99,6 @@ impl PublishedStatus {
         self.role.store(status.role as u8, Ordering::Release);
         self.applied.store(status.applied, Ordering::Release);
         self.last_index.store(status.last_index, Ordering::Release);
-        self.synced.store(status.synced, Ordering::Release);
         self.is_alone.store(is_alone, Ordering::Release);
         self.slow_disk.store(status.slow_disk, Ordering::Release);
         self.is_stale.store(status.is_stale, Ordering::Release);
@@ -317,7 +313,6 @@ impl NodeHandle {
             committed: published.committed.load(Ordering::Acquire),
             applied: published.applied.load(Ordering::Acquire),
             last_index: published.last_index.load(Ordering::Acquire),
-            synced: published.synced.load(Ordering::Acquire),
             is_alone: published.is_alone.load(Ordering::Acquire),
             slow_disk: published.slow_disk.load(Ordering::Acquire),
             is_cut_off: published.is_cut_off.load(Ordering::Acquire),

@@ -9,10 +9,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorate_peer::{
-    Detour,
-    join::{KnownMember, MemberReport, Query, Report, Standing, Stopping},
-};
+use quorate_peer::join::{KnownMember, MemberReport, Query, Report, Standing, Stopping};
 use quorate_proto::is_standby;
 use quorate_raft::LogStore;
 use quorate_security::audit;
@@ -32,7 +29,7 @@ use crate::{
     handle::ServerHandle,
     members::{
         changes::{ChangeError, change_members, check_remaining_voters, promote_member_here},
-        current::find_current,
+        current::ask_leader,
     },
 };
 
@@ -207,17 +204,8 @@ impl Manager {
                 self.server.node.transfer_leader(staying);
             }
         };
-        let find_behind = || async {
-            let mut others = self.server.voter_ids();
-            others.retain(|id| {
-                *id != self.server.identity.member_id && self.server.is_connected_to(*id)
-            });
-            let current = find_current(&self.server, &others, others.len()).await;
-            others.retain(|id| !current.contains(id));
-            others
-        };
-        stop_delay::wait_until_dispensable(&self.participant, find_behind, announce, hand_over)
-            .await;
+        let test = |query| ask_leader(&self.server, query);
+        stop_delay::wait_until_dispensable(&self.participant, test, announce, hand_over).await;
     }
 
     /// Asks only the URLs at which another cluster can be: those without a link, and callers.
@@ -401,8 +389,6 @@ impl Manager {
         };
         // A member whose log has failed is about to stop. It must not rank as a survivor.
         let last = self.log.state().map(|log| log.last).unwrap_or_default();
-        let mut detours = server.transport.detours();
-        detours.retain(Detour::has_relay);
         let state = self.state.lock();
         let report = MemberReport {
             cluster_id: server.identity.cluster_id,
@@ -414,7 +400,6 @@ impl Manager {
             applied: server.progress.index(),
             log_end: (last.term, last.index),
             members: membership.iter().map(known).collect(),
-            relayed: detours.iter().map(|detour| detour.to).collect(),
             has_caught_up: state.has_caught_up,
             has_single_copy: status.has_single_copy,
             stopping: state.stopping,

@@ -3,24 +3,25 @@
 use std::time::Instant;
 
 use quorate_peer::join::{KnownMember, Report, Stopping};
+use quorate_proto::peer::CurrentQuery;
 
 use super::{
     link::{Participant, Repetition, SURVEY_PAUSE},
     rules::stopping::{StopEffect, effect_of_stop},
 };
 
-/// For this many election timeouts, a stop waits for a needed voter that may only be slow. Then the
-/// quorum counts as lost.
+/// For this many election timeouts, a stop waits for a needed voter that may only be slow, or for
+/// a leader. Then the quorum counts as lost.
 const SLOW_VOTER_ELECTIONS: u32 = 30;
 
 /// Waits until the other members keep their quorum without this one. The caller limits the time.
 ///
-/// - `find_behind` returns the connected voters that are not [current](crate::members::current).
+/// - `test` returns the leader's [verdict](crate::members::current) on the others, if there is one.
 /// - `announce` sets the state that this member reports, and returns its report.
-/// - `on_delay` gets a voter that stays, whenever the stop would cost the quorum.
-pub(super) async fn wait_until_dispensable<F: Future<Output = Vec<u64>>>(
+/// - `on_delay` gets a voter that stays, whenever too few voters are left for a quorum.
+pub(super) async fn wait_until_dispensable<F: Future<Output = Option<bool>>>(
     participant: &Participant,
-    find_behind: impl Fn() -> F,
+    test: impl Fn(CurrentQuery) -> F,
     announce: impl Fn(Stopping) -> Report,
     on_delay: impl Fn(u64),
 ) {
@@ -28,24 +29,29 @@ pub(super) async fn wait_until_dispensable<F: Future<Output = Vec<u64>>>(
     let mut repetition = Repetition::default();
     let mut unknown_since: Option<Instant> = None;
     loop {
-        let behind = find_behind().await;
         // This is announced before the survey. Of two members that stop together, at least one
         // therefore sees that the other is leaving.
         let own = announce(Stopping::Leaving);
         let survey = participant.survey(own, Vec::new()).await;
-        match effect_of_stop(&survey, &behind) {
-            StopEffect::Harmless => return,
+        let is_harmless = match effect_of_stop(&survey) {
+            StopEffect::Harmless => Some(true),
+            StopEffect::HarmlessIfCurrent(query) => test(query).await,
+            StopEffect::Unknown => None,
+            StopEffect::CostsQuorum { staying } => {
+                on_delay(staying);
+                Some(false)
+            }
+        };
+        match is_harmless {
+            Some(true) => return,
+            Some(false) => unknown_since = None,
             // A stalled voter must not end the wait. But when a whole cluster is uninstalled, the
             // addresses of its members may vanish, which looks the same.
-            StopEffect::Unknown => {
+            None => {
                 let since = *unknown_since.get_or_insert(clock.now());
                 if clock.now() >= since + participant.election_timeout * SLOW_VOTER_ELECTIONS {
                     return;
                 }
-            }
-            StopEffect::CostsQuorum { staying } => {
-                unknown_since = None;
-                on_delay(staying);
             }
         }
         announce(Stopping::Waiting);

@@ -1,13 +1,17 @@
 //! What a witness with `--join` does for its cluster. It never leads, so that is little.
 
 use parking_lot::Mutex;
-use quorate_peer::join::{MemberReport, Report, Standing, Stopping};
+use quorate_peer::{
+    Transport,
+    join::{MemberReport, Report, Standing, Stopping},
+};
 
 use super::{
     link::{PATIENCE_ELECTIONS, Participant},
     rules::leaderless::{Diagnosis, diagnose},
     stop_delay,
 };
+use crate::members::current::VERDICT_ELECTIONS;
 
 /// Answers queries for a witness, and decides when it must join again or may stop.
 pub struct WitnessManager {
@@ -66,13 +70,16 @@ impl WitnessManager {
 
     /// Waits until the other members keep their quorum without this one. The caller limits the
     /// time.
-    pub async fn wait_until_dispensable(&self) {
+    pub async fn wait_until_dispensable(&self, transport: &dyn Transport) {
         let announce = |stopping| {
             *self.stopping.lock() = stopping;
             self.report()
         };
-        // A witness cannot propose an entry to test the others.
-        let find_behind = || async { Vec::new() };
-        stop_delay::wait_until_dispensable(&self.participant, find_behind, announce, |_| {}).await;
+        let test = |query| async {
+            let verdict = transport.are_current((self.describe)().leader, query);
+            let limit = self.participant.election_timeout * VERDICT_ELECTIONS;
+            self.participant.clock.timeout(limit, verdict).await.ok()?
+        };
+        stop_delay::wait_until_dispensable(&self.participant, test, announce, |_| {}).await;
     }
 }

@@ -78,7 +78,7 @@ pub async fn add_member(
             return Err(ChangeError::Unhealthy);
         }
         // Until the new voter runs, the others must be a quorum without it.
-        if voters.len() > 1 && !is_learner && !are_current(server, &voters, needed).await {
+        if voters.len() > 1 && !is_learner && !are_current(server, voters, needed).await {
             return Err(ChangeError::Unhealthy);
         }
     }
@@ -157,9 +157,6 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     if is_witness(id) && has_full_follower && server.node.status().has_single_copy {
         return Err(ChangeError::Unhealthy);
     }
-    if id == server.identity.member_id && !others_have_direct_quorum(server, &voters) {
-        return Err(ChangeError::Unhealthy);
-    }
     // An unreachable member is not part of the current quorum.
     let is_down = !server.is_connected_to(id);
     // The connected voters must be one more than a majority of those that remain. Source: etcd 3.7,
@@ -167,7 +164,7 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     let remaining = voters.len().saturating_sub(1);
     let needed = quorum(remaining) + 1;
     // A member behind a relay votes, so the others must be a quorum without it.
-    let available = connected(server, &voters) + usize::from(is_relayed(server, id));
+    let available = connected(server, &voters) + usize::from(server.is_relayed(id));
     if is_down || available >= needed {
         Ok(())
     } else {
@@ -183,24 +180,11 @@ pub(crate) async fn check_remaining_voters(
     let mut remaining = server.voter_ids();
     let may_be_needed = remaining.contains(&id) && server.is_connected_to(id);
     remaining.retain(|voter| *voter != id);
-    if may_be_needed && !are_current(server, &remaining, quorum(remaining.len())).await {
+    let needed = quorum(remaining.len());
+    if may_be_needed && !are_current(server, remaining, needed).await {
         return Err(ChangeError::Unhealthy);
     }
     Ok(())
-}
-
-/// Returns whether one of the other voters reaches a majority of them without a relay. This member
-/// may be their only relay, so its own links do not show that.
-fn others_have_direct_quorum(server: &ServerHandle, voters: &[u64]) -> bool {
-    let mut others = voters.to_vec();
-    others.retain(|id| *id != server.identity.member_id);
-    others.iter().any(|&candidate| {
-        let mut reached = others.clone();
-        reached.retain(|id| !server.transport.is_link_cut(candidate, *id));
-        server.is_connected_to(candidate)
-            && !is_witness(candidate)
-            && connected(server, &reached) >= quorum(others.len())
-    })
 }
 
 /// Counts those of `members` that have been connected long enough, including this one.
@@ -211,17 +195,9 @@ fn connected(server: &ServerHandle, members: &[u64]) -> usize {
     let is_connected = |id: u64| {
         let since = server.transport.active_since(id);
         id == server.identity.member_id
-            || (since.is_some_and(is_long_ago) && !is_relayed(server, id))
+            || (since.is_some_and(is_long_ago) && !server.is_relayed(id))
     };
     members.iter().filter(|id| is_connected(**id)).count()
-}
-
-/// Returns whether this member reaches `id` only through a relay.
-fn is_relayed(server: &ServerHandle, id: u64) -> bool {
-    let detours = server.transport.detours();
-    detours
-        .iter()
-        .any(|detour| detour.to == id && detour.has_relay())
 }
 
 /// Transfers leadership away from `id` if it leads. Returns `false` if no other member took
@@ -306,7 +282,8 @@ async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeErr
         let mut voters = server.voter_ids();
         let is_learner = !voters.contains(&id);
         voters.push(id);
-        if is_learner && !are_current(server, &voters, quorum(voters.len())).await {
+        let needed = quorum(voters.len());
+        if is_learner && !are_current(server, voters, needed).await {
             return Err(ChangeError::LearnerNotReady);
         }
     }

@@ -1,80 +1,115 @@
-//! Finds out on which members a quorum can rely, before an operation takes one away.
+//! Tests whether a quorum can rely on certain members, before an operation makes it need them.
 //!
 //! A member that is connected and serves reads may still acknowledge no write: it has just frozen,
-//! its disk has stalled, or it is receiving a snapshot. Only a new entry shows that. So a member
-//! counts as *current* if it syncs an entry that was proposed for this test.
+//! its disk has stalled, or it is receiving a snapshot. Only a new entry shows that. So the leader
+//! proposes one, and a member counts as *current* if it acknowledges that entry.
 //!
 //! Changes of the membership, repairs and `--stop-wait` all use this test.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{future::pending, time::Duration};
 
-use futures_util::{StreamExt, stream::FuturesUnordered};
-use quorate_peer::Detour;
+use quorate_proto::{is_witness, peer::CurrentQuery};
 
 use crate::handle::ServerHandle;
 
-/// The test ends after this many election timeouts. A witness may get its next mark only after one.
+/// The leader's test ends after this many election timeouts. A witness may get its next mark only
+/// after one.
 const TEST_ELECTIONS: u32 = 2;
-/// The pause before a member is asked again.
-const POLL_PAUSE: Duration = Duration::from_millis(20);
+/// Another member waits this many election timeouts for a leader and its verdict.
+pub(crate) const VERDICT_ELECTIONS: u32 = 2 * TEST_ELECTIONS;
+/// The pause before the acknowledgements are checked again.
+const POLL_PAUSE: Duration = Duration::from_millis(5);
+/// The pause before the leader is asked again.
+const CALL_PAUSE: Duration = Duration::from_millis(50);
 
-/// Returns whether at least `needed` of the `members` are current.
-pub async fn are_current(server: &ServerHandle, members: &[u64], needed: usize) -> bool {
-    let connected = members.iter().filter(|id| server.is_connected_to(**id));
-    connected.count() >= needed && find_current(server, members, needed).await.len() >= needed
+/// Returns whether at least `needed` of the `members` are current, and can form a quorum without a
+/// relay. It is `false` if no leader gives a verdict in time.
+pub async fn are_current(server: &ServerHandle, members: Vec<u64>, needed: usize) -> bool {
+    let query = CurrentQuery {
+        members,
+        needed: needed as u64,
+    };
+    ask_leader(server, query).await.unwrap_or(false)
 }
 
-/// Returns those of the `members` that are current, but stops when it has found `enough`.
-pub(crate) async fn find_current(
-    server: &ServerHandle,
-    members: &[u64],
-    enough: usize,
-) -> BTreeSet<u64> {
-    let election_timeout = server.config.election_timeout;
-    let mut current = BTreeSet::new();
-    if members.is_empty() {
-        return current;
-    }
-    let test = async {
-        // If this fails, the last committed entry is the best evidence that there is.
-        let proposal = server.propose_without_effect();
-        let _ = server.clock.timeout(election_timeout, proposal).await;
-        let index = server.node.status().committed;
-
-        let waits = members.iter().map(|&id| until_synced(server, id, index));
-        let mut waits: FuturesUnordered<_> = waits.collect();
-        while current.len() < enough
-            && let Some(synced_by) = waits.next().await
-        {
-            current.extend(synced_by);
+/// Returns the leader's verdict, or `None` if there is none in time. A leader that runs etcd has no
+/// such test, so the members then only need to be connected.
+pub(crate) async fn ask_leader(server: &ServerHandle, query: CurrentQuery) -> Option<bool> {
+    let verdict = async {
+        loop {
+            let leader = server.node.status().leader;
+            if leader == 0 && !are_connected(server, &query) {
+                return None;
+            }
+            if server.transport.runs_etcd(leader) {
+                return Some(are_connected(server, &query));
+            }
+            let call = |leader| server.transport.are_current(leader, query.clone());
+            let verdict = match server.call_leader(call).await {
+                Some(answer) => answer,
+                None => test_here(server, &query).await,
+            };
+            if verdict.is_some() {
+                return verdict;
+            }
+            server.clock.sleep(CALL_PAUSE).await;
         }
     };
-    // The members that have not synced the entry by then are not current.
-    let limit = election_timeout * TEST_ELECTIONS;
-    let _ = server.clock.timeout(limit, test).await;
-    current
+    let limit = server.config.election_timeout * VERDICT_ELECTIONS;
+    server.clock.timeout(limit, verdict).await.ok()?
 }
 
-/// Returns `member` when it has synced the log up to `index`, or `None` when it is not connected.
-async fn until_synced(server: &ServerHandle, member: u64, index: u64) -> Option<u64> {
-    while server.is_connected_to(member) {
-        if has_synced(server, member, index).await {
-            return Some(member);
+/// Runs the test. Returns `None` unless this member leads until its end.
+pub(crate) async fn test_here(server: &ServerHandle, query: &CurrentQuery) -> Option<bool> {
+    let before = server.node.status();
+    if before.leader != server.identity.member_id {
+        return None;
+    }
+    let proposal = async {
+        // Any other new entry serves as well, and a refusal usually means that there are many.
+        if let Err(error) = server.propose_without_effect().await {
+            tracing::debug!(%error, "the entry that tests the members has no result");
         }
-        server.clock.sleep(POLL_PAUSE).await;
+        pending().await
+    };
+    let end = server.clock.now() + server.config.election_timeout * TEST_ELECTIONS;
+    let verdict = async {
+        while server.clock.now() < end && are_connected(server, query) {
+            let matched = server.node.followers().await?.matched;
+            let mut current = query.members.clone();
+            current.retain(|id| matched.get(id).is_some_and(|at| *at > before.last_index));
+            if largest_direct_group(server, &current) as u64 >= query.needed {
+                return Some(true);
+            }
+            server.clock.sleep(POLL_PAUSE).await;
+        }
+        Some(false)
+    };
+    tokio::select! {
+        biased;
+        never = proposal => never,
+        verdict = verdict => verdict,
     }
-    None
 }
 
-/// Returns whether a member has synced the log up to `index`. That is assumed if it cannot be asked,
-/// because it runs etcd or its link is one-way.
-async fn has_synced(server: &ServerHandle, member: u64, index: u64) -> bool {
-    if member == server.identity.member_id {
-        return server.node.status().synced >= index;
-    }
-    let transport = &server.transport;
-    let is_one_way = |detour: &Detour| detour.to == member && !detour.has_relay();
-    transport.runs_etcd(member)
-        || transport.detours().iter().any(is_one_way)
-        || transport.has_synced(member, index).await
+fn are_connected(server: &ServerHandle, query: &CurrentQuery) -> bool {
+    let members = query.members.iter();
+    members.filter(|id| server.is_connected_to(**id)).count() as u64 >= query.needed
+}
+
+/// Returns the most `members` that one of them could lead without a relay, including itself. The
+/// operation may take the only relay away.
+fn largest_direct_group(server: &ServerHandle, members: &[u64]) -> usize {
+    let own = server.identity.member_id;
+    let is_cut = |one: u64, other: u64| {
+        (one == own && server.is_relayed(other))
+            || (other == own && server.is_relayed(one))
+            || server.transport.is_link_cut(one, other)
+    };
+    let group_of = |candidate: &u64| {
+        let direct = members.iter().filter(|id| !is_cut(*candidate, **id));
+        direct.count()
+    };
+    let candidates = members.iter().filter(|id| !is_witness(**id));
+    candidates.map(group_of).max().unwrap_or(0)
 }

@@ -297,8 +297,6 @@ impl Inbound for WitnessHandler {
         let known = self.known.lock();
         wire::ClusterAnswer {
             cluster_id: self.ids.cluster_id,
-            last_term: known.state.mark.term,
-            last_index: known.state.mark.index,
             origin: known.origin,
             revision: known.revision,
             ..wire::ClusterAnswer::default()

@@ -19,7 +19,7 @@ mod voting;
 use std::{future::pending, sync::Arc};
 
 use quorate_config::ServerConfig;
-use quorate_peer::{Ids, Transport, join::JoinPage};
+use quorate_peer::{Ids, Outbox, Transport, join::JoinPage};
 use quorate_raft::{Witness, WitnessState};
 use quorate_runtime::clock::now;
 use quorate_server::{
@@ -116,7 +116,7 @@ pub(crate) fn serve(
     let manager = manager.as_deref();
     let ended = runtimes.jobs.block_on(async {
         tokio::select! {
-            () = stopped(config, manager, told_to_stop) => Ok(None),
+            () = stopped(config, manager, &outbox, told_to_stop) => Ok(None),
             end = handler.ended() => after(end, config, &handler),
             fault = fence.wait_until_replaced(|| handler.peers(), watch::Sender::default()) => {
                 Err(ServeError::Fault(fault))
@@ -192,11 +192,12 @@ fn manager(
 async fn stopped(
     config: &ServerConfig,
     manager: Option<&WitnessManager>,
+    outbox: &Outbox,
     stop: &CancellationToken,
 ) {
     stop.cancelled().await;
     if let (Some(join), Some(manager)) = (&config.join, manager) {
-        delay_stop(join.stop_wait, manager.wait_until_dispensable()).await;
+        delay_stop(join.stop_wait, manager.wait_until_dispensable(outbox)).await;
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_peer::join::{KnownMember, MemberReport, NewcomerReport, Report, Standing, Stopping};
-use quorate_proto::MemberKind;
+use quorate_proto::{MemberKind, peer::CurrentQuery};
 use quorate_state::membership::{ORIGIN_IN_ETCD, successor_id};
 
 use super::{
@@ -142,49 +142,31 @@ fn member_is_removed_only_if_it_is_unlisted_and_leaving() {
 
 #[test]
 fn stop_relies_only_on_members_that_have_caught_up_and_stay() {
-    let beside = |third| {
-        effect_of_stop(&survey(&[healthy(1), healthy(2), third]), &[]) == StopEffect::Harmless
+    let query = CurrentQuery {
+        members: vec![2, 3],
+        needed: 2,
     };
+    let relies_on_both = StopEffect::HarmlessIfCurrent(query);
+    let beside =
+        |third| effect_of_stop(&survey(&[healthy(1), healthy(2), third])) == relies_on_both;
     assert!(beside(member(3, |it| it.stopping = Stopping::Waiting)));
     assert!(!beside(member(3, |it| it.stopping = Stopping::Leaving)));
     assert!(!beside(member(3, |it| it.has_caught_up = false)));
-    assert!(!beside(member(3, |it| it.relayed = vec![2])));
     assert!(!beside(newcomer(3)));
-    let all = survey(&[1, 2, 3].map(healthy));
-    assert_ne!(effect_of_stop(&all, &[3]), StopEffect::Harmless);
-}
-
-#[test]
-fn witness_stays_while_the_last_writes_have_a_single_copy() {
-    let id = MemberKind::Witness.id_from(3);
-    let effect = |has_single_copy| {
-        let mut witness = member(3, |it| it.members[2].id = id);
-        witness.id = id;
-        let leader = member(1, |it| it.has_single_copy = has_single_copy);
-        effect_of_stop(&survey(&[witness, leader, healthy(2)]), &[])
-    };
-    assert_eq!(effect(false), StopEffect::Harmless);
-    assert_ne!(effect(true), StopEffect::Harmless);
 }
 
 #[test]
 fn missing_answer_of_a_connected_voter_is_no_lost_quorum() {
-    assert_eq!(
-        effect_of_stop(&survey(&[healthy(1)]), &[]),
-        StopEffect::Harmless
-    );
+    assert_eq!(effect_of_stop(&survey(&[healthy(1)])), StopEffect::Harmless);
     let connected = member(1, |it| it.members[1].is_connected = true);
-    assert_eq!(
-        effect_of_stop(&survey(&[connected]), &[]),
-        StopEffect::Unknown
-    );
+    assert_eq!(effect_of_stop(&survey(&[connected])), StopEffect::Unknown);
 }
 
 #[test]
 fn stalled_voter_without_a_link_is_no_lost_quorum() {
     let mut asked = survey(&[healthy(1)]);
     asked.answers.insert(url(2), Err(format!("{TIMED_OUT} 3s")));
-    assert_eq!(effect_of_stop(&asked, &[]), StopEffect::Unknown);
+    assert_eq!(effect_of_stop(&asked), StopEffect::Unknown);
 }
 
 #[test]
