@@ -89,7 +89,7 @@ pub trait Inbound: Send + Sync + 'static {
     fn cluster(&self, member: u64) -> wire::ClusterAnswer;
 
     /// Tests whether enough of certain members acknowledge a new entry. Returns `None` if this member
-    /// does not lead.
+    /// does not lead, or the entry is not committed.
     fn are_current(&self, _query: wire::CurrentQuery) -> BoxFuture<'static, Option<bool>> {
         Box::pin(ready(None))
     }

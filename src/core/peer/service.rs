@@ -391,8 +391,7 @@ impl Peer for PeerService {
     ) -> Result<Response<wire::CurrentReply>, Status> {
         self.admit(request.metadata())?;
         let verdict = self.inbound.are_current(request.into_inner()).await;
-        let are_current =
-            verdict.ok_or_else(|| Status::unavailable("this member does not lead"))?;
+        let are_current = verdict.ok_or_else(|| Status::unavailable("there is no verdict"))?;
         Ok(Response::new(wire::CurrentReply { are_current }))
     }
 

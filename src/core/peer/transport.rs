@@ -42,7 +42,7 @@ pub trait Transport: Send + Sync + 'static {
     }
 
     /// Asks the leader whether enough of certain members acknowledge a new entry. Returns `None` if
-    /// the call fails, or that member does not lead. The caller limits the time.
+    /// the call fails, or there is no verdict. The caller limits the time.
     fn are_current(
         &self,
         _leader: u64,

@@ -9,7 +9,7 @@ use crate::common::{
     frozen_thread::FrozenThread,
     put,
     remedies::{refused_step, step},
-    retry,
+    retry, wait_until,
 };
 
 const UNHEALTHY: &str = "etcdserver: unhealthy cluster";
@@ -55,6 +55,27 @@ async fn member_with_a_stalled_disk_is_removed() {
 
     let removal = clients.cluster.member_remove(MemberRemoveRequest { id });
     assert_eq!(removal.await.unwrap().into_inner().members.len(), 2);
+    put(&mut clients, "key", "value").await;
+}
+
+/// The removal would wait in the log, and the member would commit it at its return.
+#[tokio::test]
+async fn restarting_member_is_not_removed_beside_a_stalled_disk() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    cluster.move_leader(0).await;
+    let id = id_of(&cluster.members[1]).await;
+    let _disk = FrozenThread::named(&cluster.members[2], "wal").await;
+    cluster.members[1].kill();
+    wait_until("the leader has lost its link", async || {
+        let log = cluster.members[0].log_text();
+        log.contains("lost the inbound connections") || log.contains("lost the connection")
+    })
+    .await;
+
+    let mut clients = cluster.clients().await;
+    let removal = clients.cluster.member_remove(MemberRemoveRequest { id });
+    assert_eq!(removal.await.unwrap_err().message(), UNHEALTHY);
+    cluster.members[1].restart().await;
     put(&mut clients, "key", "value").await;
 }
 

@@ -143,6 +143,22 @@ async fn stop_waits_for_a_disk_that_has_stalled_since_the_last_write() {
     wait_for("the exit", async || group.at(1).exited()).await;
 }
 
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn stop_ends_when_stalled_disks_have_cost_the_quorum_already() {
+    use crate::common::frozen_thread::FrozenThread;
+
+    let flags = [
+        STOP_WAIT,
+        "--heartbeat-interval=50",
+        "--election-timeout=500",
+    ];
+    let mut group = Group::running(3, 3, &flags).await;
+    let _first = FrozenThread::named(group.at(0), "wal").await;
+    let _second = FrozenThread::named(group.at(1), "wal").await;
+    assert!(group.at(2).terminate().await.success());
+}
+
 #[tokio::test]
 async fn stop_waits_while_it_would_cost_the_quorum() {
     let mut group = Group::new(3, 3, &[STOP_WAIT]);

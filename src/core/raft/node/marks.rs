@@ -68,6 +68,11 @@ impl Node {
         marks.behind = stored.keys().copied().filter(is_behind).collect();
     }
 
+    /// Ends the pause after the last mark, so that the witness soon acknowledges a new entry.
+    pub fn hasten_mark(&mut self) {
+        self.marks.ticks_since_sent = self.options.election_ticks;
+    }
+
     /// Sends the witness a mark if one is due.
     pub(super) fn send_mark(&mut self) {
         let Some(witness) = self.witness_of_leader() else {

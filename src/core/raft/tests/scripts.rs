@@ -16,6 +16,7 @@
 //! read 1                 member 1 asks for a read index
 //! transfer 1 2           member 1 hands leadership to 2
 //! handover 1             member 1 hands leadership to a member of its choice
+//! hasten 1               member 1 sends its next mark without a pause
 //! deliver                messages are delivered until none are left
 //! deliver once           only the messages that wait now
 //! duplicate              each message that waits now arrives twice
@@ -136,6 +137,7 @@ impl Cluster {
                 self.note(&format!("{role:?} in term {term}"));
             }
             "campaign" => self.node(number(1)).campaign(),
+            "hasten" => self.node(number(1)).hasten_mark(),
             "tick" => {
                 for _ in 0..number(2) {
                     self.node(number(1)).tick();

@@ -242,6 +242,11 @@ impl NodeHandle {
         self.mailbox.control(Control::HandOver);
     }
 
+    /// Sends a witness its next mark without the usual pause, if this member leads one.
+    pub(crate) fn hasten_mark(&self) {
+        self.mailbox.control(Control::HastenMark);
+    }
+
     /// Delivers messages from other members. Those beyond the queue's limits are dropped; raft
     /// sends again.
     pub fn deliver(&self, messages: Vec<wire::Message>) {

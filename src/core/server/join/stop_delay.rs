@@ -11,7 +11,7 @@ use super::{
 };
 
 /// For this many election timeouts, a stop waits for a needed voter that may only be slow, or for
-/// a leader. Then the quorum counts as lost.
+/// the leader's verdict. Then the quorum counts as lost.
 const SLOW_VOTER_ELECTIONS: u32 = 30;
 
 /// Waits until the other members keep their quorum without this one. The caller limits the time.
@@ -28,10 +28,12 @@ pub(super) async fn wait_until_dispensable<F: Future<Output = Option<bool>>>(
     let clock = &participant.clock;
     let mut repetition = Repetition::default();
     let mut unknown_since: Option<Instant> = None;
+    // A member stops only after a survey for which it has announced `Leaving`. Of two members that
+    // stop together, at least one therefore sees that the other is leaving. While a member cannot
+    // stop anyway, it announces `Waiting`, so that the others may rely on it.
+    let mut stopping = Stopping::Leaving;
     loop {
-        // This is announced before the survey. Of two members that stop together, at least one
-        // therefore sees that the other is leaving.
-        let own = announce(Stopping::Leaving);
+        let own = announce(stopping);
         let survey = participant.survey(own, Vec::new()).await;
         let is_harmless = match effect_of_stop(&survey) {
             StopEffect::Harmless => Some(true),
@@ -43,7 +45,11 @@ pub(super) async fn wait_until_dispensable<F: Future<Output = Option<bool>>>(
             }
         };
         match is_harmless {
-            Some(true) => return,
+            Some(true) if stopping == Stopping::Leaving => return,
+            Some(true) => {
+                stopping = Stopping::Leaving;
+                continue;
+            }
             Some(false) => unknown_since = None,
             // A stalled voter must not end the wait. But when a whole cluster is uninstalled, the
             // addresses of its members may vanish, which looks the same.
@@ -54,7 +60,8 @@ pub(super) async fn wait_until_dispensable<F: Future<Output = Option<bool>>>(
                 }
             }
         }
-        announce(Stopping::Waiting);
+        stopping = Stopping::Waiting;
+        announce(stopping);
         let text = "this member delays its stop, because the others would have no quorum";
         if repetition.is_due(text, clock.now()) {
             tracing::warn!("{text}");

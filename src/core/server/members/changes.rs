@@ -172,16 +172,17 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     }
 }
 
-/// Refuses the removal of a voter that runs, unless a quorum of the remaining ones is current.
+/// Refuses the removal of a voter, unless a quorum of the remaining ones is current. That also holds
+/// for a voter that is not connected, because it may return just in time to commit its removal.
 pub(crate) async fn check_remaining_voters(
     server: &ServerHandle,
     id: u64,
 ) -> Result<(), ChangeError> {
     let mut remaining = server.voter_ids();
-    let may_be_needed = remaining.contains(&id) && server.is_connected_to(id);
+    let is_voter = remaining.contains(&id);
     remaining.retain(|voter| *voter != id);
     let needed = quorum(remaining.len());
-    if may_be_needed && !are_current(server, remaining, needed).await {
+    if is_voter && !are_current(server, remaining, needed).await {
         return Err(ChangeError::Unhealthy);
     }
     Ok(())

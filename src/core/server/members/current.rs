@@ -12,8 +12,7 @@ use quorate_proto::{is_witness, peer::CurrentQuery};
 
 use crate::handle::ServerHandle;
 
-/// The leader's test ends after this many election timeouts. A witness may get its next mark only
-/// after one.
+/// The leader's test ends after this many election timeouts.
 const TEST_ELECTIONS: u32 = 2;
 /// Another member waits this many election timeouts for a leader and its verdict.
 pub(crate) const VERDICT_ELECTIONS: u32 = 2 * TEST_ELECTIONS;
@@ -59,7 +58,8 @@ pub(crate) async fn ask_leader(server: &ServerHandle, query: CurrentQuery) -> Op
     server.clock.timeout(limit, verdict).await.ok()?
 }
 
-/// Runs the test. Returns `None` unless this member leads until its end.
+/// Runs the test. There is no verdict unless this member leads until its end. Neither is there one if
+/// the entry is not even committed, because the cluster then has no quorum that it could lose.
 pub(crate) async fn test_here(server: &ServerHandle, query: &CurrentQuery) -> Option<bool> {
     let before = server.node.status();
     if before.leader != server.identity.member_id {
@@ -74,7 +74,11 @@ pub(crate) async fn test_here(server: &ServerHandle, query: &CurrentQuery) -> Op
     };
     let end = server.clock.now() + server.config.election_timeout * TEST_ELECTIONS;
     let verdict = async {
-        while server.clock.now() < end && are_connected(server, query) {
+        while server.clock.now() < end {
+            if !are_connected(server, query) {
+                return Some(false);
+            }
+            server.node.hasten_mark();
             let matched = server.node.followers().await?.matched;
             let mut current = query.members.clone();
             current.retain(|id| matched.get(id).is_some_and(|at| *at > before.last_index));
@@ -83,7 +87,7 @@ pub(crate) async fn test_here(server: &ServerHandle, query: &CurrentQuery) -> Op
             }
             server.clock.sleep(POLL_PAUSE).await;
         }
-        Some(false)
+        (server.node.status().committed > before.last_index).then_some(false)
     };
     tokio::select! {
         biased;

@@ -48,6 +48,7 @@ impl NodeLoop {
                 Control::SnapshotSent { member, index } => self.node.report_snapshot(member, index),
                 Control::TransferLeader(member) => self.node.transfer_leader(member),
                 Control::HandOver => _ = self.hand_over(),
+                Control::HastenMark => self.node.hasten_mark(),
                 Control::Followers(reply) => {
                     // The caller may be gone.
                     let _ = reply.send(self.node.followers());
