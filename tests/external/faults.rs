@@ -1,10 +1,13 @@
-//! Fault runs with full disks, which need a mount namespace, and with Go's client.
+//! Fault runs with full disks, which need a mount namespace, with slow disks, and with Go's client.
 
-use quorate_proto::etcdserverpb::DeleteRangeRequest;
+use std::fs;
+
+use quorate_proto::etcdserverpb::{DeleteRangeRequest, MemberRemoveRequest};
+use tokio::process::{Child, Command};
 
 use crate::{
     common::{
-        Cluster, Member, ServerCommand,
+        Clients, Cluster, Member, ServerCommand,
         command::{add_member, output, quorate},
         faults::{
             disk::SmallDisks,
@@ -249,4 +252,40 @@ async fn backup_is_restored_on_the_disk_that_its_member_ran_on() {
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");
+}
+
+/// Regression: the leader's test of the voters gave up before their disks had synced its entry.
+#[tokio::test]
+async fn member_is_removed_beside_a_slow_disk() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    cluster.move_leader(0).await;
+    let mut at_dead = Clients::to(&cluster.members[1].endpoint()).await;
+    let id = at_dead.status().await.unwrap().header.unwrap().member_id;
+    cluster.members[1].kill();
+    let _strace = delay_syncs(&cluster.members[2], "2200ms").await;
+
+    let mut clients = cluster.clients().await;
+    let removal = clients.cluster.member_remove(MemberRemoveRequest { id });
+    assert_eq!(removal.await.unwrap().into_inner().members.len(), 2);
+}
+
+/// Delays each sync of a member by a time such as `600s`, until the result is dropped.
+pub async fn delay_syncs(member: &Member, delay: &str) -> Child {
+    programs::require("strace");
+    let strace = Command::new("strace")
+        .args(["-f", "-qq", "-o", "/dev/null", "--trace=fsync,fdatasync"])
+        .arg(format!("--inject=fsync,fdatasync:delay_enter={delay}"))
+        .arg(format!("--attach={}", member.pid()))
+        .kill_on_drop(true)
+        .spawn()
+        .unwrap();
+    wait_until("all threads are traced", async || {
+        let threads = fs::read_dir(format!("/proc/{}/task", member.pid())).unwrap();
+        // A thread may have ended meanwhile.
+        let status = |thread: fs::DirEntry| fs::read_to_string(thread.path().join("status")).ok();
+        let mut statuses = threads.flatten().filter_map(status);
+        statuses.all(|text| !text.contains("TracerPid:\t0\n"))
+    })
+    .await;
+    strace
 }

@@ -21,6 +21,7 @@ use crate::{
         storage::with_unreachable_learner,
         wait_until, wait_until_writable,
     },
+    faults::delay_syncs,
     programs,
 };
 
@@ -187,17 +188,10 @@ async fn real_prometheus_alerts_for_a_standby_and_does_not_count_its_vote() {
 
 #[tokio::test]
 async fn status_and_an_alert_name_a_stalled_disk() {
-    programs::require("strace");
     let cluster = Cluster::start(3, &[]).await;
     let prometheus = Prometheus::start(&cluster, &immediate_rules()).await;
     let victim = &cluster.members[2];
-    let _strace = Command::new("strace")
-        .args(["-f", "-qq", "-o", "/dev/null", "--trace=fsync,fdatasync"])
-        .arg("--inject=fsync,fdatasync:delay_enter=600s")
-        .arg(format!("--attach={}", victim.pid()))
-        .kill_on_drop(true)
-        .spawn()
-        .unwrap();
+    let _strace = delay_syncs(victim, "600s").await;
     let mut clients = cluster.clients().await;
     let alert = format!(
         r#"ALERTS{{alertname="QuorateDiskLags",instance="{}"}}"#,

@@ -53,6 +53,10 @@ pub(crate) enum LeaderRequest {
         u64,
         oneshot::Sender<Result<wire::PromoteVerdict, tonic::Status>>,
     ),
+    AreCurrent(
+        wire::CurrentQuery,
+        oneshot::Sender<Result<bool, tonic::Status>>,
+    ),
     LeaseTimeToLive(
         i64,
         bool,
@@ -112,6 +116,10 @@ impl Transport for SimulatedTransport {
 
     fn set_peers(&self, peers: Vec<(u64, Vec<String>)>) {
         self.links.lock().peers = peers.into_iter().map(|(id, _)| id).collect();
+    }
+
+    fn are_current(&self, leader: u64, query: wire::CurrentQuery) -> LeaderFuture<bool> {
+        self.call(leader, |reply| LeaderRequest::AreCurrent(query, reply))
     }
 
     fn active_since(&self, member: u64) -> Option<Instant> {

@@ -4,8 +4,9 @@ use std::{sync::Arc, time::Instant};
 
 use futures_util::future::{BoxFuture, ready};
 use quorate_proto::{peer as wire, storage::Handshake};
+use tonic::Status;
 
-use super::routing::routes::Detour;
+use super::{calls::traits::LeaderFuture, routing::routes::Detour};
 
 /// Sends messages to other members. Implemented by `Outbox`. No method blocks.
 pub trait Transport: Send + Sync + 'static {
@@ -41,14 +42,12 @@ pub trait Transport: Send + Sync + 'static {
         false
     }
 
-    /// Asks the leader whether enough of certain members acknowledge a new entry. Returns `None` if
-    /// the call fails, or there is no verdict. The caller limits the time.
-    fn are_current(
-        &self,
-        _leader: u64,
-        _query: wire::CurrentQuery,
-    ) -> BoxFuture<'static, Option<bool>> {
-        Box::pin(ready(Some(true)))
+    /// Asks the leader whether enough of certain members acknowledge a new entry.
+    ///
+    /// # Errors
+    /// `Unavailable` if the call fails, or there is no verdict. The caller limits the time.
+    fn are_current(&self, _leader: u64, _query: wire::CurrentQuery) -> LeaderFuture<bool> {
+        Box::pin(ready(Err(Status::unavailable("there are no links"))))
     }
 
     /// Opens a new connection to each other member, and closes it again. A link that is up proves

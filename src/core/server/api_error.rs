@@ -326,7 +326,8 @@ impl ApiError {
             ),
             Self::TooManyDamaged => (
                 FailedPrecondition,
-                "quorate: a repair needs a quorum of healthy voters besides the repaired member",
+                "quorate: a repair needs a quorum of healthy voters besides the repaired member; \
+                 run `quorate doctor`, and bring the others back first",
             ),
             Self::SharedTtl => (
                 FailedPrecondition,

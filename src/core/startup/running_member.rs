@@ -13,7 +13,7 @@ use std::{
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_config::ServerConfig;
-use quorate_peer::{Detour, Ids, Inbound, Outbox, SnapshotSource, Transport};
+use quorate_peer::{Detour, Ids, Inbound, LeaderFuture, Outbox, SnapshotSource, Transport};
 use quorate_proto::{peer as wire, storage::Handshake};
 use quorate_raft::{APPEND_BYTES_MAX, LogStore, NodeOptions};
 use quorate_runtime::clock::{Clock, unix_millis};
@@ -110,14 +110,10 @@ impl Transport for LateOutbox {
         }
     }
 
-    fn are_current(
-        &self,
-        leader: u64,
-        query: wire::CurrentQuery,
-    ) -> BoxFuture<'static, Option<bool>> {
+    fn are_current(&self, leader: u64, query: wire::CurrentQuery) -> LeaderFuture<bool> {
         match self.outbox() {
             Some(outbox) => outbox.are_current(leader, query),
-            None => Box::pin(std::future::ready(None)),
+            None => Box::pin(async { Err(tonic::Status::unavailable("there are no links")) }),
         }
     }
 

@@ -40,6 +40,11 @@ async fn check_changes_beside_a_stalled_disk(at: usize) {
 
     let removal = clients.cluster.member_remove(MemberRemoveRequest { id });
     assert_eq!(removal.await.unwrap_err().message(), UNHEALTHY);
+    let named = format!(r#""behind":"{:x}""#, id_of(&cluster.members[2]).await);
+    wait_until("the leader names the member", async || {
+        cluster.members[0].log_text().contains(&named)
+    })
+    .await;
     let addition = clients.cluster.member_add(new_member(false));
     assert_eq!(addition.await.unwrap_err().message(), UNHEALTHY);
     put(&mut clients, "key", "value").await;
@@ -65,6 +70,8 @@ async fn restarting_member_is_not_removed_beside_a_stalled_disk() {
     cluster.move_leader(0).await;
     let id = id_of(&cluster.members[1]).await;
     let _disk = FrozenThread::named(&cluster.members[2], "wal").await;
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "key", "before").await;
     cluster.members[1].kill();
     wait_until("the leader has lost its link", async || {
         let log = cluster.members[0].log_text();
@@ -72,7 +79,6 @@ async fn restarting_member_is_not_removed_beside_a_stalled_disk() {
     })
     .await;
 
-    let mut clients = cluster.clients().await;
     let removal = clients.cluster.member_remove(MemberRemoveRequest { id });
     assert_eq!(removal.await.unwrap_err().message(), UNHEALTHY);
     cluster.members[1].restart().await;

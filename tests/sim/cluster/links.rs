@@ -542,6 +542,7 @@ impl Cluster {
                     LeaderRequest::LeaseTimeToLive(id, keys, _) => {
                         drop(inbound.lease_time_to_live(id, keys).await);
                     }
+                    LeaderRequest::AreCurrent(query, _) => _ = inbound.are_current(query).await,
                     LeaderRequest::PromoteMember(id, _) => drop(inbound.promote_member(id).await),
                 }
             });
@@ -553,6 +554,11 @@ impl Cluster {
             let reply: Box<dyn FnOnce()> = match call.request {
                 LeaderRequest::RenewLeases(ids, author, reply) => {
                     let answer = inbound.lease_keep_alive(ids, Some(author)).await;
+                    Box::new(move || drop(reply.send(answer)))
+                }
+                LeaderRequest::AreCurrent(query, reply) => {
+                    let verdict = inbound.are_current(query).await;
+                    let answer = verdict.ok_or_else(|| tonic::Status::unavailable("no verdict"));
                     Box::new(move || drop(reply.send(answer)))
                 }
                 LeaderRequest::PromoteMember(id, reply) => {

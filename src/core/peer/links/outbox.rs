@@ -26,6 +26,7 @@ use tracing::{debug, info, warn};
 
 use super::{dial::Dialer, handshake::try_handshake, link::keep_connected, remote::Peer};
 use crate::{
+    calls::traits::LeaderFuture,
     directories::Directories,
     etcd,
     inbound::{Inbound, LinkEvent},
@@ -365,15 +366,10 @@ impl Transport for Outbox {
         self.router.on_heartbeat(from);
     }
 
-    fn are_current(
-        &self,
-        leader: u64,
-        query: wire::CurrentQuery,
-    ) -> BoxFuture<'static, Option<bool>> {
-        let reply = self.call_until_route_changes(leader, |client| async move {
-            Ok(client?.are_current(query).await?.into_inner())
-        });
-        Box::pin(async move { Some(reply.await.ok()?.are_current) })
+    fn are_current(&self, leader: u64, query: wire::CurrentQuery) -> LeaderFuture<bool> {
+        self.call_until_route_changes(leader, |client| async move {
+            Ok(client?.are_current(query).await?.into_inner().are_current)
+        })
     }
 
     fn active_since(&self, member: u64) -> Option<Instant> {

@@ -35,7 +35,7 @@ pub(super) async fn wait_until_dispensable<F: Future<Output = Option<bool>>>(
     loop {
         let own = announce(stopping);
         let survey = participant.survey(own, Vec::new()).await;
-        let is_harmless = match effect_of_stop(&survey) {
+        let verdict = match effect_of_stop(&survey) {
             StopEffect::Harmless => Some(true),
             StopEffect::HarmlessIfCurrent(query) => test(query).await,
             StopEffect::Unknown => None,
@@ -44,21 +44,21 @@ pub(super) async fn wait_until_dispensable<F: Future<Output = Option<bool>>>(
                 Some(false)
             }
         };
-        match is_harmless {
-            Some(true) if stopping == Stopping::Leaving => return,
-            Some(true) => {
-                stopping = Stopping::Leaving;
-                continue;
-            }
-            Some(false) => unknown_since = None,
-            // A stalled voter must not end the wait. But when a whole cluster is uninstalled, the
-            // addresses of its members may vanish, which looks the same.
-            None => {
-                let since = *unknown_since.get_or_insert(clock.now());
-                if clock.now() >= since + participant.election_timeout * SLOW_VOTER_ELECTIONS {
-                    return;
-                }
-            }
+        if verdict.is_some() {
+            unknown_since = None;
+        }
+        // A stalled voter must not end the wait. But when a whole cluster is uninstalled, the
+        // addresses of its members may vanish, which looks the same.
+        let is_harmless = verdict.unwrap_or_else(|| {
+            let since = *unknown_since.get_or_insert(clock.now());
+            clock.now() >= since + participant.election_timeout * SLOW_VOTER_ELECTIONS
+        });
+        if is_harmless && stopping == Stopping::Leaving {
+            return;
+        }
+        if is_harmless {
+            stopping = Stopping::Leaving;
+            continue;
         }
         stopping = Stopping::Waiting;
         announce(stopping);

@@ -78,7 +78,12 @@ impl WitnessManager {
         let test = |query| async {
             let verdict = transport.are_current((self.describe)().leader, query);
             let limit = self.participant.election_timeout * VERDICT_ELECTIONS;
-            self.participant.clock.timeout(limit, verdict).await.ok()?
+            self.participant
+                .clock
+                .timeout(limit, verdict)
+                .await
+                .ok()?
+                .ok()
         };
         stop_delay::wait_until_dispensable(&self.participant, test, announce, |_| {}).await;
     }

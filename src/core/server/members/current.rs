@@ -12,10 +12,10 @@ use quorate_proto::{is_witness, peer::CurrentQuery};
 
 use crate::handle::ServerHandle;
 
-/// The leader's test ends after this many election timeouts.
-const TEST_ELECTIONS: u32 = 2;
-/// Another member waits this many election timeouts for a leader and its verdict.
-pub(crate) const VERDICT_ELECTIONS: u32 = 2 * TEST_ELECTIONS;
+/// A member may acknowledge the entry up to this many election timeouts after its commit.
+const LAG_ELECTIONS: u32 = 2;
+/// A verdict may take this many election timeouts. By default, that is the time of a request.
+pub(crate) const VERDICT_ELECTIONS: u32 = 7;
 /// The pause before the acknowledgements are checked again.
 const POLL_PAUSE: Duration = Duration::from_millis(5);
 /// The pause before the leader is asked again.
@@ -45,7 +45,7 @@ pub(crate) async fn ask_leader(server: &ServerHandle, query: CurrentQuery) -> Op
             }
             let call = |leader| server.transport.are_current(leader, query.clone());
             let verdict = match server.call_leader(call).await {
-                Some(answer) => answer,
+                Some(answer) => answer.ok(),
                 None => test_here(server, &query).await,
             };
             if verdict.is_some() {
@@ -61,10 +61,7 @@ pub(crate) async fn ask_leader(server: &ServerHandle, query: CurrentQuery) -> Op
 /// Runs the test. There is no verdict unless this member leads until its end. Neither is there one if
 /// the entry is not even committed, because the cluster then has no quorum that it could lose.
 pub(crate) async fn test_here(server: &ServerHandle, query: &CurrentQuery) -> Option<bool> {
-    let before = server.node.status();
-    if before.leader != server.identity.member_id {
-        return None;
-    }
+    let index = index_to_acknowledge(server, query).await?;
     let proposal = async {
         // Any other new entry serves as well, and a refusal usually means that there are many.
         if let Err(error) = server.propose_without_effect().await {
@@ -72,28 +69,61 @@ pub(crate) async fn test_here(server: &ServerHandle, query: &CurrentQuery) -> Op
         }
         pending().await
     };
-    let end = server.clock.now() + server.config.election_timeout * TEST_ELECTIONS;
-    let verdict = async {
-        while server.clock.now() < end {
-            if !are_connected(server, query) {
-                return Some(false);
-            }
-            server.node.hasten_mark();
-            let matched = server.node.followers().await?.matched;
-            let mut current = query.members.clone();
-            current.retain(|id| matched.get(id).is_some_and(|at| *at > before.last_index));
-            if largest_direct_group(server, &current) as u64 >= query.needed {
-                return Some(true);
-            }
-            server.clock.sleep(POLL_PAUSE).await;
-        }
-        (server.node.status().committed > before.last_index).then_some(false)
-    };
+    let limit = server.config.election_timeout * VERDICT_ELECTIONS;
+    let verdict = verdict_on_entry(server, query, index);
     tokio::select! {
         biased;
         never = proposal => never,
-        verdict = verdict => verdict,
+        verdict = server.clock.timeout(limit, verdict) => verdict.ok()?,
     }
+}
+
+/// Returns the index of the next entry. If all other voters are down, any entry that they lack is new
+/// enough. That saves a commit when a dead member is removed, which matters on slow disks.
+async fn index_to_acknowledge(server: &ServerHandle, query: &CurrentQuery) -> Option<u64> {
+    let matched = server.node.followers().await?.matched;
+    let last_index = server.node.status().last_index;
+    let may_have = |voter: &u64| match matched.get(voter) {
+        Some(index) if !server.is_connected_to(*voter) => *index,
+        _ => last_index,
+    };
+    let voters = server.voter_ids();
+    let others = voters.iter().filter(|id| !query.members.contains(id));
+    Some(others.map(may_have).max().unwrap_or(last_index) + 1)
+}
+
+/// Waits until enough members have acknowledged the entry at `index`, or it is too late for that.
+async fn verdict_on_entry(server: &ServerHandle, query: &CurrentQuery, index: u64) -> Option<bool> {
+    let lag_max = server.config.election_timeout * LAG_ELECTIONS;
+    let mut committed_at = None;
+    while are_connected(server, query) {
+        server.node.hasten_mark();
+        let matched = server.node.followers().await?.matched;
+        let has_entry = |id: &u64| matched.get(id).is_some_and(|at| *at >= index);
+        let (current, behind): (Vec<_>, Vec<_>) =
+            query.members.iter().copied().partition(has_entry);
+        if largest_direct_group(server, &current) as u64 >= query.needed {
+            return Some(true);
+        }
+        let now = server.clock.now();
+        let is_committed = server.node.status().committed >= index;
+        if is_committed && now >= *committed_at.get_or_insert(now) + lag_max {
+            log_failure(&behind);
+            break;
+        }
+        server.clock.sleep(POLL_PAUSE).await;
+    }
+    Some(false)
+}
+
+/// Names the cause, which etcd's error "unhealthy cluster" cannot do.
+fn log_failure(behind: &[u64]) {
+    let behind: Vec<_> = behind.iter().map(|id| format!("{id:x}")).collect();
+    tracing::warn!(
+        behind = behind.join(","),
+        "an operation would leave no quorum, because voters are behind or need a relay; \
+         check their disks and links"
+    );
 }
 
 fn are_connected(server: &ServerHandle, query: &CurrentQuery) -> bool {
