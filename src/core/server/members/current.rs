@@ -46,7 +46,8 @@ pub(crate) async fn ask_leader(server: &ServerHandle, query: CurrentQuery) -> Op
             let call = |leader| server.transport.are_current(leader, query.clone());
             let verdict = match server.call_leader(call).await {
                 Some(answer) => answer.ok(),
-                None => test_here(server, &query).await,
+                // Without the box, the future of each caller would be large.
+                None => Box::pin(test_here(server, &query)).await,
             };
             if verdict.is_some() {
                 return verdict;
