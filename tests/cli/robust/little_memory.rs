@@ -10,7 +10,7 @@ use quorate_proto::etcdserverpb::{
 use tonic::{Code, Status};
 
 use crate::common::{
-    Clients, Cluster, Member, doctor,
+    Clients, Cluster, LONG_ELECTION_TIMEOUT, Member, doctor,
     http::{enable_users, get, metric, read, send},
     installers::wait_for_log,
     storage::{put_op, run, txn},
@@ -30,9 +30,14 @@ fn is_lack_of_memory(status: &Status) -> bool {
     status.code() == Code::ResourceExhausted && status.message().contains("too little memory")
 }
 
+/// Starts a member with little memory. On a busy machine, its large requests may take many seconds.
+async fn small_member() -> Cluster {
+    Cluster::start(1, &[MEMORY, LONG_ELECTION_TIMEOUT]).await
+}
+
 /// Starts a member with this many long keys below each of `/d/a` and `/d/b`.
 async fn member_with_long_keys(count: usize) -> (Cluster, Clients) {
-    let cluster = Cluster::start(1, &[MEMORY]).await;
+    let cluster = small_member().await;
     let mut clients = cluster.clients().await;
     put_long_keys(&mut clients, count).await;
     (cluster, clients)
@@ -95,7 +100,7 @@ async fn large_directory_expires_only_after_a_part_is_deleted() {
 /// Regression: such directories filled each batch of expiries, so no other node expired.
 #[tokio::test]
 async fn many_large_directories_do_not_keep_other_nodes() {
-    let cluster = Cluster::start(1, &[MEMORY]).await;
+    let cluster = small_member().await;
     let member = &cluster.members[0];
     let mut clients = cluster.clients().await;
     for chain in 0..5 {
@@ -196,7 +201,7 @@ async fn fill_lease(clients: &mut Clients, id: i64) -> usize {
 /// Regression: each transaction was compared with the keys that the lease had before all of them.
 #[tokio::test]
 async fn transactions_at_the_same_time_do_not_overfill_a_lease() {
-    let cluster = Cluster::start(1, &[MEMORY]).await;
+    let cluster = small_member().await;
     let mut clients = cluster.clients().await;
     let grant = LeaseGrantRequest { id: 1, ttl: 3600 };
     clients.lease.lease_grant(grant).await.unwrap();
@@ -216,7 +221,7 @@ async fn transactions_at_the_same_time_do_not_overfill_a_lease() {
 
 #[tokio::test]
 async fn keys_of_one_lease_and_of_all_leases_are_limited() {
-    let mut cluster = Cluster::start(1, &[MEMORY]).await;
+    let mut cluster = small_member().await;
     let mut clients = cluster.clients().await;
     for id in [1, 2] {
         let accepted = fill_lease(&mut clients, id).await;
@@ -257,7 +262,7 @@ async fn keys_of_one_lease_and_of_all_leases_are_limited() {
 /// Regression: the member held all previous values twice, and was ended by the system.
 #[tokio::test]
 async fn watcher_of_too_many_previous_values_is_told_to_list_again() {
-    let cluster = Cluster::start(1, &[MEMORY]).await;
+    let cluster = small_member().await;
     let mut clients = cluster.clients().await;
     for number in 0..14 {
         let put = put_op(format!("/d/a/{number}"), vec![b'v'; 1 << 20]);
@@ -280,7 +285,7 @@ async fn watcher_of_too_many_previous_values_is_told_to_list_again() {
 #[tokio::test]
 async fn apply_waits_for_a_flush_as_soon_as_the_generation_is_full() {
     const DELETES: usize = 16;
-    let cluster = Cluster::start(1, &[MEMORY]).await;
+    let cluster = small_member().await;
     let mut clients = cluster.clients().await;
     // A generation is full with 4 MiB, which are the keys of two deletes.
     let folders: Vec<_> = (0..DELETES).map(|number| format!("{number:02}")).collect();

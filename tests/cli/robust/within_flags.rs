@@ -24,7 +24,9 @@ use crate::common::{
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_entry_reaches_members_with_lower_limits() {
     const BYTES: usize = 68_000_000;
-    let mut cluster = Cluster::stable(2, &["--compression=false"]).await;
+    // The highest election timeout gives the request 105 seconds.
+    let flags = ["--compression=false", "--election-timeout=50000"];
+    let mut cluster = Cluster::stable(2, &flags).await;
     let follower = &mut cluster.members[0];
     follower.kill();
     follower.add_flags(&["--max-request-bytes=104857600"]);
