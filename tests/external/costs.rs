@@ -1,11 +1,11 @@
 //! Counts the instructions and allocations of a request with Valgrind, so that the server stays
 //! fast.
 //!
-//! Unlike times, these hardly vary. They are those of the incremental build of `cargo test`, in the
-//! tasks of connections and in the threads "raft" and "apply". The thread "flush" is left out,
-//! because its work depends on the time.
+//! Unlike times, these hardly vary. They are those of the build of `.ci/run`, in the tasks of
+//! connections and in the threads "raft" and "apply". The thread "flush" is left out, because its
+//! work depends on the time.
 
-use std::fs;
+use std::{env, fs};
 
 use crate::{
     common::{Cluster, ServerCommand, shell::run},
@@ -15,13 +15,18 @@ use crate::{
 /// The loads, each with its instructions and allocations per request. If a change needs more for a
 /// good reason, or needs fewer, commit the new values.
 const COSTS: [(&str, [f64; 2]); 4] = [
-    ("range --key-space-size 1000", [85_700.0, 15.3]),
-    ("put --val-size 256", [126_800.0, 31.3]),
+    ("range --key-space-size 1000", [77_700.0, 15.4]),
+    ("put --val-size 256", [112_500.0, 31.3]),
     (
         "txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys",
-        [290_600.0, 76.4],
+        [255_700.0, 76.5],
     ),
-    ("lease --ttl 3600", [81_800.0, 21.1]),
+    ("lease --ttl 3600", [72_300.0, 21.1]),
+];
+/// The variables that `.ci/run` sets for cargo. With others, less is inlined.
+const BUILD_SETTINGS: [(&str, &str); 2] = [
+    ("CARGO_INCREMENTAL", "0"),
+    ("CARGO_PROFILE_DEV_CODEGEN_UNITS", "1"),
 ];
 const TOLERANCE: f64 = 0.05;
 /// The functions that allocate, each with its own instructions. Valgrind would also count their
@@ -48,8 +53,14 @@ async fn requests_cost_what_is_committed() {
             "the values are those of the debug build"
         );
     };
+    for (variable, value) in BUILD_SETTINGS {
+        assert!(
+            env::var(variable).is_ok_and(|found| found == value),
+            "the values are those of a build with {variable}={value}"
+        );
+    }
     assert_eq!(
-        std::env::consts::ARCH,
+        env::consts::ARCH,
         "x86_64",
         "the values are those of x86-64"
     );
