@@ -24,14 +24,13 @@ use quorate_server::{
     ServerHandle, Work,
     api_error::{ApiError, read_result},
     list_leases,
-    members::{changes::NewRole, current::are_current},
+    members::{changes::NewRole, current::has_quorum_without},
     watch::handle::WatchHandle,
 };
 use quorate_state::{
     alarm::AlarmKind,
     apply::Command,
     key_range::Grouping,
-    membership::quorum,
     mvcc::{MvccStore, RevisionRefusal, usage_by_prefix},
     prefix_quota::PrefixQuotaChange,
     user_rate::is_rate,
@@ -122,10 +121,7 @@ impl ExtensionsService {
         if self.server.state.members.read().witness().is_some() {
             self.check_repair_beside_witness(member).await?;
         }
-        let mut others = self.server.voter_ids();
-        let needed = quorum(others.len());
-        others.retain(|id| *id != member);
-        if are_current(&self.server, others, needed).await {
+        if has_quorum_without(&self.server, member).await {
             Ok(caller)
         } else {
             Err(ApiError::TooManyDamaged.into())

@@ -249,13 +249,14 @@ async fn help_with_repair(
 
     let is_known_report = matches!(step, RepairStep::Report) && has_alarm(AlarmKind::Damaged);
     if !is_known_report {
-        let action = if matches!(step, RepairStep::Finish) {
-            AlarmAction::Deactivate
+        let request = if matches!(step, RepairStep::Finish) {
+            // This includes an alarm that etcd or a client has raised for the member's former data.
+            AlarmKind::Corrupt.request(AlarmAction::Deactivate, member)
         } else {
-            AlarmAction::Activate
+            AlarmKind::Damaged.request(AlarmAction::Activate, member)
         };
         let outcome = server
-            .propose(Command::Alarm(AlarmKind::Damaged.request(action, member)))
+            .propose(Command::Alarm(request))
             .await
             .map_err(status)?;
         outcome.map_err(|refusal| tonic::Status::failed_precondition(refusal.to_string()))?;

@@ -73,16 +73,29 @@ async fn restarting_member_is_not_removed_beside_a_stalled_disk() {
     let mut clients = cluster.clients().await;
     put(&mut clients, "key", "before").await;
     cluster.members[1].kill();
-    wait_until("the leader has lost its link", async || {
-        let log = cluster.members[0].log_text();
-        log.contains("lost the inbound connections") || log.contains("lost the connection")
-    })
-    .await;
+    wait_for_lost_link(&cluster.members[0], id).await;
 
     let removal = clients.cluster.member_remove(MemberRemoveRequest { id });
     assert_eq!(removal.await.unwrap_err().message(), UNHEALTHY);
     cluster.members[1].restart().await;
     put(&mut clients, "key", "value").await;
+}
+
+/// On slow disks, a further entry would make the removal exceed the timeouts of installers.
+#[tokio::test]
+async fn dead_member_is_removed_with_a_single_entry() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
+    wait_until_changes_are_accepted(&mut clients).await;
+    let id = id_of(&cluster.members[2]).await;
+    cluster.members[2].kill();
+    wait_for_lost_link(&cluster.members[1], id).await;
+    put(&mut clients, "key", "value").await;
+
+    let before = clients.status().await.unwrap().raft_index;
+    let removal = clients.cluster.member_remove(MemberRemoveRequest { id });
+    removal.await.unwrap();
+    assert_eq!(clients.status().await.unwrap().raft_index, before + 1);
 }
 
 #[tokio::test]
@@ -127,6 +140,15 @@ async fn learner_of_a_single_voter_is_promoted_only_with_a_working_disk() {
     put(&mut clients, "key", "value").await;
     drop(disk);
     step(&cluster, &promote).await;
+}
+
+async fn wait_for_lost_link(leader: &Member, peer: u64) {
+    let peer = format!(r#""peer":"{peer:x}""#);
+    let is_loss = |line: &str| line.contains(r#""msg":"lost the "#) && line.contains(&peer);
+    wait_until("the leader has lost its link", async || {
+        leader.log_text().lines().any(is_loss)
+    })
+    .await;
 }
 
 /// Adds and removes a learner. That is refused until all links are five seconds old.

@@ -9,8 +9,9 @@ use quorate_storage::data_dir::notes::mark_damaged;
 
 use crate::{
     common::{
-        Clients, Cluster,
+        Clients, Cluster, Member,
         command::{output, quorate},
+        frozen_thread::FrozenThread,
         put, range_all,
         storage::{alarms, compact_all, put_op, run, txn},
         wait_for, wait_until,
@@ -232,16 +233,29 @@ async fn damaged_applied_entry_does_not_end_the_quorum() {
     let mut clients = cluster.clients().await;
     put(&mut clients, "key", VALUE).await;
     put(&mut clients, "next", "").await;
-    assert!(flip_bit(
-        &cluster.members[0].data_dir.join("member/wal"),
-        VALUE.as_bytes()
-    ));
+    damage_the_log_of_a_needed_member(&cluster.members[0]).await;
+    put(&mut clients, "last", "").await;
+}
+
+/// Damages the entry with [`VALUE`], and waits until the member reports that it continues.
+async fn damage_the_log_of_a_needed_member(member: &Member) {
+    let log = member.data_dir.join("member/wal");
+    assert!(flip_bit(&log, VALUE.as_bytes()));
     wait_until("an error", async || {
-        cluster.members[0]
-            .log_text()
-            .contains("the quorum needs it")
+        member.log_text().contains("the quorum needs it")
     })
     .await;
+}
+
+/// Regression: the member stopped, because the one with the stalled disk was still connected.
+#[tokio::test]
+async fn damaged_applied_entry_does_not_leave_the_quorum_to_a_stalled_disk() {
+    let cluster = Cluster::start(3, &[OFTEN]).await;
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "key", VALUE).await;
+    put(&mut clients, "next", "").await;
+    let _disk = FrozenThread::named(&cluster.members[2], "wal").await;
+    damage_the_log_of_a_needed_member(&cluster.members[0]).await;
     put(&mut clients, "last", "").await;
 }
 
@@ -269,6 +283,23 @@ async fn repair_is_requested_while_an_alarm_refuses_writes() {
     let mut clients = cluster.clients().await;
     clients.maintenance.alarm(alarm).await.unwrap();
     run(&cluster, "member repair m3 --no-wait").await.unwrap();
+}
+
+/// Regression: the alarm remained, so writes were still refused, and the command did not return.
+#[tokio::test]
+async fn repair_disarms_an_alarm_that_a_client_raised_for_the_member() {
+    let cluster = Cluster::start(3, &[]).await;
+    let mut target = Clients::to(&cluster.members[2].endpoint()).await;
+    let status = target.status().await.unwrap();
+    let alarm = AlarmRequest {
+        action: AlarmAction::Activate.into(),
+        alarm: AlarmType::Corrupt.into(),
+        member_id: status.header.unwrap().member_id,
+    };
+    let mut clients = cluster.clients().await;
+    clients.maintenance.alarm(alarm).await.unwrap();
+    run(&cluster, "member repair m3").await.unwrap();
+    put(&mut clients, "key", "value").await;
 }
 
 /// Regression: after `alarm disarm`, the member waited for a second request.

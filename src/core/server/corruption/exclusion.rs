@@ -1,6 +1,6 @@
-//! Whether the cluster has excluded this member as damaged, and whether it can spare a member.
+//! Whether the cluster has excluded this member as damaged.
 
-use quorate_state::{alarm::AlarmKind, membership::quorum};
+use quorate_state::alarm::AlarmKind;
 use quorate_storage::backend::DAMAGE_REMEDY;
 
 use crate::handle::ServerHandle;
@@ -23,14 +23,4 @@ pub fn exclusion(server: &ServerHandle) -> Option<String> {
     // A member that is alone, as after `--force-new-cluster`, continues: no other copy is left.
     let is_excluded = alarms.has(AlarmKind::Damaged, own) && !server.node.status().is_alone;
     is_excluded.then(|| format!("{reason}; {DAMAGE_REMEDY}"))
-}
-
-/// Whether the connected voters are a quorum without `member`.
-pub(super) fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
-    let voters = server.voter_ids();
-    voters
-        .iter()
-        .filter(|id| **id != member && server.is_connected_to(**id))
-        .count()
-        >= quorum(voters.len())
 }

@@ -22,8 +22,8 @@ use quorate_storage::backend::{
 };
 use tokio::runtime::Handle;
 
-use super::exclusion::{exclusion, has_quorum_without};
-use crate::handle::ServerHandle;
+use super::exclusion::exclusion;
+use crate::{handle::ServerHandle, members::current::has_quorum_without};
 
 /// Bytes that are read at a time.
 const STEP_BYTES: usize = 1 << 20;
@@ -116,7 +116,7 @@ impl Scrubber {
     /// raised.
     fn exclude_this_member(&self) -> bool {
         let own = self.server.identity.member_id;
-        if has_quorum_without(&self.server, own) {
+        if self.runtime.block_on(has_quorum_without(&self.server, own)) {
             self.runtime.block_on(self.server.set_alarm(
                 AlarmKind::Damaged,
                 AlarmAction::Activate,

@@ -4,11 +4,12 @@
 //! its disk has stalled, or it is receiving a snapshot. Only a new entry shows that. So the leader
 //! proposes one, and a member counts as *current* if it acknowledges that entry.
 //!
-//! Changes of the membership, repairs and `--stop-wait` all use this test.
+//! Changes of the membership, repairs, the scrub and `--stop-wait` all use this test.
 
 use std::{future::pending, time::Duration};
 
 use quorate_proto::{is_witness, peer::CurrentQuery};
+use quorate_state::membership::quorum;
 
 use crate::handle::ServerHandle;
 
@@ -23,12 +24,20 @@ const CALL_PAUSE: Duration = Duration::from_millis(50);
 
 /// Returns whether at least `needed` of the `members` are current, and can form a quorum without a
 /// relay. It is `false` if no leader gives a verdict in time.
-pub async fn are_current(server: &ServerHandle, members: Vec<u64>, needed: usize) -> bool {
+pub(super) async fn are_current(server: &ServerHandle, members: Vec<u64>, needed: usize) -> bool {
     let query = CurrentQuery {
         members,
         needed: needed as u64,
     };
     ask_leader(server, query).await.unwrap_or(false)
+}
+
+/// Returns whether the current voters are a quorum while `member` is down.
+pub async fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
+    let mut others = server.voter_ids();
+    let needed = quorum(others.len());
+    others.retain(|id| *id != member);
+    are_current(server, others, needed).await
 }
 
 /// Returns the leader's verdict, or `None` if there is none in time. A leader that runs etcd has no
@@ -65,7 +74,9 @@ pub(crate) async fn test_here(server: &ServerHandle, query: &CurrentQuery) -> Op
     let index = index_to_acknowledge(server, query).await?;
     let proposal = async {
         // Any other new entry serves as well, and a refusal usually means that there are many.
-        if let Err(error) = server.propose_without_effect().await {
+        if index > server.node.status().last_index
+            && let Err(error) = server.propose_without_effect().await
+        {
             tracing::debug!(%error, "the entry that tests the members has no result");
         }
         pending().await
