@@ -124,6 +124,27 @@ impl Node {
         }
     }
 
+    /// Answers a heartbeat in the term of its sender, while this member syncs its vote for the next
+    /// term. Otherwise a transfer would be abandoned whenever that sync takes a few ticks.
+    ///
+    /// The answer confirms no read. A stalled disk gets this help for less than an election timeout.
+    pub(super) fn keep_transfer_alive(&mut self, message: &Message) {
+        let raft = &self.raw.raft;
+        let is_of_last_leader =
+            message.get_msg_type() == MessageType::MsgHeartbeat && message.term + 1 == raft.term;
+        let syncs_vote = raft.state == StateRole::Candidate && !self.unsynced.is_empty();
+        let is_in_time = self.disk.stalled_ticks + RESPONSIVE_TICKS < self.options.election_ticks;
+        if is_of_last_leader && syncs_vote && is_in_time {
+            self.send(Message {
+                msg_type: MessageType::MsgHeartbeatResponse,
+                from: self.options.id,
+                to: message.from,
+                term: message.term,
+                ..Message::default()
+            });
+        }
+    }
+
     /// The progress of all members, if this member leads.
     pub fn followers(&self) -> Option<Followers> {
         let raft = &self.raw.raft;

@@ -65,6 +65,7 @@ impl Node {
         if self.is_confirmed_read(&message) {
             return self.answer_read(message);
         }
+        self.keep_transfer_alive(&message);
         self.take_receipt(&message);
         self.note_staleness(&message);
         self.drop_obsolete_probes(&message);

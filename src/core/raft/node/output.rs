@@ -162,7 +162,7 @@ impl Node {
         self.release_or_hold(number, held, committed, changes_membership);
     }
 
-    fn send(&mut self, message: Message) {
+    pub(super) fn send(&mut self, message: Message) {
         if is_witness(message.to) && !self.is_for_witness(&message) {
             return;
         }
