@@ -23,6 +23,7 @@ use quorate_security::{audit::Change, users::Caller};
 use quorate_server::{
     ServerHandle, Work,
     api_error::{ApiError, read_result},
+    corruption::Comparison,
     list_leases,
     members::{changes::NewRole, current::has_quorum_without},
     watch::handle::WatchHandle,
@@ -121,6 +122,8 @@ impl ExtensionsService {
         if self.server.state.members.read().witness().is_some() {
             self.check_repair_beside_witness(member).await?;
         }
+        let server = self.server.clone();
+        Comparison { server }.check_before_repair(member).await;
         if has_quorum_without(&self.server, member).await {
             Ok(caller)
         } else {

@@ -64,7 +64,7 @@ pub use calls::traits::{LeaderFuture, LeaderLink};
 pub use calls::{
     information::{AskError, ask_cluster, unsupported_etcd},
     repair::RepairClient,
-    traits::{HashLink, HashScope, RepairStep},
+    traits::{HashScope, RepairStep},
 };
 pub use directories::{CLUSTER, Directories, DirectoryIds, DirectoryMismatch};
 pub use etcd::codec::{StreamDecoder, StreamKind};
@@ -84,4 +84,4 @@ pub use snapshot::{
 #[cfg(any(test, feature = "testing"))]
 pub use transport::NoPeers;
 pub use transport::SharedTransport;
-pub use transport::Transport;
+pub use transport::{Transport, no_links};

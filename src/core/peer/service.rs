@@ -454,9 +454,7 @@ impl Peer for PeerService {
         let outbox = self
             .check_directories(from, &request.get_ref().directories)
             .await?;
-        self.inbound
-            .repair_step(from, RepairStep::Fetch(outbox.clone()))
-            .await?;
+        self.inbound.repair_step(from, RepairStep::Fetch).await?;
         send_rows(Arc::clone(&outbox.source)).map(Response::new)
     }
 

@@ -6,7 +6,10 @@ use futures_util::future::{BoxFuture, ready};
 use quorate_proto::{peer as wire, storage::Handshake};
 use tonic::Status;
 
-use super::{calls::traits::LeaderFuture, routing::routes::Detour};
+use super::{
+    calls::traits::{HashScope, LeaderFuture},
+    routing::routes::Detour,
+};
 
 /// Sends messages to other members. Implemented by `Outbox`. No method blocks.
 pub trait Transport: Send + Sync + 'static {
@@ -47,7 +50,25 @@ pub trait Transport: Send + Sync + 'static {
     /// # Errors
     /// `Unavailable` if the call fails, or there is no verdict. The caller limits the time.
     fn are_current(&self, _leader: u64, _query: wire::CurrentQuery) -> LeaderFuture<bool> {
-        Box::pin(ready(Err(Status::unavailable("there are no links"))))
+        no_links()
+    }
+
+    /// Asks a member for the hash of its data in `scope`.
+    ///
+    /// # Errors
+    /// `Unavailable` if the member is not connected or has no quorum, `FailedPrecondition` if it no
+    /// longer has these revisions, or `DeadlineExceeded` after 5 minutes.
+    fn hash(&self, _member: u64, _scope: HashScope) -> LeaderFuture<wire::HashReply> {
+        no_links()
+    }
+
+    /// Asks a member that runs etcd for its revision. That costs it a hash.
+    ///
+    /// # Errors
+    /// `Unavailable` if no member of etcd is connected with this id or it does not answer within 5
+    /// minutes. Otherwise the error of the call.
+    fn revision_of_etcd(&self, _member: u64) -> LeaderFuture<i64> {
+        no_links()
     }
 
     /// Opens a new connection to each other member, and closes it again. A link that is up proves
@@ -58,6 +79,11 @@ pub trait Transport: Send + Sync + 'static {
 }
 
 pub type SharedTransport = Arc<dyn Transport>;
+
+/// Returns the failure of a call to another member, for a transport that cannot make one.
+pub fn no_links<T: Send + 'static>() -> LeaderFuture<T> {
+    Box::pin(ready(Err(Status::unavailable("there are no links"))))
+}
 
 /// A transport without peers, for tests.
 #[cfg(any(test, feature = "testing"))]

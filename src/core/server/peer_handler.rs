@@ -262,14 +262,13 @@ async fn help_with_repair(
         outcome.map_err(|refusal| tonic::Status::failed_precondition(refusal.to_string()))?;
     }
 
-    if let RepairStep::Fetch(link) = step {
+    if matches!(step, RepairStep::Fetch) {
         // This member sends its data only if a quorum has the same. If it were damaged too,
         // two wrong copies would outvote the right one.
         let comparison = Comparison {
             server: server.clone(),
-            link,
         };
-        if !comparison.is_confirmed().await {
+        if !comparison.check_for_repair(member).await {
             return Err(tonic::Status::unavailable(
                 "no quorum has the same data as this member",
             ));

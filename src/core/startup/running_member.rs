@@ -13,7 +13,9 @@ use std::{
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_config::ServerConfig;
-use quorate_peer::{Detour, Ids, Inbound, LeaderFuture, Outbox, SnapshotSource, Transport};
+use quorate_peer::{
+    Detour, HashScope, Ids, Inbound, LeaderFuture, Outbox, SnapshotSource, Transport, no_links,
+};
 use quorate_proto::{peer as wire, storage::Handshake};
 use quorate_raft::{APPEND_BYTES_MAX, LogStore, NodeOptions};
 use quorate_runtime::clock::{Clock, unix_millis};
@@ -113,7 +115,21 @@ impl Transport for LateOutbox {
     fn are_current(&self, leader: u64, query: wire::CurrentQuery) -> LeaderFuture<bool> {
         match self.outbox() {
             Some(outbox) => outbox.are_current(leader, query),
-            None => Box::pin(async { Err(tonic::Status::unavailable("there are no links")) }),
+            None => no_links(),
+        }
+    }
+
+    fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply> {
+        match self.outbox() {
+            Some(outbox) => outbox.hash(member, scope),
+            None => no_links(),
+        }
+    }
+
+    fn revision_of_etcd(&self, member: u64) -> LeaderFuture<i64> {
+        match self.outbox() {
+            Some(outbox) => outbox.revision_of_etcd(member),
+            None => no_links(),
         }
     }
 

@@ -44,7 +44,6 @@ pub(crate) async fn start(
 
     let comparison = Comparison {
         server: server.clone(),
-        link: outbox.clone(),
     };
     let has_old_data = is_restart || server.state.etcd_mode().may_have_etcd_members;
     let compares_hashes = config.hash_check_interval.is_some() && !saved.peers.is_empty();

@@ -116,8 +116,15 @@ impl Alarms {
 
     /// The alarms as clients see them.
     pub fn public(&self) -> impl Iterator<Item = (AlarmType, u64)> {
-        self.iter()
+        self.distinct()
             .filter_map(|(kind, member)| Some((kind.public_type()?, member)))
+    }
+
+    /// Like [`Self::iter`], but without an alarm that clients would see as a repetition.
+    pub(crate) fn distinct(&self) -> impl Iterator<Item = (AlarmKind, u64)> {
+        self.iter().filter(|(kind, member)| {
+            *kind != AlarmKind::Damaged || !self.has(AlarmKind::Corrupt, *member)
+        })
     }
 
     /// Whether any member has raised this alarm.

@@ -4,7 +4,7 @@ use std::env;
 
 use quorate_proto::etcdserverpb::{
     AlarmRequest, AlarmType, CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp,
-    TxnRequest, request_op::Request,
+    TxnRequest, alarm_request::AlarmAction, request_op::Request,
 };
 use tokio::{process::Command, time::timeout};
 use tonic::Status;
@@ -78,6 +78,16 @@ pub async fn compact_all(clients: &mut Clients) {
         })
         .await
         .unwrap();
+}
+
+/// Raises the alarm CORRUPT for a member, as a client.
+pub async fn raise_corrupt(clients: &mut Clients, member_id: u64) {
+    let alarm = AlarmRequest {
+        action: AlarmAction::Activate.into(),
+        alarm: AlarmType::Corrupt.into(),
+        member_id,
+    };
+    clients.maintenance.alarm(alarm).await.unwrap();
 }
 
 pub async fn alarms(clients: &mut Clients) -> Option<Vec<(AlarmType, u64)>> {

@@ -98,6 +98,26 @@ async fn dead_member_is_removed_with_a_single_entry() {
     assert_eq!(clients.status().await.unwrap().raft_index, before + 1);
 }
 
+/// Regression: the stalled member had not applied the addition, so it demanded too small a quorum.
+#[tokio::test]
+async fn member_that_lacks_a_change_of_the_voters_removes_none() {
+    let cluster = Cluster::start(4, &[]).await;
+    cluster.move_leader(0).await;
+    let mut stalled = Clients::to(&cluster.members[3].endpoint()).await;
+    wait_until_changes_are_accepted(&mut stalled).await;
+    let id = id_of(&cluster.members[1]).await;
+    let _disk = FrozenThread::named(&cluster.members[3], "wal").await;
+    let mut clients = cluster.clients().await;
+    retry("a voter is added", async || {
+        clients.cluster.member_add(new_member(false)).await.ok()
+    })
+    .await;
+
+    let removal = stalled.cluster.member_remove(MemberRemoveRequest { id });
+    assert_eq!(removal.await.unwrap_err().message(), UNHEALTHY);
+    put(&mut clients, "key", "value").await;
+}
+
 #[tokio::test]
 async fn repair_is_refused_beside_a_stalled_disk() {
     let cluster = Cluster::start(3, &[]).await;

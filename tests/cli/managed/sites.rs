@@ -12,8 +12,9 @@ use quorate_storage::{
 
 use super::group::Group;
 use crate::common::{
-    Member,
+    Clients, Member,
     remedies::{advised, attempt, fault, step},
+    storage::raise_corrupt,
     wait_until,
 };
 
@@ -63,11 +64,15 @@ async fn stop_of_a_witness_waits_for_a_stalled_disk() {
 }
 
 /// The member may replace itself under a new id, for which the command must not wait in vain.
+/// Neither may a client's alarm for the former id remain.
 #[tokio::test]
 async fn repair_of_one_of_two_members_ends() {
     let mut group = two_members_and("--witness").await;
     wait_for_status(&group, "Healthy: voters 3, quorum 2, healthy 3").await;
     group.write(1).await;
+    let mut clients = Clients::to(&group.at(2).endpoint()).await;
+    let status = clients.status().await.unwrap();
+    raise_corrupt(&mut clients, status.header.unwrap().member_id).await;
     let name = group.at(2).name.clone();
     step(&group.cluster, &["member", "repair", &name]).await;
     wait_for_status(&group, "Healthy: voters 3, quorum 2, healthy 3").await;

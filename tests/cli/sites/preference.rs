@@ -1,10 +1,9 @@
 //! Preferred leaders. `server/members/preference.rs` tests the waits with a simulated clock.
 
-use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
-
 use crate::common::{
     Clients, Cluster,
     remedies::{refused_step, replace, step},
+    storage::raise_corrupt,
     wait_until,
 };
 
@@ -47,13 +46,7 @@ async fn preferred_member_with_the_alarm_corrupt_is_passed_over() {
     // Of equally healthy members, the one with the lower id is chosen.
     let (corrupt, intact) = if ids[1] < ids[2] { (1, 2) } else { (2, 1) };
     step(&cluster, &["member", "prefer", "m2", "m3"]).await;
-    let alarm = AlarmRequest {
-        action: AlarmAction::Activate.into(),
-        member_id: ids[corrupt],
-        alarm: AlarmType::Corrupt.into(),
-    };
-    let mut clients = cluster.clients().await;
-    clients.maintenance.alarm(alarm).await.unwrap();
+    raise_corrupt(&mut cluster.clients().await, ids[corrupt]).await;
     wait_for_leader(&cluster, intact).await;
 }
 

@@ -2,9 +2,7 @@
 
 use std::{fs, os::unix::fs::FileExt, path::Path};
 
-use quorate_proto::etcdserverpb::{
-    AlarmRequest, AlarmType, MemberListRequest, RangeRequest, alarm_request::AlarmAction,
-};
+use quorate_proto::etcdserverpb::{AlarmType, MemberListRequest, RangeRequest};
 use quorate_storage::data_dir::notes::mark_damaged;
 
 use crate::{
@@ -13,7 +11,7 @@ use crate::{
         command::{output, quorate},
         frozen_thread::FrozenThread,
         put, range_all,
-        storage::{alarms, compact_all, put_op, run, txn},
+        storage::{alarms, compact_all, put_op, raise_corrupt, run, txn},
         wait_for, wait_until,
     },
     lifecycle::corruption::corrupt_value,
@@ -21,6 +19,7 @@ use crate::{
 
 const VALUE: &str = "a value that is easy to find";
 const OFTEN: &str = "--compact-hash-check-time=400ms";
+const NO_CHECKS: &str = "--feature-gates=CompactHashCheck=false";
 
 /// Changes one bit wherever the files in `dir` have these bytes. Returns whether any has them.
 fn flip_bit(dir: &Path, bytes: &[u8]) -> bool {
@@ -159,7 +158,7 @@ async fn different_data_with_valid_checksums_is_found_after_a_compaction() {
 /// Regression: the search passed the damaged row of the index, and the key seemed not to exist.
 #[tokio::test]
 async fn damaged_key_in_the_index_is_an_error() {
-    let mut cluster = Cluster::start(1, &["--feature-gates=CompactHashCheck=false"]).await;
+    let mut cluster = Cluster::start(1, &[NO_CHECKS]).await;
     let mut clients = cluster.clients().await;
     put(&mut clients, "key", VALUE).await;
     compact_all(&mut clients).await;
@@ -192,11 +191,8 @@ async fn damaged_key_in_the_index_is_an_error() {
 /// Regression: the repair copied wrong data, which then outvoted the last right copy.
 #[tokio::test]
 async fn repair_is_not_served_while_the_other_members_differ() {
-    let mut cluster = Cluster::start(3, &["--feature-gates=CompactHashCheck=false"]).await;
-    put(&mut cluster.clients().await, "key", VALUE).await;
-    cluster.members[0].terminate().await;
-    corrupt_value(&cluster.members[0].data_dir, VALUE.as_bytes());
-    cluster.members[0].restart().await;
+    let mut cluster = Cluster::start(3, &[NO_CHECKS]).await;
+    change_value_at_first_member(&mut cluster).await;
     cluster.members[2].terminate().await;
     fs::write(cluster.members[2].data_dir.join("member/damaged"), "a test").unwrap();
     cluster.members[2].add_flags(&["--auto-repair"]);
@@ -208,6 +204,52 @@ async fn repair_is_not_served_while_the_other_members_differ() {
             .unwrap_err()
             .contains("no quorum has the same data")
     );
+}
+
+/// Regression: the request stopped one of the two members that could outvote the wrong one.
+#[tokio::test]
+async fn repair_of_the_wrong_member_excludes_the_one_that_differs() {
+    let mut cluster = Cluster::stable(3, &[NO_CHECKS]).await;
+    let id = change_value_at_first_member(&mut cluster).await;
+    let mut leader = Clients::to(&cluster.members[1].endpoint()).await;
+    let repair = ["member", "repair", "m3", "--command-timeout=2m"];
+    let refused = output(&mut quorate(&[cluster.members[1].endpoint()], &repair)).await;
+    let text = String::from_utf8(refused.stderr).unwrap();
+    assert!(text.contains("needs a quorum"), "{text}");
+    assert_eq!(
+        alarms(&mut leader).await.unwrap(),
+        [(AlarmType::Corrupt, id)]
+    );
+
+    // Regression: a second alarm for that member was listed as a repetition.
+    raise_corrupt(&mut leader, id).await;
+    assert_eq!(alarms(&mut leader).await.unwrap().len(), 1);
+}
+
+/// Regression: the repair compared all members, but the one that differed went on serving.
+#[tokio::test]
+async fn repair_excludes_a_further_member_that_differs() {
+    let mut cluster = Cluster::stable(5, &[NO_CHECKS]).await;
+    let id = change_value_at_first_member(&mut cluster).await;
+    let damaged = &mut cluster.members[4];
+    damaged.terminate().await;
+    mark_damaged(&damaged.data_dir, "a test").unwrap();
+    damaged.add_flags(&["--auto-repair"]);
+    damaged.restart().await;
+    let mut leader = Clients::to(&cluster.members[1].endpoint()).await;
+    assert_eq!(
+        alarms(&mut leader).await.unwrap(),
+        [(AlarmType::Corrupt, id)]
+    );
+}
+
+/// Gives the first member a wrong value with a valid checksum, and returns its id.
+async fn change_value_at_first_member(cluster: &mut Cluster) -> u64 {
+    put(&mut cluster.clients().await, "key", VALUE).await;
+    cluster.members[0].terminate().await;
+    corrupt_value(&cluster.members[0].data_dir, VALUE.as_bytes());
+    cluster.members[0].restart().await;
+    member_id(cluster, 0).await
 }
 
 /// Regression: the repaired member removed all others.
@@ -264,7 +306,7 @@ async fn damaged_applied_entry_does_not_leave_the_quorum_to_a_stalled_disk() {
 async fn repair_is_refused_just_after_another_member_has_frozen() {
     let mut cluster = Cluster::stable(3, &[]).await;
     let leader = cluster.members[1].endpoint();
-    let repair = ["member", "repair", "m1", "--command-timeout=30s"];
+    let repair = ["member", "repair", "m1", "--command-timeout=2m"];
     cluster.members[2].pause();
     let refused = output(&mut quorate(&[leader], &repair)).await;
     let text = String::from_utf8(refused.stderr).unwrap();
@@ -275,13 +317,7 @@ async fn repair_is_refused_just_after_another_member_has_frozen() {
 #[tokio::test]
 async fn repair_is_requested_while_an_alarm_refuses_writes() {
     let cluster = Cluster::start(3, &[]).await;
-    let alarm = AlarmRequest {
-        action: AlarmAction::Activate.into(),
-        alarm: AlarmType::Corrupt.into(),
-        member_id: 0,
-    };
-    let mut clients = cluster.clients().await;
-    clients.maintenance.alarm(alarm).await.unwrap();
+    raise_corrupt(&mut cluster.clients().await, 0).await;
     run(&cluster, "member repair m3 --no-wait").await.unwrap();
 }
 
@@ -289,15 +325,8 @@ async fn repair_is_requested_while_an_alarm_refuses_writes() {
 #[tokio::test]
 async fn repair_disarms_an_alarm_that_a_client_raised_for_the_member() {
     let cluster = Cluster::start(3, &[]).await;
-    let mut target = Clients::to(&cluster.members[2].endpoint()).await;
-    let status = target.status().await.unwrap();
-    let alarm = AlarmRequest {
-        action: AlarmAction::Activate.into(),
-        alarm: AlarmType::Corrupt.into(),
-        member_id: status.header.unwrap().member_id,
-    };
     let mut clients = cluster.clients().await;
-    clients.maintenance.alarm(alarm).await.unwrap();
+    raise_corrupt(&mut clients, member_id(&cluster, 2).await).await;
     run(&cluster, "member repair m3").await.unwrap();
     put(&mut clients, "key", "value").await;
 }

@@ -10,7 +10,7 @@ use quorate_proto::peer as wire;
 use quorate_state::auth::Author;
 use tonic::{Response, Status};
 
-use super::traits::{HashLink, HashScope, LeaderFuture, LeaderLink};
+use super::traits::{HashScope, LeaderFuture, LeaderLink};
 use crate::{
     etcd::client::HttpPeer,
     link_limits::{FORWARD_TIMEOUT, HASH_TIMEOUT},
@@ -83,8 +83,9 @@ impl LeaderLink for Outbox {
     }
 }
 
-impl HashLink for Outbox {
-    fn revision_of_etcd(&self, member: u64) -> LeaderFuture<i64> {
+impl Outbox {
+    /// See [`Transport::revision_of_etcd`](crate::Transport::revision_of_etcd).
+    pub(crate) fn ask_for_revision(&self, member: u64) -> LeaderFuture<i64> {
         let etcd = self.etcd(member);
         let cluster_id = self.dialer.ids.cluster_id;
         Box::pin(async move {
@@ -99,7 +100,12 @@ impl HashLink for Outbox {
         })
     }
 
-    fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply> {
+    /// See [`Transport::hash`](crate::Transport::hash).
+    pub(crate) fn ask_for_hash(
+        &self,
+        member: u64,
+        scope: HashScope,
+    ) -> LeaderFuture<wire::HashReply> {
         let client = self.client(member);
         let etcd = self.etcd(member);
         let cluster_id = self.dialer.ids.cluster_id;

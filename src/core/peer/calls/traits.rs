@@ -1,6 +1,6 @@
 //! The interfaces through which the server calls other members. `forward` implements them.
 
-use std::{pin::Pin, sync::Arc};
+use std::pin::Pin;
 
 use quorate_proto::peer as wire;
 use quorate_state::auth::Author;
@@ -49,22 +49,6 @@ pub trait LeaderLink: Send + Sync + 'static {
 /// The response of another member, or a gRPC status that is returned to the client unchanged.
 pub type LeaderFuture<T> = Pin<Box<dyn Future<Output = Result<T, tonic::Status>> + Send>>;
 
-/// Asks other members for the hash of their data. Implemented by `Outbox`.
-pub trait HashLink: Send + Sync {
-    /// Asks a member for the hash of its data in `scope`.
-    ///
-    /// # Errors
-    /// `Unavailable` if the member is not connected or has no quorum, `FailedPrecondition` if it no
-    /// longer has these revisions, or `DeadlineExceeded` after 5 minutes.
-    fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply>;
-    /// Asks a member that runs etcd for its revision. That costs it a hash.
-    ///
-    /// # Errors
-    /// `Unavailable` if no member of etcd is connected with this id or it does not answer within 5
-    /// minutes. Otherwise the error of the call.
-    fn revision_of_etcd(&self, member: u64) -> LeaderFuture<i64>;
-}
-
 /// What a hash covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HashScope {
@@ -80,9 +64,9 @@ pub enum HashScope {
 pub enum RepairStep {
     /// Raise the CORRUPT alarm for the damaged member.
     Report,
-    /// Prepare a snapshot: check over this link that a quorum has the same data, then commit a new
+    /// Prepare a snapshot: check that a quorum has the same data, then commit a new
     /// entry and flush it. `startup/repair.rs` explains why the snapshot must contain that entry.
-    Fetch(Arc<dyn HashLink>),
+    Fetch,
     /// Disarm the alarm, because the member is repaired.
     Finish,
 }

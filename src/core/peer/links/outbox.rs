@@ -26,7 +26,7 @@ use tracing::{debug, info, warn};
 
 use super::{dial::Dialer, handshake::try_handshake, link::keep_connected, remote::Peer};
 use crate::{
-    calls::traits::LeaderFuture,
+    calls::traits::{HashScope, LeaderFuture},
     directories::Directories,
     etcd,
     inbound::{Inbound, LinkEvent},
@@ -370,6 +370,14 @@ impl Transport for Outbox {
         self.call_until_route_changes(leader, |client| async move {
             Ok(client?.are_current(query).await?.into_inner().are_current)
         })
+    }
+
+    fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply> {
+        self.ask_for_hash(member, scope)
+    }
+
+    fn revision_of_etcd(&self, member: u64) -> LeaderFuture<i64> {
+        self.ask_for_revision(member)
     }
 
     fn active_since(&self, member: u64) -> Option<Instant> {

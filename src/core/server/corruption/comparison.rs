@@ -4,11 +4,11 @@
 //! only for the hashes that it has kept from its compactions, unless a flag requests a comparison
 //! of all data.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_config::limits::ETCD_HASH_BYTES_MAX;
-use quorate_peer::{HashLink, HashScope};
+use quorate_peer::HashScope;
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, is_witness};
 use quorate_state::{
     alarm::AlarmKind,
@@ -46,7 +46,6 @@ const NO_MAJORITY_WITH_ETCD: &str = "\
 #[derive(Clone)]
 pub struct Comparison {
     pub server: ServerHandle,
-    pub link: Arc<dyn HashLink>,
 }
 
 impl Comparison {
@@ -96,10 +95,44 @@ impl Comparison {
     }
 
     /// Compares all data. Returns whether a quorum has the same as this member.
-    pub(crate) async fn is_confirmed(&self) -> bool {
+    async fn is_confirmed(&self) -> bool {
         match self.compare(self.all_data()).await {
             Verdict::Decided { agreeing, .. } => agreeing.contains(&self.own_id()),
             Verdict::NoMajority | Verdict::Unknown => false,
+        }
+    }
+
+    /// Compares all data for the repair of `target`, and excludes each other member that differs from
+    /// a quorum. Returns whether a quorum has the same data as this member.
+    pub(crate) async fn check_for_repair(&self, target: u64) -> bool {
+        let scope = self.all_data();
+        let Verdict::Decided {
+            agreeing,
+            mut differing,
+        } = self.compare(scope).await
+        else {
+            return false;
+        };
+        differing.retain(|member| *member != target);
+        self.raise_alarms(AlarmKind::Damaged, &differing, scope)
+            .await;
+        agreeing.contains(&self.own_id())
+    }
+
+    /// Excludes the members that differ from a quorum, before a request stops `target` for its repair.
+    /// If the operator has named the wrong member, that quorum may need it.
+    ///
+    /// The request must not time out. So this skips a large store, and ends after an election timeout.
+    pub async fn check_before_repair(&self, target: u64) {
+        let alarms = &self.server.state.alarms;
+        let is_excluded = alarms.read().has(AlarmKind::Damaged, target);
+        if is_excluded || !self.is_small().await {
+            return;
+        }
+        let limit = self.server.config.election_timeout;
+        let check = self.check_for_repair(target);
+        if self.server.clock.timeout(limit, check).await.is_err() {
+            tracing::info!("the members were not compared in time before a repair");
         }
     }
 
@@ -128,7 +161,12 @@ impl Comparison {
         let mut reason = "a compaction interrupted every attempt".to_owned();
         for _ in 0..ATTEMPTS_MAX {
             let revision = own.revision;
-            match self.link.hash(member, HashScope::History(revision)).await {
+            match self
+                .server
+                .transport
+                .hash(member, HashScope::History(revision))
+                .await
+            {
                 Ok(_) if matches!(is_comparable(&self.server, revision).await, Ok(false)) => {
                     "etcd's hash of a store without keys is not reliable".clone_into(&mut reason);
                     break;
@@ -273,7 +311,7 @@ impl Comparison {
     /// hash. If there is too much data for that, the scope leaves out the members of etcd.
     async fn changes_after(&self, revision: i64) -> HashScope {
         let store = &self.server.state.store;
-        if self.has_etcd() && self.is_small_for_etcd().await {
+        if self.has_etcd() && self.is_small().await {
             return HashScope::History(store.current_revision());
         }
         HashScope::Changes {
@@ -282,9 +320,9 @@ impl Comparison {
         }
     }
 
-    /// Whether etcd hashes this much data quickly. It measures, because the published size lags
+    /// Whether even etcd hashes this much data quickly. It measures, because the published size lags
     /// behind a received snapshot.
-    async fn is_small_for_etcd(&self) -> bool {
+    async fn is_small(&self) -> bool {
         let backend = self.server.state.store.backend();
         let unflushed = backend.unflushed_bytes() as u64;
         let state = backend.state();
@@ -305,11 +343,16 @@ impl Comparison {
             Verdict::NoMajority => (AlarmKind::Corrupt, vec![0]),
             Verdict::Unknown => return false,
         };
+        self.raise_alarms(kind, &members, scope).await;
+        members.is_empty()
+    }
+
+    async fn raise_alarms(&self, kind: AlarmKind, members: &[u64], scope: HashScope) {
         let text = match scope {
             HashScope::Compaction(_) => "Detected compaction hash mismatch",
             _ => "found different hash values from remote peer",
         };
-        for member in &members {
+        for member in members {
             tracing::error!(member_id = format!("{member:x}"), ?scope, "{text}");
             if kind == AlarmKind::Corrupt || !self.server.state.etcd_mode().replaces_damaged_members
             {
@@ -320,7 +363,6 @@ impl Comparison {
                 (self.server.on_fault)(format!("{DIFFERS_FROM_PEERS}; {DAMAGE_REMEDY}"));
             }
         }
-        members.is_empty()
     }
 
     /// Like [`Self::compare_at`], but tries an earlier revision if etcd does not have this one.
@@ -335,7 +377,7 @@ impl Comparison {
         let revisions = join_all(
             others
                 .iter()
-                .map(|member| self.link.revision_of_etcd(member.id)),
+                .map(|member| self.server.transport.revision_of_etcd(member.id)),
         )
         .await;
         match revisions.into_iter().flatten().max() {
@@ -386,7 +428,7 @@ impl Comparison {
         let hash = if is_own {
             hash_here(&self.server, scope).await
         } else {
-            self.link.hash(member, scope).await
+            self.server.transport.hash(member, scope).await
         };
         let hash = hash.inspect_err(|status| {
             tracing::debug!(

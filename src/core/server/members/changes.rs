@@ -12,7 +12,7 @@ use quorate_state::{
     refusal::{Refusal, SitesRefusal},
 };
 
-use super::current::are_current;
+use super::current::{are_current, without};
 use crate::{handle::ServerHandle, unavailable::Unavailable};
 
 /// How long a member must have been connected to count as connected. Source: etcd 3.7,
@@ -21,6 +21,9 @@ const CONNECTED_FOR: Duration = Duration::from_secs(5);
 /// Tenths of the leader's log that a learner needs before it can be promoted. Source: etcd 3.7,
 /// `server/etcdserver/server.go`.
 const READY_TENTHS: u64 = 9;
+/// How many election timeouts a removal waits for a successor that it needs. A transfer takes up to
+/// three syncs in a row, and each of them may take almost one.
+const SUCCESSOR_ELECTIONS: u32 = 3;
 
 /// Why a change was refused, or why its outcome is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -78,7 +81,8 @@ pub async fn add_member(
             return Err(ChangeError::Unhealthy);
         }
         // Until the new voter runs, the others must be a quorum without it.
-        if voters.len() > 1 && !is_learner && !are_current(server, voters, needed).await {
+        let demand = |voters: &[u64]| (voters.to_vec(), quorum(voters.len() + 1));
+        if voters.len() > 1 && !is_learner && !are_current(server, demand).await {
             return Err(ChangeError::Unhealthy);
         }
     }
@@ -106,11 +110,10 @@ pub async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), ChangeE
         check_removal(server, id)?;
         check_remaining_voters(server, id).await?;
     }
-    let moved = move_leadership_from(server, id).await;
     // Of two members, the remaining one would need the vote of the removed one if it did not
     // receive the change.
-    let needs_successor = !moved && server.config.strict_reconfig_check;
-    if needs_successor && server.state.members.read().voters().count() == 2 {
+    let needs_successor = server.config.strict_reconfig_check && server.voter_ids().len() == 2;
+    if !move_leadership_from(server, id, needs_successor).await && needs_successor {
         return Err(ChangeError::Unhealthy);
     }
     let change = MemberChange::new(
@@ -178,11 +181,12 @@ pub(crate) async fn check_remaining_voters(
     server: &ServerHandle,
     id: u64,
 ) -> Result<(), ChangeError> {
-    let mut remaining = server.voter_ids();
-    let is_voter = remaining.contains(&id);
-    remaining.retain(|voter| *voter != id);
-    let needed = quorum(remaining.len());
-    if is_voter && !are_current(server, remaining, needed).await {
+    let demand = |voters: &[u64]| {
+        let remaining = without(voters, id);
+        let needed = quorum(remaining.len());
+        (remaining, needed)
+    };
+    if server.voter_ids().contains(&id) && !are_current(server, demand).await {
         return Err(ChangeError::Unhealthy);
     }
     Ok(())
@@ -202,8 +206,8 @@ fn connected(server: &ServerHandle, members: &[u64]) -> usize {
 }
 
 /// Transfers leadership away from `id` if it leads. Returns `false` if no other member took
-/// over in time. A leader can be removed all the same.
-async fn move_leadership_from(server: &ServerHandle, id: u64) -> bool {
+/// over in time. If the removal needs a successor, a slow one is good enough, and has more time.
+async fn move_leadership_from(server: &ServerHandle, id: u64, needs_successor: bool) -> bool {
     let has_other_voters = server
         .state
         .members
@@ -216,7 +220,7 @@ async fn move_leadership_from(server: &ServerHandle, id: u64) -> bool {
     let own = server.identity.member_id;
     if own == id {
         server.node.hand_over();
-    } else if !server.is_learner() && !server.node.status().slow_disk {
+    } else if !server.is_learner() && (needs_successor || !server.node.status().slow_disk) {
         server.node.transfer_leader(own);
     }
     let mut leadership = server.node.leadership();
@@ -226,7 +230,12 @@ async fn move_leadership_from(server: &ServerHandle, id: u64) -> bool {
             .await
             .is_ok()
     };
-    let timeout = server.config.election_timeout;
+    let elections = if needs_successor {
+        SUCCESSOR_ELECTIONS
+    } else {
+        1
+    };
+    let timeout = server.config.election_timeout * elections;
     let moved = server
         .clock
         .timeout(timeout, other_leads)
@@ -280,11 +289,14 @@ async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeErr
             return Err(Refusal::NotEnoughStarted.into());
         }
         // etcd 3.7 promotes a learner that has died, even if that ends the quorum.
-        let mut voters = server.voter_ids();
-        let is_learner = !voters.contains(&id);
-        voters.push(id);
-        let needed = quorum(voters.len());
-        if is_learner && !are_current(server, voters, needed).await {
+        let demand = |voters: &[u64]| {
+            let mut promoted = without(voters, id);
+            promoted.push(id);
+            let needed = quorum(promoted.len());
+            (promoted, needed)
+        };
+        let is_learner = !server.voter_ids().contains(&id);
+        if is_learner && !are_current(server, demand).await {
             return Err(ChangeError::LearnerNotReady);
         }
     }

@@ -17,27 +17,50 @@ use crate::handle::ServerHandle;
 const LAG_ELECTIONS: u32 = 2;
 /// A verdict may take this many election timeouts. By default, that is the time of a request.
 pub(crate) const VERDICT_ELECTIONS: u32 = 7;
+/// The test runs at most this often if the voters change meanwhile.
+const ATTEMPTS_MAX: usize = 3;
 /// The pause before the acknowledgements are checked again.
 const POLL_PAUSE: Duration = Duration::from_millis(5);
 /// The pause before the leader is asked again.
 const CALL_PAUSE: Duration = Duration::from_millis(50);
 
-/// Returns whether at least `needed` of the `members` are current, and can form a quorum without a
-/// relay. It is `false` if no leader gives a verdict in time.
-pub(super) async fn are_current(server: &ServerHandle, members: Vec<u64>, needed: usize) -> bool {
-    let query = CurrentQuery {
-        members,
-        needed: needed as u64,
-    };
-    ask_leader(server, query).await.unwrap_or(false)
-}
-
 /// Returns whether the current voters are a quorum while `member` is down.
 pub async fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
-    let mut others = server.voter_ids();
-    let needed = quorum(others.len());
-    others.retain(|id| *id != member);
-    are_current(server, others, needed).await
+    are_current(server, |voters| {
+        (without(voters, member), quorum(voters.len()))
+    })
+    .await
+}
+
+/// Returns all `voters` but one.
+pub(super) fn without(voters: &[u64], member: u64) -> Vec<u64> {
+    voters.iter().copied().filter(|id| *id != member).collect()
+}
+
+/// Returns whether enough members are current, and can form a quorum without a relay. It is `false`
+/// if no leader gives a verdict in time.
+///
+/// `demand` gets the voters. It returns the members that count, and how many of them are needed.
+pub(super) async fn are_current(
+    server: &ServerHandle,
+    demand: impl Fn(&[u64]) -> (Vec<u64>, usize),
+) -> bool {
+    for _ in 0..ATTEMPTS_MAX {
+        let voters = server.voter_ids();
+        let (members, needed) = demand(&voters);
+        let needed = needed as u64;
+        if ask_leader(server, CurrentQuery { members, needed }).await != Some(true) {
+            return false;
+        }
+        // This member may not have applied the last change of the membership yet.
+        if server.linearizable().await.is_err() {
+            return false;
+        }
+        if server.voter_ids() == voters {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns the leader's verdict, or `None` if there is none in time. A leader that runs etcd has no
@@ -85,13 +108,15 @@ pub(crate) async fn test_here(server: &ServerHandle, query: &CurrentQuery) -> Op
     let verdict = verdict_on_entry(server, query, index);
     tokio::select! {
         biased;
-        never = proposal => never,
+        // A verdict that needs no entry comes first.
         verdict = server.clock.timeout(limit, verdict) => verdict.ok()?,
+        never = proposal => never,
     }
 }
 
 /// Returns the index of the next entry. If all other voters are down, any entry that they lack is new
-/// enough. That saves a commit when a dead member is removed, which matters on slow disks.
+/// enough. That saves a commit when a dead member is removed, which matters on slow disks. As in etcd,
+/// that removal then overlooks a disk that has stalled since the member's death.
 async fn index_to_acknowledge(server: &ServerHandle, query: &CurrentQuery) -> Option<u64> {
     let matched = server.node.followers().await?.matched;
     let last_index = server.node.status().last_index;

@@ -72,7 +72,7 @@ pub(super) fn apply(
     let was_raised = kind.is_some_and(|kind| alarms.is_raised(kind));
     let raised = match (request.action(), kind) {
         (AlarmAction::Get, kind) => alarms
-            .iter()
+            .distinct()
             .filter(|(raised, _)| {
                 kind.is_none_or(|kind| kind.public_type() == raised.public_type())
             })

@@ -24,10 +24,11 @@ pub(super) fn change(state: &SharedState, change: &MemberChange) -> Applied {
     if change.operation() != Operation::Remove {
         return Applied::done(Reply::Done, vec![Effect::MembersChanged]);
     }
-    state
-        .alarms
-        .write()
-        .disarm(AlarmKind::Damaged, member, &generation);
+    // The removal of an excluded member ends its repair. Other alarms remain, as in etcd.
+    let mut alarms = state.alarms.write();
+    if alarms.has(AlarmKind::Damaged, member) {
+        alarms.disarm(AlarmKind::Corrupt, member, &generation);
+    }
     Applied::done(Reply::Done, vec![Effect::MemberRemoved { member }])
 }
 
