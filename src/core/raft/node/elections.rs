@@ -22,6 +22,41 @@ impl Node {
         }
     }
 
+    /// Advances the timers of the `raft` crate, except for the time that an election spends on syncs.
+    ///
+    /// An election needs two syncs in a row. If they counted, those above half an election timeout
+    /// would let candidates interrupt each other without end. In etcd, no tick passes during a sync.
+    /// Source: etcd 3.7, `server/etcdserver/raft.go`.
+    pub(super) fn tick_timers(&mut self) {
+        if self.raw.raft.leader_id == 0 && self.syncs_vote() {
+            self.vote_ticks += 1;
+            return;
+        }
+        if !self.may_campaign() {
+            return;
+        }
+        self.set_election_timeout();
+        // The target of a transfer must first sync the entries that this leader syncs now.
+        let is_syncing = !self.unsynced.is_empty();
+        let has_stalled = self.disk.stalled_ticks >= self.options.election_ticks;
+        let raft = &mut self.raw.raft;
+        if raft.lead_transferee.is_some() && is_syncing && !has_stalled {
+            raft.election_elapsed = raft.election_elapsed.saturating_sub(1);
+        }
+        self.raw.tick();
+    }
+
+    /// Whether this member's term or vote is not durable yet.
+    pub(super) fn syncs_vote(&self) -> bool {
+        let oldest = self.unsynced.front();
+        oldest.is_some_and(|write| *write <= self.vote_write)
+    }
+
+    /// Whether this member transfers its leadership, or still syncs its vote for a successor.
+    pub fn is_transfer_under_way(&self) -> bool {
+        self.raw.raft.lead_transferee.is_some() || self.syncs_vote()
+    }
+
     /// Starts an election now, unless committed membership changes are not applied yet.
     pub fn campaign(&mut self) {
         if self.may_campaign() {
@@ -31,8 +66,8 @@ impl Node {
     }
 
     /// Transfers leadership to `member`. A follower forwards the request to its leader. The attempt
-    /// is abandoned after one election timeout, or when `member` is silent for three ticks. A witness
-    /// gets no leadership.
+    /// is abandoned if `member` needs more than an election timeout to catch up or to campaign, or is
+    /// silent for three ticks. A witness gets no leadership.
     pub fn transfer_leader(&mut self, member: u64) {
         if !is_witness(member) {
             self.raw.transfer_leader(member);

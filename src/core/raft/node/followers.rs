@@ -127,13 +127,13 @@ impl Node {
     /// Answers a heartbeat in the term of its sender, while this member syncs its vote for the next
     /// term. Otherwise a transfer would be abandoned whenever that sync takes a few ticks.
     ///
-    /// The answer confirms no read. A stalled disk gets this help for less than an election timeout.
+    /// The answer confirms no read. A stalled disk gets this help for one election timeout.
     pub(super) fn keep_transfer_alive(&mut self, message: &Message) {
         let raft = &self.raw.raft;
         let is_of_last_leader =
             message.get_msg_type() == MessageType::MsgHeartbeat && message.term + 1 == raft.term;
-        let syncs_vote = raft.state == StateRole::Candidate && !self.unsynced.is_empty();
-        let is_in_time = self.disk.stalled_ticks + RESPONSIVE_TICKS < self.options.election_ticks;
+        let syncs_vote = raft.state == StateRole::Candidate && self.syncs_vote();
+        let is_in_time = self.disk.stalled_ticks < self.options.election_ticks;
         if is_of_last_leader && syncs_vote && is_in_time {
             self.send(Message {
                 msg_type: MessageType::MsgHeartbeatResponse,

@@ -72,6 +72,8 @@ impl Node {
         let timer = self.timer_before_vote(&message);
         let is_notice = is_commit_notice(&message) && message.term == self.raw.raft.term;
         let is_read = message.get_msg_type() == MessageType::MsgReadIndex;
+        let asks_for_vote = message.get_msg_type() == MessageType::MsgRequestVote;
+        let sender = message.from;
         let unsent = self.raw.raft.msgs.len();
         if let Err(error) = self.raw.step(message) {
             tracing::debug!("the consensus library dropped a message: {error}");
@@ -81,6 +83,9 @@ impl Node {
         }
         if is_read {
             self.drop_heartbeats_to_learners(unsent);
+        }
+        if asks_for_vote {
+            self.end_search_if_voted_for(sender);
         }
         if let Some(timer) = timer {
             self.continue_timer_unless_voted(timer);

@@ -104,6 +104,10 @@ pub struct Node {
     out: Effects,
     /// Numbers of writes that are not durable yet, ascending.
     unsynced: VecDeque<u64>,
+    /// The number of the last write with a new term or vote.
+    vote_write: u64,
+    /// The ticks for which an election has waited for that write.
+    vote_ticks: usize,
     /// Messages that wait for the write with this number, in order.
     held_messages: VecDeque<(u64, Message)>,
     /// Likewise committed entries. Each batch has a change of membership.
@@ -194,6 +198,8 @@ impl Node {
             unix_millis: 0,
             catch_up_bytes: u64::MAX,
             unsynced: VecDeque::new(),
+            vote_write: 0,
+            vote_ticks: 0,
             held_messages: VecDeque::new(),
             held_entries: VecDeque::new(),
             install: None,
@@ -236,10 +242,7 @@ impl Node {
         self.tick_disk();
         self.tick_succession();
         self.tick_marks();
-        if self.may_campaign() {
-            self.set_election_timeout();
-            self.raw.tick();
-        }
+        self.tick_timers();
         if !self.is_leader() {
             let is_notice_due = self.removal_notice.tick(self.options.election_ticks);
             if is_notice_due {

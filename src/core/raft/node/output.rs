@@ -1,7 +1,7 @@
 //! Collects the effects of a node, and holds back those that must wait until a write is durable.
 
 use quorate_proto::is_witness;
-use raft::eraftpb::{Entry, Message};
+use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::Node;
 use crate::{
@@ -130,6 +130,10 @@ impl Node {
             .iter()
             .any(|entry| entry.kind == EntryKind::ConfChange);
         let log_changed = !entries.is_empty() || snapshot.is_some();
+        if term_or_vote_changed {
+            self.vote_write = number;
+            self.vote_ticks = 0;
+        }
         if term_or_vote_changed || log_changed || changes_membership {
             self.write(number, entries, snapshot);
         }
@@ -165,6 +169,10 @@ impl Node {
     pub(super) fn send(&mut self, message: Message) {
         if is_witness(message.to) && !self.is_for_witness(&message) {
             return;
+        }
+        if message.get_msg_type() == MessageType::MsgTimeoutNow && self.is_leader() {
+            // The target has caught up, and gets a whole election timeout to sync its vote.
+            self.raw.raft.election_elapsed = 0;
         }
         messages::to_wire(message, self.options.append_bytes_max, &mut self.out.send);
     }

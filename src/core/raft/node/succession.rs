@@ -102,6 +102,13 @@ impl Node {
         }
     }
 
+    /// Ends the search if this member has voted for `candidate`, which may have to wait for slow disks.
+    pub(super) fn end_search_if_voted_for(&mut self, candidate: u64) {
+        if self.misses_leader() && self.raw.raft.vote == candidate {
+            self.succession.term = 0;
+        }
+    }
+
     /// Compares this member with a candidate that asks for its vote. Returns whether `message`
     /// must be ignored, because a better candidate goes first.
     pub(super) fn order_candidates(&mut self, message: &Message) -> bool {
@@ -111,9 +118,11 @@ impl Node {
                 self.order_pre_candidates(message)
             }
             MessageType::MsgRequestVote if message.term == raft.term => {
-                // The votes may be split. The better candidate tries again at its next tick.
+                // The votes may be split. The better candidate tries again at its next tick,
+                // unless the votes of the others probably need longer, as its own did.
                 let is_candidate = raft.state == StateRole::Candidate;
-                if is_candidate && self.options.pre_vote && self.outranks(message) {
+                let is_disk_fast = self.vote_ticks <= 1;
+                if is_candidate && is_disk_fast && self.options.pre_vote && self.outranks(message) {
                     self.begin_search(message.term);
                 }
                 false

@@ -22,8 +22,8 @@ use super::{
 };
 use crate::unavailable::Unavailable;
 
-/// How long a stopping leader tries to transfer leadership.
-pub(super) const TRANSFER_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long a stopping leader tries to transfer leadership at most.
+pub(super) const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl From<MailboxError> for Unavailable {
     fn from(error: MailboxError) -> Self {

@@ -60,6 +60,8 @@ use crate::{metrics::Metrics, unavailable::Unavailable};
 
 /// How long a member that [needs no ticks](NodeLoop::needs_no_ticks) sleeps.
 const TICK_PAUSE_ALONE: Duration = Duration::from_secs(60);
+/// How long a stopping leader waits for a successor, after it has done its part of the transfer.
+const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Settings of the node loop.
 #[derive(Clone, Copy, Debug)]
@@ -140,6 +142,8 @@ pub struct NodeLoop {
     awaits_successor: bool,
     /// When the loop ends at the latest, once it was told to stop.
     stop_deadline: Option<Instant>,
+    /// When a stopping member ends its wait for a successor.
+    successor_due: Option<Instant>,
 }
 
 /// Why the loop cannot continue.
@@ -211,6 +215,7 @@ impl NodeLoop {
             first_wait_skipped: !options.initial_election_tick_advance,
             awaits_successor: false,
             stop_deadline: None,
+            successor_due: None,
         };
         Ok((handle, node_loop))
     }
@@ -356,7 +361,7 @@ impl NodeLoop {
             self.stop_deadline.get_or_insert(now + TRANSFER_TIMEOUT);
         }
         if let Some(deadline) = self.stop_deadline
-            && (now >= deadline || !self.is_needed_for_successor())
+            && (now >= deadline || !self.is_needed_for_successor(now))
         {
             return Ok(Turn::Stopped);
         }
@@ -385,8 +390,13 @@ impl NodeLoop {
 
     /// Whether a stopping member must go on: to hand over, or because its successor may need its
     /// vote.
-    fn is_needed_for_successor(&mut self) -> bool {
-        self.hand_over() || (self.awaits_successor && self.node.status().leader == 0)
+    fn is_needed_for_successor(&mut self, now: Instant) -> bool {
+        let hands_over = self.hand_over();
+        if self.node.is_transfer_under_way() {
+            self.successor_due = None;
+        }
+        let is_overdue = now >= *self.successor_due.get_or_insert(now + SUCCESSOR_TIMEOUT);
+        hands_over || (self.awaits_successor && self.node.status().leader == 0 && !is_overdue)
     }
 
     /// Ends all waiting requests with an error.
