@@ -20,6 +20,8 @@
 //! - [`exchange`] cuts the power while etcd's files are converted, and while files are moved.
 //! - [`damage`] changes files while no member is running.
 //!
+//! [`witness`] cuts the power while the only file of a witness is written.
+//!
 //! `QUORATE_TEST_FACTOR` multiplies the size of a normal run. `QUORATE_DISK_SEEDS=a..b` selects the
 //! seeds and removes the limits of a normal run.
 
@@ -38,4 +40,5 @@ mod member;
 mod power;
 mod reference;
 mod repair;
+mod witness;
 mod workload;

@@ -4,7 +4,7 @@ use std::{fs, net::TcpStream, path::Path};
 
 use quorate_proto::etcdserverpb::{MemberAddRequest, MemberListRequest, MemberRemoveRequest};
 use rand::RngCore;
-use rustix::fs::{CWD, Mode, OFlags, mkfifoat, open};
+use rustix::fs::{CWD, Mode, mkfifoat};
 
 use super::{keys, offered_recovery, wait_for_metric, write};
 use crate::common::{
@@ -293,14 +293,10 @@ async fn last_full_member_can_do_without_its_witness() {
 #[tokio::test]
 async fn witness_with_a_stalled_disk_is_not_relied_on_and_can_be_stopped() {
     let mut sites = two_and_witness().await;
-    // The next write of its file goes into a full pipe.
-    let path = sites.cluster.dir().join("pipe");
-    mkfifoat(CWD, &path, Mode::RWXU).unwrap();
-    let pipe = open(&path, OFlags::RDWR | OFlags::NONBLOCK, Mode::empty()).unwrap();
-    while rustix::io::write(&pipe, &[0; 4096]).is_ok() {}
-    let temporary = sites.remote.data_dir.join("member/witness.tmp");
-    let link = async || fs::hard_link(&path, &temporary).is_ok();
-    wait_until("the witness does not write its file", link).await;
+    // The next write of its file waits for a reader of this pipe.
+    let pipe = sites.cluster.dir().join("pipe");
+    mkfifoat(CWD, &pipe, Mode::RWXU).unwrap();
+    fs::rename(pipe, sites.remote.data_dir.join("member/witness")).unwrap();
     let repair = ["member", "repair", "m2"];
     refused_step(&sites.cluster, &repair, "needs a quorum").await;
 

@@ -59,7 +59,7 @@ pub(crate) fn serve(
     ready: impl FnOnce(),
 ) -> Result<Option<Restart>, ServeError> {
     let (dir, owner) = open_or_create(config, new_member)?;
-    let state = dir.witness_state(owner)?;
+    let state = dir.resume_witness(owner)?;
     let ids = Ids {
         cluster_id: owner.cluster_id,
         member_id: owner.member_id,

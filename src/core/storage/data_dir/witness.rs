@@ -1,18 +1,25 @@
 //! The file `witness`: the term, the vote and the mark of a witness, which has no log and no state.
+//!
+//! The file is overwritten in place, so that a vote waits for one sync, as that of a full member does.
+//! It has a fixed length within one sector, which a disk writes completely or not at all. If a disk
+//! tears the sector anyway, the checksum fails, and the witness refuses to start.
 
-use std::path::Path;
+use std::{fs::File, os::unix::fs::FileExt, path::Path};
 
 use quorate_raft::{LogPoint, WitnessState};
 use serde::{Deserialize, Serialize};
 
 use super::{
     error::{DataDirError, Result},
-    files::{read_file, replace_file},
+    files::{io_error, read_file, replace_file},
     identity::{LogOwner, StoredIdentity, is_used},
     locked::DataDir,
     paths::{DIRECTORIES, WITNESS, member_dir},
     unchanged::ReadOnlyDir,
 };
+
+/// The length of the file. Spaces follow the JSON, which has at most 146 bytes.
+const FILE_BYTES: usize = 256;
 
 /// The content of the file, as JSON.
 #[derive(Serialize, Deserialize)]
@@ -33,7 +40,7 @@ pub fn is_of_witness(root: &Path) -> bool {
 /// Reads the identity and the state of a witness that does not run, without a change.
 ///
 /// # Errors
-/// Those of [`ReadOnlyDir::open`] and [`DataDir::witness_state`].
+/// Those of [`ReadOnlyDir::open`] and [`DataDir::resume_witness`].
 pub fn read_witness(root: &Path) -> Result<(StoredIdentity, WitnessState)> {
     let dir = ReadOnlyDir::open(root)?;
     let identity = dir.identity().clone();
@@ -42,28 +49,29 @@ pub fn read_witness(root: &Path) -> Result<(StoredIdentity, WitnessState)> {
 }
 
 impl DataDir {
-    /// Reads the state of the witness `owner`.
+    /// Reads the state of the witness `owner`, and writes it again. The last run may have ended
+    /// before its sync had succeeded, and the witness will act on what it has read.
     ///
     /// # Errors
     /// [`DataDirError::WitnessLost`] if the file is missing or damaged, and [`DataDirError::Io`].
-    pub fn witness_state(&self, owner: LogOwner) -> Result<WitnessState> {
-        read_state(&self.root, owner)
+    pub fn resume_witness(&self, owner: LogOwner) -> Result<WitnessState> {
+        let state = read_state(&self.root, owner)?;
+        self.set_witness_state(owner, state)?;
+        Ok(state)
     }
 
-    /// Replaces the state of a witness, atomically and durably.
+    /// Replaces the state of a witness, atomically and durably, with one sync.
     ///
     /// # Errors
-    /// [`DataDirError::Io`] if the file cannot be written or synced.
+    /// [`DataDirError::Io`] if the file is missing, or cannot be written or synced.
     pub fn set_witness_state(&self, owner: LogOwner, state: WitnessState) -> Result<()> {
-        let file = WitnessFile {
-            term: state.term,
-            vote: state.vote,
-            mark_term: state.mark.term,
-            mark_index: state.mark.index,
-            checksum: checksum(owner, state),
-        };
-        let bytes = serde_json::to_vec(&file).expect("numbers are JSON");
-        replace_file(&member_dir(&self.root), WITNESS, &bytes)
+        let path = member_dir(&self.root).join(WITNESS);
+        let opened = File::options().write(true).open(&path);
+        let written = opened.and_then(|file| {
+            file.write_all_at(&encode(owner, state), 0)?;
+            file.sync_data()
+        });
+        written.map_err(io_error(&path))
     }
 
     /// Writes the first state of a witness, and then its identity.
@@ -78,9 +86,23 @@ impl DataDir {
                 path: member.display().to_string(),
             });
         }
-        self.set_witness_state(owner, state)?;
+        replace_file(&member, WITNESS, &encode(owner, state))?;
         self.set_identity(owner, name)
     }
+}
+
+fn encode(owner: LogOwner, state: WitnessState) -> Vec<u8> {
+    let file = WitnessFile {
+        term: state.term,
+        vote: state.vote,
+        mark_term: state.mark.term,
+        mark_index: state.mark.index,
+        checksum: checksum(owner, state),
+    };
+    let mut bytes = serde_json::to_vec(&file).expect("numbers are JSON");
+    assert!(bytes.len() <= FILE_BYTES, "five numbers fit into the file");
+    bytes.resize(FILE_BYTES, b' ');
+    bytes
 }
 
 fn read_state(root: &Path, owner: LogOwner) -> Result<WitnessState> {
