@@ -14,7 +14,9 @@
 
 use std::{future::pending, time::Duration};
 
-use futures_util::{StreamExt, stream::FuturesUnordered};
+use futures_util::{
+    FutureExt, StreamExt, TryFutureExt, future::try_join, stream::FuturesUnordered,
+};
 use quorate_net::{http_limits::Windows, tls::connect::Connector};
 use tokio::time::{Instant, timeout};
 use tonic::{Status, transport::Channel};
@@ -188,15 +190,21 @@ impl Client {
     }
 
     /// Dials the endpoint with the index `at`, and returns that index with the result.
+    ///
+    /// The connection and its test each have the whole dial timeout. An attempt that began anew
+    /// while its member answers would never succeed over a slow network.
     async fn try_endpoint(&self, at: usize) -> (usize, Option<Dialed>) {
-        let dial = async {
-            let dialed = self.dial(&self.options.endpoints[at]).await;
-            if let Err(error) = &dialed {
-                self.state.lock().dial_errors.insert(at, error.clone());
-            }
+        let record = |error: &String| drop(self.state.lock().dial_errors.insert(at, error.clone()));
+        let dial = self.dial(&self.options.endpoints[at]).inspect_err(record);
+        let Some((connection, preface)) = self.attempt(at, dial).await else {
+            return (at, None);
+        };
+        let test = async {
+            // This saves a round trip. An error of the preface explains more, so it comes first.
+            let ((), dialed) = try_join(preface, self.test(connection).map(Ok)).await?;
             dialed
         };
-        (at, self.attempt(at, dial).await)
+        (at, self.attempt(at, test.inspect_err(record)).await)
     }
 
     /// Runs a step of connecting to an endpoint within the dial timeout, and records its error.
@@ -219,9 +227,11 @@ impl Client {
         done.ok()
     }
 
-    /// Connects to `endpoint`. Checks its leader and cluster id only if there are several
-    /// endpoints.
-    async fn dial(&self, endpoint: &str) -> Result<Dialed, String> {
+    /// Connects to `endpoint`. The returned future awaits its first frame: see [`preface`].
+    async fn dial(
+        &self,
+        endpoint: &str,
+    ) -> Result<(Connection, impl Future<Output = Result<(), String>> + use<>), String> {
         self.debug(|| format!("dialing {endpoint}"));
         let connector = self.connector(endpoint)?;
         let mut settings = self.options.channel_settings(&connector, Windows::CLIENT);
@@ -230,8 +240,12 @@ impl Client {
         if !self.options.dial_timeout.is_zero() {
             settings = settings.connect_timeout(self.options.dial_timeout.saturating_mul(2));
         }
-        let channel = preface::connect(settings, connector).await?;
-        let connection = self.connection_over(channel);
+        let (channel, preface) = preface::connect(settings, connector).await?;
+        Ok((self.connection_over(channel), preface))
+    }
+
+    /// Checks the leader and the cluster id of a member, if there are several endpoints.
+    async fn test(&self, connection: Connection) -> Result<Dialed, String> {
         if self.options.endpoints.len() == 1 {
             return Ok(Dialed::Usable(connection));
         }

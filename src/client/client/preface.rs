@@ -32,8 +32,15 @@ const SETTINGS: u8 = 4;
 /// Receives the result of the first read.
 type FirstRead = oneshot::Sender<Result<(), String>>;
 
-/// Returns a channel whose server speaks HTTP/2, or the reason why there is none.
-pub(super) async fn connect(settings: Endpoint, connector: Connector) -> Result<Channel, String> {
+/// Returns a channel, and a future that completes when its server has answered in HTTP/2. Until then
+/// the channel must carry no write.
+///
+/// # Errors
+/// Both steps return the reason why the channel is of no use.
+pub(super) async fn connect(
+    settings: Endpoint,
+    connector: Connector,
+) -> Result<(Channel, impl Future<Output = Result<(), String>>), String> {
     let (first_read, result) = oneshot::channel();
     let connector = ObservedConnector {
         connector,
@@ -41,8 +48,7 @@ pub(super) async fn connect(settings: Endpoint, connector: Connector) -> Result<
     };
     let connected = settings.connect_with_connector(connector).await;
     let channel = connected.map_err(|error| root_cause(&error).to_string())?;
-    result.await.map_err(|_| NO_PREFACE)??;
-    Ok(channel)
+    Ok((channel, async { result.await.map_err(|_| NO_PREFACE)? }))
 }
 
 /// Observes the first connection of a channel.
