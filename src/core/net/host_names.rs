@@ -124,7 +124,7 @@ fn begin(
     let (done, running) = watch::channel(None);
     let name = host.to_owned();
     // A separate thread, because the resolver blocks and may outlive the caller's runtime.
-    thread::Builder::new()
+    let started = thread::Builder::new()
         .name("look-up".into())
         .spawn(move || {
             let found = resolve(&name);
@@ -133,8 +133,13 @@ fn begin(
                 host.known = found.as_ref().ok().cloned().or_else(|| host.known.take());
             }
             done.send_replace(Some(found.map_err(|error| error.to_string())));
-        })?;
-    entry.running = Some(running.clone());
+        });
+    match started {
+        Ok(_) => entry.running = Some(running.clone()),
+        // The receiver reports a failed lookup, after which the known addresses are used.
+        Err(_) if entry.known.is_some() => {}
+        Err(error) => return Err(error),
+    }
     Ok((entry.known.clone(), running))
 }
 

@@ -27,6 +27,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use quorate_proto::peer as wire;
+use quorate_runtime::blocking::spawn_blocking;
 
 /// Ids of data directories, by member.
 pub type DirectoryIds = BTreeMap<u64, u64>;
@@ -158,7 +159,7 @@ impl Directories {
             return Ok(());
         }
         let this = Arc::clone(self);
-        let saved = tokio::task::spawn_blocking(move || this.save_merged(&theirs)).await;
+        let saved = spawn_blocking(move || this.save_merged(&theirs)).await;
         saved.unwrap_or_else(|error| Err(CompareError::NotSaved(error.to_string())))
     }
 

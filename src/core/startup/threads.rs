@@ -12,6 +12,7 @@ use std::{
 
 use quorate_runtime::{
     background::{RETURN_INTERVAL, return_free_memory},
+    blocking::spawn_blocking,
     clock::Clock,
 };
 use tokio::runtime::{Builder, Handle};
@@ -94,12 +95,12 @@ impl Drop for RuntimeThreads {
     }
 }
 
-/// Runs work with files on a blocking thread. A panic becomes a fault.
+/// Runs work with files on a blocking thread. A panic or the lack of a thread becomes a fault.
 pub(super) async fn run_blocking<T: Send + 'static, E: Into<ServeError> + Send + 'static>(
     work: impl FnOnce() -> Result<T, E> + Send + 'static,
 ) -> Result<T, ServeError> {
-    match tokio::task::spawn_blocking(work).await {
+    match spawn_blocking(work).await {
         Ok(result) => result.map_err(Into::into),
-        Err(panic) => Err(ServeError::Fault(panic.to_string())),
+        Err(error) => Err(ServeError::Fault(error.to_string())),
     }
 }

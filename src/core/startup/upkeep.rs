@@ -21,6 +21,8 @@ use quorate_storage::data_dir::{
     notes::{LastRun, SeparateLog},
 };
 
+use crate::threads::run_blocking;
+
 /// The pause after an attempt to transfer leadership, because writes wait during each attempt.
 const TRANSFER_PAUSE: Duration = Duration::from_secs(10);
 /// A voter that returns may need a snapshot. Its reports show that after this time at the latest.
@@ -138,15 +140,7 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: Last
         server.next_check(false).await;
         if has_etcd_files && !server.state.etcd_mode().keeps_etcd_files {
             has_etcd_files = false;
-            let data_dir = data_dir.clone();
-            tokio::task::spawn_blocking(move || match remove_kept_etcd_files(&data_dir) {
-                Ok(()) => tracing::info!(
-                    "etcd mode has ended; removed the files that were kept from etcd"
-                ),
-                Err(error) => {
-                    tracing::warn!(%error, "the files that were kept from etcd were not removed");
-                }
-            });
+            tokio::spawn(remove_etcd_files(data_dir.clone()));
         }
         if saved != last_run(&server) {
             saved = last_run(&server);
@@ -156,6 +150,13 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: Last
             (server.on_fault)(fault);
             return;
         }
+    }
+}
+
+async fn remove_etcd_files(data_dir: PathBuf) {
+    match run_blocking(move || remove_kept_etcd_files(&data_dir)).await {
+        Ok(()) => tracing::info!("etcd mode has ended; removed the files that were kept from etcd"),
+        Err(error) => tracing::warn!(%error, "the files that were kept from etcd were not removed"),
     }
 }
 
@@ -183,7 +184,7 @@ pub(crate) fn last_run(server: &ServerHandle) -> LastRun {
 
 async fn save(data_dir: PathBuf, server: &ServerHandle) {
     let facts = last_run(server);
-    if let Ok(Err(error)) = tokio::task::spawn_blocking(move || facts.write(&data_dir)).await {
+    if let Err(error) = run_blocking(move || facts.write(&data_dir)).await {
         tracing::warn!(
             %error,
             "the list of peers was not saved; a repair of this member may not find them"

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use quorate_runtime::blocking::spawn_blocking;
 use quorate_server::{
     ServerHandle, api_error::read_fault, commit_check::cannot_commit, disk::space::quota_used,
     metrics::Metrics, watch::handle::WatchHandle,
@@ -147,7 +148,7 @@ impl ServerHealth {
             return;
         };
         let server = self.server.clone();
-        let counted = tokio::task::spawn_blocking(move || {
+        let counted = spawn_blocking(move || {
             let _counting = counting;
             match server
                 .state

@@ -8,7 +8,7 @@ use quorate_net::{
     tls::{ClientTls, connect::Connector},
 };
 use quorate_proto::peer::{self as wire, peer_client::PeerClient, snapshot_chunk::Part};
-use quorate_runtime::{background::spawn_task, clock::Clock};
+use quorate_runtime::{background::spawn_task, blocking::spawn_blocking, clock::Clock};
 use tokio::{
     sync::{Semaphore, mpsc},
     time::timeout,
@@ -173,7 +173,7 @@ async fn read_rows(
         check_space()?;
         // No chunk is requested again, so the sender need not remember any.
         sender.confirm(u64::MAX);
-        let reading = tokio::task::spawn_blocking(move || (sender.next_part(), sender));
+        let reading = spawn_blocking(move || (sender.next_part(), sender));
         let (part, returned) = reading.await.map_err(|error| error.to_string())?;
         sender = returned;
 

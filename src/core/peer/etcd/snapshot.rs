@@ -17,6 +17,7 @@ use http::{Method, StatusCode};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 use quorate_proto::peer as wire;
+use quorate_runtime::blocking::spawn_blocking;
 use quorate_state::{
     apply::read_applied,
     etcd::{EtcdFileError, export_member, v2_store},
@@ -30,7 +31,6 @@ use quorate_storage::{
 use tokio::{
     runtime::Handle,
     sync::{mpsc, oneshot},
-    task::spawn_blocking,
 };
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::io::{StreamReader, SyncIoBridge};

@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use quorate_config::limits::ETCD_HASH_BYTES_MAX;
 use quorate_peer::HashScope;
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, is_witness};
+use quorate_runtime::blocking::spawn_blocking;
 use quorate_state::{
     alarm::AlarmKind,
     membership::{Member, quorum},
@@ -327,7 +328,7 @@ impl Comparison {
         let unflushed = backend.unflushed_bytes() as u64;
         let state = backend.state();
         // If the disk fails, the next flush reports that.
-        let sizes = tokio::task::spawn_blocking(move || state.durable.sizes()).await;
+        let sizes = spawn_blocking(move || state.durable.sizes()).await;
         matches!(sizes, Ok(Ok(sizes)) if sizes.charged + unflushed <= ETCD_HASH_BYTES_MAX)
     }
 

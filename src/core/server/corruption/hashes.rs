@@ -2,6 +2,7 @@
 
 use quorate_peer::HashScope;
 use quorate_proto::peer::HashReply;
+use quorate_runtime::blocking::spawn_blocking;
 use quorate_state::{
     mvcc::{KvHash, MvccStore, View, hash_changes, hash_kv},
     refusal::Refusal,
@@ -69,7 +70,7 @@ async fn read_blocking<T: Send + 'static>(
     read: impl FnOnce(&MvccStore) -> Result<T, BackendError> + Send + 'static,
 ) -> Result<T, Status> {
     let store = server.state.store.clone();
-    let read = tokio::task::spawn_blocking(move || read(&store))
+    let read = spawn_blocking(move || read(&store))
         .await
         .map_err(|error| Status::internal(error.to_string()))?;
     read.map_err(|error| {

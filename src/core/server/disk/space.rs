@@ -12,6 +12,7 @@
 use std::{cmp::Reverse, sync::atomic::Ordering, time::Duration};
 
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
+use quorate_runtime::blocking::spawn_blocking;
 use quorate_state::{alarm::AlarmKind, membership::quorum, mvcc::KeptDeletes};
 use quorate_storage::backend::{BackendError, Sizes};
 
@@ -48,8 +49,8 @@ pub async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, BackendErro
         return Ok(0);
     }
     let store = server.state.store.clone();
-    // The task is cancelled only when the member stops.
-    let kept = tokio::task::spawn_blocking(move || store.bytes_of_kept_deletes())
+    // Without a thread, or while the member stops, all bytes count.
+    let kept = spawn_blocking(move || store.bytes_of_kept_deletes())
         .await
         .unwrap_or(Ok(KeptDeletes::default()))?;
     let sizes = server.disk.flush.disk_sizes();

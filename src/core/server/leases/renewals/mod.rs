@@ -6,8 +6,8 @@ use quorate_proto::{
     etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest},
     peer::LeaseTimeToLiveReply,
 };
+use quorate_runtime::blocking::spawn_blocking;
 use quorate_state::{apply::Command, auth::Author, lease::Lessor, refusal::AuthRefusal};
-use tokio::task::spawn_blocking;
 
 use super::clock::Renewal;
 use crate::{handle::ServerHandle, unavailable::Unavailable};
@@ -230,7 +230,7 @@ async fn confirm_leadership(server: &ServerHandle) -> Result<bool, Unavailable> 
 /// thread.
 ///
 /// # Errors
-/// [`Unavailable::Stopped`] if the blocking task is cancelled because the member stops, or panics.
+/// [`Unavailable::Stopped`] if the member stops, or the blocking thread cannot start or panics.
 pub async fn read_lessor<T: Send + 'static>(
     server: &ServerHandle,
     listed: Option<i64>,

@@ -1,0 +1,77 @@
+//! Runs work on tokio's blocking threads, also when the system refuses a further thread.
+//!
+//! These threads end when they are idle. If a limit of processes then keeps tokio from starting one,
+//! it panics, and the work stays in its queue. The panic would end the caller's task, and the work
+//! would keep what it holds, such as a turn for which all later reads wait.
+
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::Arc,
+};
+
+use parking_lot::Mutex;
+use tokio::{
+    sync::oneshot,
+    task::{JoinError, JoinHandle},
+};
+
+/// Why work has no result.
+#[derive(Debug, thiserror::Error)]
+pub enum BlockingError {
+    /// The work was dropped, unless a thread that another caller has started took it at that moment.
+    #[error("the system refuses a further thread; raise the member's limit of processes")]
+    NoThread,
+    /// The work has panicked, or the runtime is stopping.
+    #[error(transparent)]
+    Failed(#[from] JoinError),
+}
+
+/// Begins `work` on a blocking thread. It continues if the returned future is dropped.
+///
+/// # Errors
+/// [`BlockingError`] if the work has not run to its end.
+pub fn spawn_blocking<T: Send + 'static, W: FnOnce() -> T + Send + 'static>(
+    work: W,
+) -> impl Future<Output = Result<T, BlockingError>> + use<T, W> {
+    let (sender, mut result) = oneshot::channel();
+    // The closure is boxed, so that tokio's code for tasks is compiled once and not for each caller.
+    let started = start(Box::new(move || drop(sender.send(work()))));
+    async move {
+        started?.await?;
+        Ok(result.try_recv().expect("the work has run to its end"))
+    }
+}
+
+fn start(work: Box<dyn FnOnce() + Send>) -> Result<JoinHandle<()>, BlockingError> {
+    let runtime = tokio::runtime::Handle::current();
+    let slot = Arc::new(Mutex::new(Some(work)));
+    let queued = Arc::clone(&slot);
+    let run = move || {
+        let work = queued.lock().take();
+        if let Some(work) = work {
+            work();
+        }
+    };
+    catch_unwind(AssertUnwindSafe(|| runtime.spawn_blocking(run))).map_err(|_| {
+        drop(slot.lock().take());
+        BlockingError::NoThread
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn work_without_a_thread_fails_and_releases_what_it_holds() {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .thread_stack_size(1 << 60)
+            .build()
+            .unwrap();
+        let turn = Arc::new(());
+        let held = Arc::clone(&turn);
+        let result = runtime.block_on(async { spawn_blocking(move || drop(held)).await });
+        assert!(matches!(result, Err(BlockingError::NoThread)), "{result:?}");
+        assert_eq!(Arc::strong_count(&turn), 1);
+    }
+}
