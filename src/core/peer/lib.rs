@@ -71,7 +71,7 @@ pub use etcd::codec::{StreamDecoder, StreamKind};
 pub use inbound::{EtcdCluster, Inbound};
 pub use inbound::{LinkEvent, SnapshotTransferEvent};
 pub use introduction::{Ids, is_call_for};
-pub use link_limits::{AcceptLimits, RETRY_PAUSE_UNREACHABLE};
+pub use link_limits::{AcceptLimits, RETRY_PAUSE_UNREACHABLE, attempt_timeout};
 pub use links::outbox::Outbox;
 pub use pages::version_page;
 pub use routing::routes::{Detour, Routes};

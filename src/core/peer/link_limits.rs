@@ -82,9 +82,7 @@ pub(crate) const SNAPSHOT_RESUME_TIMEOUT: Duration = if cfg!(test) {
 /// How long a cancelled attempt may take to release what it has stored.
 pub(crate) const SNAPSHOT_CANCEL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Shortest timeout of one URL, from name lookup to the first response. That takes three round
-/// trips with TLS, and the TCP handshake may take a quarter of it. A longer election timeout
-/// replaces it.
+/// Shortest timeout of one URL; see [`attempt_timeout`].
 pub(crate) const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(4);
 /// Pause after the first failed attempt. It doubles up to [`RETRY_PAUSE_MAX`]. Only the attempts
 /// of [`QUICK_RETRY_PAUSES_MS`] are closer together.
@@ -127,6 +125,14 @@ pub(crate) const UNKNOWN_CALLERS_MAX: usize = 16;
 pub(crate) const MOVED_MEMBERS_MAX: usize = 64;
 /// Number of URLs of a member that are tried only because other members report them.
 pub(crate) const REPORTED_URLS_MAX: usize = 4;
+
+/// Returns the timeout of one URL, from name lookup to the first response. That takes three round
+/// trips with TLS. The TCP handshake may take half of it: a second more than the election timeout.
+///
+/// Source: etcd 3.7, `PeerDialTimeout` in `server/config/config.go`.
+pub fn attempt_timeout(election_timeout: Duration) -> Duration {
+    ATTEMPT_TIMEOUT_MIN.max((Duration::from_secs(1) + election_timeout) * 2)
+}
 
 const _: () = assert!(REPLICATE_QUEUE_BYTES_MAX < MESSAGE_BYTES_MAX);
 const _: () = assert!(BATCH_BYTES_MAX + MESSAGE_BYTES_MAX < RECEIVE_BYTES_MAX);

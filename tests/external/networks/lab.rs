@@ -254,6 +254,14 @@ impl TestNetwork {
         }
     }
 
+    /// Sets the rule for packets between the test and all members, in both directions.
+    pub fn set_rule_for_clients(&self, rule: Rule) {
+        for host in 1..=self.hosts {
+            self.links.set(0, host, rule);
+            self.links.set(host, 0, rule);
+        }
+    }
+
     /// The bytes that other members have sent to this one since its links have a rule.
     pub fn bytes_sent_to(&self, member: usize) -> usize {
         self.links.offered_bytes(member + 1)

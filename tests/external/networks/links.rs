@@ -1,15 +1,19 @@
 //! Slow links, links that lose packets, one-way firewalls and partitions.
 
-use std::time::Duration;
+use std::{net::SocketAddr, time::Duration};
 
 use quorate_proto::etcdserverpb::RangeRequest;
 
 use super::{
-    lab::{TestNetwork, endpoint},
+    lab::{PEER_PORT, TestNetwork, address, endpoint, set_addresses},
     router::Rule,
     scenario::Scenario,
 };
-use crate::common::{Clients, wait_for};
+use crate::common::{
+    Clients,
+    command::{etcdctl, quorate, stdout},
+    wait_for,
+};
 
 fn delay(millis: u64) -> Rule {
     Rule {
@@ -125,6 +129,66 @@ fn member_behind_one_way_firewall_serves() {
         scenario.restart(2);
         scenario.step("m3 is back", &[0, 1, 2]).await;
         scenario.finish().await;
+    });
+}
+
+/// Regression: each TCP handshake had one second, so the member never connected.
+#[test]
+fn member_connects_over_a_round_trip_above_a_second() {
+    let network = TestNetwork::new(3);
+    network.run(async || {
+        let mut scenario = Scenario::start_by_address(&network, 3, &[]).await;
+        scenario.cluster.members[2].kill();
+        network.set_rule(delay(550), |from, to| from == 2 || to == 2);
+        scenario.restart(2);
+        scenario.step("m3 is far away", &[0, 1, 2]).await;
+        scenario.finish().await;
+    });
+}
+
+/// Regression: the query for the cluster had three seconds, whatever the election timeout was.
+#[test]
+fn distant_member_joins_with_a_long_election_timeout() {
+    let network = TestNetwork::new(2);
+    network.run(async || {
+        let hosts = [0, 1].map(|i| address(i, 0).to_string());
+        let mut cluster = network.cluster(&["--election-timeout=3000"]);
+        set_addresses(&mut cluster.members[0], 0, 0, &hosts[..1]);
+        cluster.members[0].start();
+        cluster.members[0].ready().await.unwrap();
+        let url = format!(
+            "--peer-urls=http://{}",
+            SocketAddr::new(address(1, 0), PEER_PORT)
+        );
+        stdout(&mut etcdctl(
+            &[endpoint(0)],
+            &["member", "add", "m2", "--learner", &url],
+        ))
+        .await;
+
+        network.set_rule(delay(850), |_, _| true);
+        let learner = &mut cluster.members[1];
+        set_addresses(learner, 1, 0, &hosts);
+        learner.add_flags(&["--initial-cluster-state=existing"]);
+        learner.start();
+        learner.ready().await.unwrap();
+    });
+}
+
+/// Regression: the TCP handshake, the first frame and the test of the member shared one dial timeout.
+#[test]
+fn command_connects_over_a_round_trip_above_a_second() {
+    let network = TestNetwork::new(1);
+    network.run(async || {
+        let mut cluster = network.cluster(&[]);
+        set_addresses(&mut cluster.members[0], 0, 0, &[address(0, 0).to_string()]);
+        cluster.members[0].start();
+        cluster.members[0].ready().await.unwrap();
+        network.set_rule_for_clients(delay(550));
+        for endpoints in [&[endpoint(0)][..], &[endpoint(0), endpoint(0)]] {
+            let put = ["put", "k", "v", "--dial-timeout=2s"];
+            assert_eq!(stdout(&mut quorate(endpoints, &put)).await, "OK\n");
+        }
     });
 }
 

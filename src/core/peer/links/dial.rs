@@ -64,7 +64,7 @@ impl Dialer {
     /// has no TLS settings for its peers.
     pub fn connector(&self, url: &str) -> Result<Connector, UrlRefused> {
         let connector = Connector::new(url, self.tls.as_ref())?.with_source(self.source_address);
-        Ok(connector.with_tcp_timeout(self.attempt_timeout / 4))
+        Ok(connector.with_tcp_timeout(self.attempt_timeout / 2))
     }
 
     /// Turns a failed connection into [`DialError::Tls`] if a rejected certificate has caused it.

@@ -31,7 +31,7 @@ use crate::{
     etcd,
     inbound::{Inbound, LinkEvent},
     introduction::Ids,
-    link_limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX},
+    link_limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX, attempt_timeout},
     message_type::{Route, route},
     routing::{probes::keep_probing, router::Router, routes::Detour},
     snapshot::{
@@ -148,7 +148,7 @@ impl Outbox {
 
     /// Allows more time to connect if the election timeout is long, as it is on slow networks.
     pub fn with_election_timeout(mut self, timeout: Duration) -> Self {
-        self.dialer.attempt_timeout = timeout.max(ATTEMPT_TIMEOUT_MIN);
+        self.dialer.attempt_timeout = attempt_timeout(timeout);
         self
     }
 

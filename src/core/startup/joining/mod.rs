@@ -253,7 +253,7 @@ async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
     loop {
         let round = asking::round(config, 0, limit).await;
         if round.is_unfinished {
-            limit = asking::SLOW_QUERY_TIMEOUT;
+            limit = peer::attempt_timeout(config.election_timeout);
         }
         let error = match matching::choose(config, &round.answers).await {
             Some(Ok(found)) => {

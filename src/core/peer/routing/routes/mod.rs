@@ -104,6 +104,8 @@ struct Link {
     last_ping_at: u64,
     /// When the peer could last connect to this member, as a ping or the calm has shown.
     pinged_at: u64,
+    /// Whether its last ping reported that our responses reach it.
+    gets_responses: bool,
     /// For how long its pings have arrived, while ours had no response.
     one_way_ticks: u64,
     /// Recent times at which the link ceased to be one-way, other than through a relay.
@@ -192,12 +194,15 @@ impl Routes {
         for link in self.links.values_mut() {
             link.awaited_since.get_or_insert(self.now);
         }
-        let links = self.links.iter();
-        let missed = links.filter(|(_, link)| link.misses_heartbeat(self.now));
+        let ids_where = |is_listed: &dyn Fn(&Link) -> bool| {
+            let listed = self.links.iter().filter(|(_, link)| is_listed(link));
+            listed.map(|(id, _)| *id).collect()
+        };
         wire::Ping {
             tick: self.now,
             is_urgent: self.has_doubt(),
-            missed: missed.map(|(id, _)| *id).collect(),
+            missed: ids_where(&|link| link.misses_heartbeat(self.now)),
+            responding: ids_where(&|link| self.now <= link.responded_at + 1),
         }
     }
 
@@ -215,6 +220,7 @@ impl Routes {
         let link = self.links.get_mut(&from)?;
         link.last_ping_at = self.now;
         link.pinged_at = self.now;
+        link.gets_responses = ping.responding.contains(&own);
         if !ping.is_urgent {
             return None;
         }
@@ -412,7 +418,10 @@ impl Link {
         }
         // Like a change of route, this repeats the entries in flight. So the wait doubles too.
         let wait = doubled(self.patience(), self.one_way_count);
-        self.is_one_way = self.relay.is_none() && self.one_way_ticks > wait;
+        // When the latency rises, the peer's pings arrive before the responses to ours. But then the
+        // peer lacks responses too, and its connections are no better than ours.
+        let peer_is_better = self.gets_responses || self.is_one_way;
+        self.is_one_way = self.relay.is_none() && self.one_way_ticks > wait && peer_is_better;
     }
 
     fn tick(&mut self, now: u64) {

@@ -216,6 +216,50 @@ fn link_without_a_relay_is_one_way_while_only_the_pings_of_the_peer_arrive() {
     assert_eq!(network.0[0].detours(), []);
 }
 
+/// Regression: both ends closed their working connections, and the leases of the follower expired.
+#[test]
+fn link_is_not_one_way_when_its_latency_rises() {
+    enum Packet {
+        Ping(wire::Ping),
+        Pong(wire::Pong),
+    }
+    for (there, back) in (0..12).flat_map(|there| (0..12).map(move |back| (there, back))) {
+        let mut network = Network::healthy(3);
+        network.run_one_way(50, &[]);
+        let delay = |from, to| match (from, to) {
+            (0, _) => there,
+            (_, 0) => back,
+            _ => 0,
+        };
+        let mut in_flight = Vec::new();
+        for now in 0..50 {
+            for from in 0..3 {
+                let ping = network.0[from].tick().unwrap();
+                for to in (0..3).filter(|to| *to != from) {
+                    in_flight.push((now + delay(from, to), from, to, Packet::Ping(ping.clone())));
+                }
+            }
+            while let Some(due) = in_flight.iter().position(|(due, ..)| *due <= now) {
+                match in_flight.remove(due) {
+                    (_, from, to, Packet::Ping(ping)) => {
+                        network.0[to].on_ping(to as u64, from as u64, &ping);
+                        let pong = Packet::Pong(network.0[to].respond(&ping));
+                        in_flight.push((now + delay(to, from), to, from, pong));
+                    }
+                    (_, from, to, Packet::Pong(pong)) => {
+                        network.0[to].on_response(from as u64, &pong);
+                    }
+                }
+            }
+            let is_one_way = network.0[0].is_one_way(1) || network.0[1].is_one_way(0);
+            assert!(
+                !is_one_way,
+                "delays of {there} and {back} ticks, at tick {now}"
+            );
+        }
+    }
+}
+
 /// Regression: each loss of the relay doubled the pause of a healthy quorum.
 #[test]
 fn one_way_link_is_used_at_once_whenever_its_relay_falls_silent() {
