@@ -399,6 +399,7 @@ impl Member {
             tick: TICK,
             request_timeout: REQUEST_TIMEOUT,
             catch_up_entries: options.catch_up_entries,
+            forwarded_bytes_max: 8 << 20,
             initial_election_tick_advance: true,
         }
     }

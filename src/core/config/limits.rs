@@ -14,6 +14,8 @@ pub const REQUEST_BYTES_CAP: usize = 1 << 30;
 /// The most that one entry or message counts in a queue on its way to the logs. So every queue
 /// takes several of the largest ones, whatever the flags of their sender are.
 pub const COUNTED_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// The most that any follower forwards to its leader at a time. It fits into the queue of a link.
+pub const FORWARDED_BYTES_MAX: usize = 24 * 1024 * 1024;
 /// How far a gRPC message may exceed [`REQUEST_BYTES_MAX`] before it is rejected without being
 /// decoded. Source: etcd 3.7, `server/config/config.go`.
 pub const GRPC_OVERHEAD_BYTES: usize = 512 * 1024;

@@ -494,6 +494,7 @@ fn loop_options(config: &ServerConfig, identity: Identity) -> LoopOptions {
         tick: config.heartbeat_interval,
         request_timeout: config.request_timeout(),
         catch_up_entries: config.snapshot_catchup_entries,
+        forwarded_bytes_max: config.memory_shares().forwarded_proposals,
         initial_election_tick_advance: config.initial_election_tick_advance,
     }
 }

@@ -8,6 +8,9 @@
 //! - All unfinished messages together may take a part of the memory. Above that, the oldest are
 //!   cancelled. A single message may have any size that the flags allow.
 //!
+//! HTTP/2 interleaves the messages of a burst, so all of them are unfinished at once. They therefore
+//! borrow half of the free memory for requests, which they take anyway when they are complete.
+//!
 //! Most requests arrive in one piece and are never registered here.
 
 use std::{
@@ -19,6 +22,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_server::{MemoryBudget, Phase};
 use tokio::{
     sync::oneshot,
     time::{Sleep, sleep},
@@ -36,6 +40,8 @@ const CALL_BYTES: usize = 4096;
 pub struct UnfinishedRequests {
     table: Mutex<Table>,
     bytes_max: usize,
+    /// The budget whose memory for requests can be borrowed.
+    lender: Option<Arc<MemoryBudget>>,
     progress_within: Duration,
 }
 
@@ -69,17 +75,32 @@ impl UnfinishedRequests {
         Self {
             table: Mutex::default(),
             bytes_max,
+            lender: None,
             progress_within: PROGRESS_WITHIN,
+        }
+    }
+
+    /// Creates the table of a member, with its share of `budget`.
+    pub(crate) fn within(budget: Arc<MemoryBudget>) -> Self {
+        let bytes_max = budget.shares.arriving_messages;
+        Self {
+            lender: Some(budget),
+            ..Self::new(bytes_max)
         }
     }
 
     /// Creates a table without a time limit, for other memory that open calls hold.
     pub(crate) fn of_open_calls(bytes_max: usize) -> Self {
         Self {
-            table: Mutex::default(),
-            bytes_max,
             progress_within: Duration::MAX,
+            ..Self::new(bytes_max)
         }
+    }
+
+    /// Returns the bytes that all messages may take now.
+    fn limit(&self) -> usize {
+        let lender = self.lender.as_ref();
+        self.bytes_max + lender.map_or(0, |budget| budget.free(Phase::Request) / 2)
     }
 
     /// Registers a request until the result is dropped.
@@ -136,7 +157,7 @@ impl UnfinishedRequest {
             table.bytes = table.bytes - entry.bytes + bytes;
             entry.bytes = bytes;
         }
-        while table.bytes > self.all.bytes_max
+        while table.bytes > self.all.limit()
             && table.open.len() > 1
             && let Some((_, oldest)) = table.open.pop_first()
         {
@@ -157,6 +178,8 @@ impl Drop for UnfinishedRequest {
 #[cfg(test)]
 mod tests {
     use std::{future::poll_fn, task::Waker};
+
+    use quorate_config::MemoryShares;
 
     use super::*;
 
@@ -182,6 +205,25 @@ mod tests {
         );
         drop(requests);
         assert_eq!(all.table.lock().bytes, 0);
+    }
+
+    /// Regression: a member with 256 MiB cancelled a third of 40 puts of 1 MB, which etcd serves.
+    #[tokio::test]
+    async fn burst_borrows_the_free_memory_for_requests() {
+        let budget = MemoryBudget::new(MemoryShares::of(256 << 20));
+        let all = Arc::new(UnfinishedRequests::within(Arc::clone(&budget)));
+        let mut requests: Vec<_> = (0..40).map(|_| all.add()).collect();
+        let mut count_cancelled = || {
+            let mut cx = Context::from_waker(Waker::noop());
+            let polled = requests
+                .iter_mut()
+                .map(|it| it.poll_cancelled(1_000_000, &mut cx));
+            polled.filter(Poll::is_ready).count()
+        };
+        assert_eq!([count_cancelled(), count_cancelled()], [0, 0]);
+
+        let _all_requests = budget.account().charge(Phase::Request, 48 << 20);
+        assert_eq!(count_cancelled(), 15);
     }
 
     #[tokio::test]

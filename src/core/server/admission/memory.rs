@@ -135,7 +135,8 @@ impl MemoryBudget {
         self.used.of(phase).load(SeqCst)
     }
 
-    fn free(&self, phase: Phase) -> usize {
+    /// Returns the bytes of a phase that no connection holds.
+    pub fn free(&self, phase: Phase) -> usize {
         self.bytes_max(phase).saturating_sub(self.used(phase))
     }
 

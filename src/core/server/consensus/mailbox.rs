@@ -13,7 +13,7 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use quorate_config::limits::COUNTED_BYTES_MAX;
+use quorate_config::limits::{COUNTED_BYTES_MAX, FORWARDED_BYTES_MAX};
 use quorate_peer::message_type;
 use quorate_proto::peer as wire;
 use quorate_raft::{AppliedState, Configuration, Followers, LogFault, MembershipChange};
@@ -25,10 +25,9 @@ use crate::unavailable::Unavailable;
 const PROPOSALS_MAX: usize = 20_000;
 /// Limit of their bytes.
 const PROPOSAL_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// Limits for the proposals that a follower has forwarded and that are not committed yet, by number
-/// and bytes. Further ones wait at the follower.
+/// Limit for the number of proposals that a follower has forwarded and that are not committed yet.
+/// Further ones wait at the follower.
 pub(crate) const FORWARDED_MAX: usize = 8192;
-pub(crate) const FORWARDED_BYTES_MAX: usize = COUNTED_BYTES_MAX;
 /// Number of followers whose forwarded proposals fit into a leader's queue at the same time.
 pub(crate) const FOLLOWERS_MAX: usize = 8;
 /// Limits of queued appends, by number and bytes. Further ones are dropped; raft sends them again.

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use quorate_raft::Committed;
 use quorate_state::apply::Proposal;
 
-use crate::consensus::mailbox::{FORWARDED_BYTES_MAX, FORWARDED_MAX};
+use crate::consensus::mailbox::FORWARDED_MAX;
 
 /// A proposal that a leader was given.
 pub struct Sent {
@@ -38,11 +38,11 @@ pub struct InFlight {
 }
 
 impl InFlight {
-    /// Whether proposals of this size may be forwarded now. One above the limit is forwarded alone.
-    pub(super) fn has_capacity_for(&self, proposals: &[Bytes]) -> bool {
+    /// Whether proposals of this size may be forwarded now. One above `bytes_max` is forwarded alone.
+    pub(super) fn has_capacity_for(&self, proposals: &[Bytes], bytes_max: usize) -> bool {
         let bytes: usize = proposals.iter().map(Bytes::len).sum();
-        let fits = self.sent.len() + proposals.len() <= FORWARDED_MAX
-            && self.bytes + bytes <= FORWARDED_BYTES_MAX;
+        let fits =
+            self.sent.len() + proposals.len() <= FORWARDED_MAX && self.bytes + bytes <= bytes_max;
         fits || self.sent.is_empty()
     }
 
@@ -195,10 +195,10 @@ mod tests {
 
     #[test]
     fn proposal_above_the_limit_is_forwarded_alone() {
-        let large = [Bytes::from(vec![0; FORWARDED_BYTES_MAX + 1])];
+        let large = [Bytes::from(vec![0; 1001])];
         let mut in_flight = in_flight(true);
-        assert!(!in_flight.has_capacity_for(&large));
+        assert!(!in_flight.has_capacity_for(&large, 1000));
         in_flight.retain(|_| false);
-        assert!(in_flight.has_capacity_for(&large));
+        assert!(in_flight.has_capacity_for(&large, 1000));
     }
 }

@@ -38,12 +38,8 @@ use quorate_platform::Timer;
 use quorate_raft::{
     AppliedState, Committed, Leadership, LogFault, LogStore, Node, NodeOptions, Role, recover,
 };
-use quorate_runtime::clock::Clock;
-use tokio::{
-    sync::watch,
-    task::{spawn_blocking, yield_now},
-    time::sleep,
-};
+use quorate_runtime::{blocking::spawn_blocking, clock::Clock};
+use tokio::{sync::watch, task::yield_now, time::sleep};
 
 use self::{
     apply_backlog::Backlog, commit_notices::CommitNotices, in_flight::InFlight,
@@ -73,6 +69,8 @@ pub struct LoopOptions {
     pub request_timeout: Duration,
     /// Entries kept in the log below the flushed state for followers that are behind.
     pub catch_up_entries: u64,
+    /// Bytes of proposals that a follower forwards before it waits for their commit.
+    pub forwarded_bytes_max: usize,
     /// Skips most of the first election timeout.
     pub initial_election_tick_advance: bool,
 }
@@ -122,6 +120,7 @@ pub struct NodeLoop {
     try_apply: Option<TryApply>,
     queued_proposals: QueuedProposals,
     in_flight: InFlight,
+    forwarded_bytes_max: usize,
     /// Whether proposals are bound to a term, which etcd cannot do.
     binds_proposals: bool,
     next_proposal_number: u64,
@@ -206,6 +205,7 @@ impl NodeLoop {
             try_apply: None,
             queued_proposals: QueuedProposals::default(),
             in_flight: InFlight::default(),
+            forwarded_bytes_max: options.forwarded_bytes_max,
             next_proposal_number: 1,
             resending: Resending::default(),
             queued_changes: QueuedChanges::default(),

@@ -40,7 +40,11 @@ impl NodeLoop {
             return false;
         }
         self.queued_proposals.offer(|owners, proposals| {
-            if !leads && !self.in_flight.has_capacity_for(proposals) {
+            if !leads
+                && !self
+                    .in_flight
+                    .has_capacity_for(proposals, self.forwarded_bytes_max)
+            {
                 return false;
             }
             let numbers = self.next_proposal_number..;

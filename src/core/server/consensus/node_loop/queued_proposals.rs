@@ -6,9 +6,9 @@ use std::{
 };
 
 use bytes::Bytes;
-use quorate_config::limits::COUNTED_BYTES_MAX;
+use quorate_config::limits::{COUNTED_BYTES_MAX, FORWARDED_BYTES_MAX};
 
-use crate::consensus::mailbox::{FOLLOWERS_MAX, FORWARDED_BYTES_MAX, FORWARDED_MAX};
+use crate::consensus::mailbox::{FOLLOWERS_MAX, FORWARDED_MAX};
 
 /// Bytes of proposals in one batch for the node.
 const OFFER_BYTES_MAX: usize = 1024 * 1024;
@@ -241,14 +241,14 @@ mod tests {
         let now = Instant::now();
         let mut queued = QueuedProposals::default();
         // The bytes are shared, so the test needs little memory.
-        let batch = Bytes::from(vec![0; FORWARDED_BYTES_MAX]);
+        let batch = Bytes::from(vec![0; COUNTED_BYTES_MAX]);
         while queued.push(now, 1, batch.clone()) {}
         assert_eq!(queued.bytes, OWN_BYTES_MAX);
         assert_eq!(
             (0..1000)
                 .filter(|_| queued.push(now, 0, batch.clone()))
                 .count(),
-            FOLLOWERS_MAX
+            FOLLOWERS_MAX * FORWARDED_BYTES_MAX / COUNTED_BYTES_MAX
         );
     }
 }

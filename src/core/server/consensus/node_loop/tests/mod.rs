@@ -5,6 +5,7 @@ mod turns;
 
 use std::time::Duration;
 
+use quorate_config::limits::FORWARDED_BYTES_MAX;
 use quorate_raft::NodeOptions;
 
 use super::LoopOptions;
@@ -29,6 +30,7 @@ fn options(id: u64) -> LoopOptions {
         tick: Duration::from_millis(10),
         request_timeout: TIMEOUT,
         catch_up_entries: 100,
+        forwarded_bytes_max: FORWARDED_BYTES_MAX,
         initial_election_tick_advance: true,
     }
 }

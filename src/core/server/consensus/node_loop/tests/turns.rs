@@ -10,6 +10,7 @@ use bytes::Bytes;
 use crossbeam_channel::{Receiver, unbounded};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
+use quorate_config::limits::FORWARDED_BYTES_MAX;
 use quorate_peer::{Transport, message_type};
 use quorate_proto::{etcdserverpb::PutRequest, peer as wire};
 use quorate_raft::{
@@ -22,7 +23,6 @@ use quorate_testing::{MemoryLog, SimulatedClock};
 use super::options;
 use crate::consensus::{
     group_writer::{GroupWriter, Persisted},
-    mailbox::FORWARDED_BYTES_MAX,
     node_handle::NodeHandle,
     node_loop::{LoopOptions, NodeLoop, Wiring},
     tasks::{ApplyTask, Progress},
@@ -324,6 +324,8 @@ fn follower_forwards_within_the_leaders_capacity() {
             !data.is_empty() && bytes <= FORWARDED_BYTES_MAX,
             "{bytes} bytes are passed on"
         );
+        let is_first = last.0 == 2;
+        assert!(!is_first || bytes > FORWARDED_BYTES_MAX / 2, "{bytes}");
         let entries = (last.0 + 1..).zip(data).map(|(index, data)| wire::Entry {
             index,
             term: 5,
