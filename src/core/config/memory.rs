@@ -2,7 +2,7 @@
 //!
 //! Every limit that grows with the memory comes from [`MemoryShares::of`]. The shares add up to
 //! seven eighths of the memory. The rest is for the program itself, and for queues of a fixed size.
-//! The last five limits are not a part of that sum. Three of them refuse rare work that cannot be
+//! The last four limits are not a part of that sum. Three of them refuse rare work that cannot be
 //! divided, and for which even an otherwise idle member has too little memory.
 //!
 //! `docs/internals/limits.md` explains what happens when a share is used up.
@@ -46,8 +46,6 @@ pub struct MemoryShares {
     pub sorted_keys: usize,
     /// The events of one revision for a watcher. They are sent as one response.
     pub revision_events: usize,
-    /// The HTTP/2 window of each call. From 4 GiB of memory, it holds the largest default request.
-    pub call_window: u32,
     /// Proposals that a follower has forwarded, and that are not committed yet. This limits its
     /// writes for each commit. The leader holds as much for each follower.
     pub forwarded_proposals: usize,
@@ -71,7 +69,6 @@ impl MemoryShares {
             deleted_keys: (memory_bytes.saturating_sub(BUSY_BYTES) / 2).max(parts(8)),
             sorted_keys: parts(12),
             revision_events: parts(6),
-            call_window: (memory_bytes / 2048).min(2 * MIB) as u32,
             forwarded_proposals: (memory_bytes / 64).clamp(COUNTED_BYTES_MAX, FORWARDED_BYTES_MAX),
         }
     }
@@ -113,7 +110,6 @@ mod tests {
                 deleted_keys: _,
                 sorted_keys: _,
                 revision_events: _,
-                call_window: _,
                 forwarded_proposals: _,
             } = MemoryShares::of(memory);
             let of_calls = arriving_messages + gzip_growth + requests + results + unread_responses;

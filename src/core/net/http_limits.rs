@@ -30,8 +30,6 @@ const PEER_CALLS_MAX: u32 = 1024;
 const WEBSOCKET_BUFFER_BYTES: usize = 4 * 1024;
 /// The frame size that every HTTP/2 implementation accepts.
 const FRAME_BYTES: u32 = 16 * 1024;
-/// The size of the renewal of a lease with a small id. A client may renew all its leases at once.
-const RENEWAL_BYTES: u32 = 7;
 
 /// How much an HTTP/2 connection may receive, in bytes.
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +63,8 @@ impl Windows {
         frame: 256 << 10,
     };
     /// For the ports of clients. Nearly every request fits, so it need not wait for a window
-    /// update. A member with enough memory has a larger window: see [`h2_server`].
+    /// update. A larger window would speed up large puts from far away. But one that is full of
+    /// renewals takes 36 times its size in memory, and fewer stalled calls would block a connection.
     const SERVER: Self = Self {
         stream: 192 << 10,
         connection: 16 << 20,
@@ -76,19 +75,15 @@ impl Windows {
         ..Self::CLIENT
     };
 
-    /// What h2 counts for a stream that is full of messages of this size: `256 - size` for each.
-    /// By default, it closes the connection when the sum reaches half of its window.
-    const fn overhead_of(self, bytes: u32) -> u32 {
-        self.stream / bytes * (256 - bytes)
-    }
-
-    /// Whether a stream may be full of messages of this size, with that default.
+    /// Whether a stream may be full of messages of this size. h2 adds up `256 - size` for each
+    /// small unread frame, and closes the connection when the sum reaches half of its window.
     const fn holds_messages_of(self, bytes: u32) -> bool {
-        self.overhead_of(bytes) <= self.connection / 2
+        self.stream / bytes * (256 - bytes) <= self.connection / 2
     }
 }
 
-const _: () = assert!(Windows::SERVER.holds_messages_of(RENEWAL_BYTES));
+// A client may renew all its leases at once. The renewal of a lease with a small id has 7 bytes.
+const _: () = assert!(Windows::SERVER.holds_messages_of(7));
 const _: () = assert!(Windows::PEER.holds_messages_of(50));
 
 /// Returns the settings for a client's HTTP/1 connection. As in etcd, it may be idle for any time.
@@ -102,23 +97,13 @@ pub fn http1_server() -> http1::Builder {
 }
 
 /// Returns the settings for a client's HTTP/2 connection to a member.
-///
-/// A client needs a round trip for each `window_bytes` of a request. Less than 192 KiB counts as
-/// that. A window full of renewals takes 36 times its size in memory.
-pub fn h2_server(streams_max: u32, window_bytes: u32) -> h2::server::Builder {
-    let windows = Windows {
-        stream: window_bytes.max(Windows::SERVER.stream),
-        ..Windows::SERVER
-    };
-    // The other calls of the connection have small frames too.
-    let small_frames = windows.overhead_of(RENEWAL_BYTES) / 4 * 5;
+pub fn h2_server(streams_max: u32) -> h2::server::Builder {
     let mut builder = h2::server::Builder::new();
     builder
         .max_concurrent_streams(streams_max)
-        .initial_window_size(windows.stream)
-        .initial_connection_window_size(windows.connection)
-        .data_frame_budget(small_frames as usize)
-        .max_frame_size(windows.frame)
+        .initial_window_size(Windows::SERVER.stream)
+        .initial_connection_window_size(Windows::SERVER.connection)
+        .max_frame_size(Windows::SERVER.frame)
         .max_header_list_size(HEADER_BYTES_MAX)
         .max_pending_accept_reset_streams(CANCELLED_CALLS_MAX)
         .max_local_error_reset_streams(Some(STREAM_ERRORS_MAX))
@@ -126,7 +111,7 @@ pub fn h2_server(streams_max: u32, window_bytes: u32) -> h2::server::Builder {
     builder
 }
 
-/// Returns the same settings for the gRPC proxy, with the smallest window. As in etcd, a zero interval or timeout turns pings
+/// Returns the same settings for the gRPC proxy. As in etcd, a zero interval or timeout turns pings
 /// off.
 pub fn http2_server<E>(
     executor: E,

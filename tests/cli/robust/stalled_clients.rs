@@ -18,11 +18,7 @@ use prost::Message;
 use quorate_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest,
 };
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
-    time::timeout,
-};
+use tokio::{net::TcpStream, time::timeout};
 
 use crate::common::{Cluster, DEADLINE, http::get, put, range_all, wait_until};
 
@@ -343,42 +339,11 @@ async fn unfinished_requests_use_bounded_memory() {
     }
 }
 
-/// Regression: a put of 1 MB took six round trips, where etcd needs one.
-#[tokio::test]
-async fn window_of_a_call_grows_with_the_memory() {
-    /// Source: RFC 9113, section 6.5.2.
-    const INITIAL_WINDOW_SIZE: [u8; 2] = [0, 4];
-    for (memory, window) in [(256 * MIB, 192_u32 << 10), (8192 * MIB, 2 << 20)] {
-        let cluster = Cluster::start(1, &[&format!("--memory-bytes={memory}")]).await;
-        let mut socket = TcpStream::connect(cluster.members[0].endpoint())
-            .await
-            .unwrap();
-        socket
-            .write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
-            .await
-            .unwrap();
-        let mut head = [0; 9];
-        socket.read_exact(&mut head).await.unwrap();
-        let mut settings = vec![0; head[2].into()];
-        socket.read_exact(&mut settings).await.unwrap();
-        let mut values = settings
-            .chunks(6)
-            .filter_map(|it| it.strip_prefix(&INITIAL_WINDOW_SIZE));
-        assert_eq!(values.next().unwrap(), window.to_be_bytes());
-    }
-}
-
 /// etcd's client renews all leases at once, over one stream, with a small frame for each.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn burst_of_lease_renewals_is_answered_completely() {
-    // These members have the smallest and the largest window.
-    for memory in [256 * MIB, 4096 * MIB] {
-        renew_in_a_burst(&Cluster::start(1, &[&format!("--memory-bytes={memory}")]).await).await;
-    }
-}
-
-async fn renew_in_a_burst(cluster: &Cluster) {
     const RENEWALS: usize = 100_000;
+    let cluster = Cluster::start(1, &[]).await;
     let mut c = cluster.clients().await;
     // A small lease id gives small frames, and so more of them.
     let grant = LeaseGrantRequest { ttl: 600, id: 7 };

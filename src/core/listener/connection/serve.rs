@@ -125,10 +125,7 @@ async fn serve_http2(
     let limits = &info.limits;
     let last_read = Arc::clone(&io.last_read);
     // This does not wait for the client, because its preface has been read.
-    let Ok(mut h2) = h2_server(limits.streams_max, limits.window_bytes)
-        .handshake(io)
-        .await
-    else {
+    let Ok(mut h2) = h2_server(limits.streams_max).handshake(io).await else {
         return Ended::Normally;
     };
     let silent = wait_until_silent(

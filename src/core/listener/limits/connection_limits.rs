@@ -52,8 +52,6 @@ pub struct ConnectionLimits {
     pub slots: Arc<Slots>,
     threads: Arc<[ClientThread]>,
     pub streams_max: u32,
-    /// What a client may send on one call before the member has read it.
-    pub window_bytes: u32,
     pub ping_interval: Duration,
     pub ping_timeout: Duration,
     pub decompression: DecompressionBudget,
@@ -85,7 +83,6 @@ impl ConnectionLimits {
 
     pub fn with_slots(config: &ServerConfig, budget: Arc<MemoryBudget>, slots: usize) -> Self {
         let unfinished = Arc::new(UnfinishedRequests::within(Arc::clone(&budget)));
-        let window_bytes = budget.shares.call_window;
         let decompression = DecompressionBudget::new(budget.shares.gzip_growth);
         let connections = Arc::new(Connections::new(budget));
         let close_idlest = {
@@ -97,7 +94,6 @@ impl ConnectionLimits {
             threads: Arc::default(),
             requests_ended: None,
             streams_max: config.max_concurrent_streams.min(STREAMS_MAX),
-            window_bytes,
             ping_interval: config.grpc_keepalive_interval,
             ping_timeout: config.grpc_keepalive_timeout,
             decompression,
