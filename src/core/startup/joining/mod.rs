@@ -147,12 +147,18 @@ pub(crate) async fn find_peers(
         ClusterSource::Srv(from) => listed_by_dns(config, from).await.ok()?,
         _ => config.clone(),
     };
-    let round = asking::round(&listed, identity.member_id, asking::QUERY_TIMEOUT).await;
-    let known = round
-        .answers
-        .into_iter()
-        .find(|answer| answer.cluster_id == identity.cluster_id)?;
-    Some(peers_of(&known.members, identity.member_id))
+    // A round waits for all members. So the longer timeout is used only if none has answered.
+    for limit in [
+        asking::QUERY_TIMEOUT,
+        peer::attempt_timeout(config.election_timeout),
+    ] {
+        let round = asking::round(&listed, identity.member_id, limit).await;
+        let mut answers = round.answers.iter();
+        if let Some(known) = answers.find(|answer| answer.cluster_id == identity.cluster_id) {
+            return Some(peers_of(&known.members, identity.member_id));
+        }
+    }
+    None
 }
 
 /// Returns the configuration with all members in `initial_cluster`.
