@@ -13,6 +13,7 @@
 //! | `costs` | x86-64, and Valgrind or micromamba to install it |
 //! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second. Some tests need root, `unshare`, kube-apiserver and PostgreSQL, or micromamba to install those two |
 //! | `faults` | Go, and root or user namespaces |
+//! | `few_threads` | root, and control groups of version 1 |
 //! | `file_systems` | root, loop devices, `/dev/fuse`, e2fsprogs, xfsprogs, strace, and Debian's `python3-fusepy` |
 //! | `image` | root, `unshare` of util-linux, iproute2 and curl; micromamba to install kubeadm |
 //! | `little_memory` | root, and control groups of version 1 or systemd |
@@ -58,6 +59,7 @@ mod conformance {
 mod costs;
 mod etcd;
 mod faults;
+mod few_threads;
 mod file_systems;
 mod image;
 mod little_memory;

@@ -10,20 +10,16 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tokio::{
-    sync::oneshot,
-    task::{JoinError, JoinHandle},
-};
+use tokio::sync::oneshot;
 
 /// Why work has no result.
 #[derive(Debug, thiserror::Error)]
 pub enum BlockingError {
-    /// The work was dropped, unless a thread that another caller has started took it at that moment.
+    /// The work has not begun, and was dropped.
     #[error("the system refuses a further thread; raise the member's limit of processes")]
     NoThread,
-    /// The work has panicked, or the runtime is stopping.
-    #[error(transparent)]
-    Failed(#[from] JoinError),
+    #[error("a blocking thread has panicked, or the member is stopping")]
+    Aborted,
 }
 
 /// Begins `work` on a blocking thread. It continues if the returned future is dropped.
@@ -33,16 +29,16 @@ pub enum BlockingError {
 pub fn spawn_blocking<T: Send + 'static, W: FnOnce() -> T + Send + 'static>(
     work: W,
 ) -> impl Future<Output = Result<T, BlockingError>> + use<T, W> {
-    let (sender, mut result) = oneshot::channel();
+    let (sender, result) = oneshot::channel();
     // The closure is boxed, so that tokio's code for tasks is compiled once and not for each caller.
     let started = start(Box::new(move || drop(sender.send(work()))));
     async move {
-        started?.await?;
-        Ok(result.try_recv().expect("the work has run to its end"))
+        started?;
+        result.await.map_err(|_| BlockingError::Aborted)
     }
 }
 
-fn start(work: Box<dyn FnOnce() + Send>) -> Result<JoinHandle<()>, BlockingError> {
+fn start(work: Box<dyn FnOnce() + Send>) -> Result<(), BlockingError> {
     let runtime = tokio::runtime::Handle::current();
     let slot = Arc::new(Mutex::new(Some(work)));
     let queued = Arc::clone(&slot);
@@ -52,10 +48,12 @@ fn start(work: Box<dyn FnOnce() + Send>) -> Result<JoinHandle<()>, BlockingError
             work();
         }
     };
-    catch_unwind(AssertUnwindSafe(|| runtime.spawn_blocking(run))).map_err(|_| {
-        drop(slot.lock().take());
-        BlockingError::NoThread
-    })
+    let is_refused = catch_unwind(AssertUnwindSafe(|| runtime.spawn_blocking(run))).is_err();
+    // A thread that another caller has started may have taken the work meanwhile.
+    if is_refused && slot.lock().take().is_some() {
+        return Err(BlockingError::NoThread);
+    }
+    Ok(())
 }
 
 #[cfg(test)]

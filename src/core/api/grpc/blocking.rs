@@ -16,6 +16,6 @@ pub async fn run_blocking<T: Send + 'static>(
     }
     spawn_blocking(work).await.map_err(|error| match error {
         BlockingError::NoThread => Status::unavailable(format!("quorate: {error}")),
-        BlockingError::Failed(_) => Status::internal(format!("quorate: {error}")),
+        BlockingError::Aborted => Status::internal(format!("quorate: {error}")),
     })?
 }

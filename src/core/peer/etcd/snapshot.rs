@@ -8,7 +8,7 @@
 use std::{
     future::ready,
     io::{self, BufWriter, Read, Write},
-    sync::{Arc, atomic::Ordering},
+    sync::Arc,
 };
 
 use bytes::Bytes;
@@ -30,7 +30,7 @@ use quorate_storage::{
 };
 use tokio::{
     runtime::Handle,
-    sync::{mpsc, oneshot},
+    sync::{OwnedSemaphorePermit, mpsc, oneshot},
 };
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::io::{StreamReader, SyncIoBridge};
@@ -57,24 +57,23 @@ use crate::{
     },
 };
 
-/// Sends the newest durable state. The caller has set `is_sending_snapshot`, which is cleared when
-/// the state is closed again.
+/// Sends the newest durable state. `slot` is released when the state is closed again.
 pub(crate) async fn send(
     peer: Arc<Peer>,
     client: Arc<HttpPeer>,
     source: Arc<dyn SnapshotSource>,
     message: wire::Message,
     report: Report,
+    slot: OwnedSemaphorePermit,
 ) {
     let metrics = TransferMetrics::sending(Arc::clone(&report.inbound), peer.id);
     let id = peer.id;
     let index = message.snapshot.as_ref().map(|snapshot| snapshot.index);
     let (chunks, body) = mpsc::channel(CHUNKS_QUEUED_MAX);
     let (began, beginning) = oneshot::channel();
-    let is_sending = Arc::clone(&peer.is_sending_snapshot);
     let runtime = Handle::current();
     let writing = spawn_blocking(move || {
-        scopeguard::defer!(is_sending.store(false, Ordering::Release));
+        let _slot = slot;
         let out = BufWriter::with_capacity(
             CHUNK_BYTES,
             Chunks {

@@ -7,7 +7,7 @@
 use std::{
     collections::BTreeMap,
     net::IpAddr,
-    sync::{Arc, atomic::Ordering},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -266,20 +266,20 @@ impl Outbox {
     fn send_snapshot(&self, links: &Links, message: wire::Message) {
         let peer = Arc::clone(&links.peer);
         let report = Report::new(Arc::clone(&self.inbound), peer.id);
-        if peer.is_sending_snapshot.swap(true, Ordering::AcqRel) {
+        let Ok(slot) = Arc::clone(&peer.snapshot_slot).try_acquire_owned() else {
             debug!(
                 peer = %format_args!("{:x}", peer.id),
                 "a snapshot transfer is already in progress"
             );
             report.end(None);
             return;
-        }
+        };
+        let source = Arc::clone(&self.source);
         let task = match peer.etcd.load_full() {
             Some(client) => {
-                etcd::snapshot::send(peer, client, Arc::clone(&self.source), message, report)
-                    .boxed()
+                etcd::snapshot::send(peer, client, source, message, report, slot).boxed()
             }
-            None => send::send(peer, Arc::clone(&self.source), message, report).boxed(),
+            None => send::send(peer, source, message, report, slot).boxed(),
         };
         *links.snapshot.lock() = Some(self.runtime.spawn(task).abort_handle());
     }

@@ -12,7 +12,7 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use quorate_net::log_limiter::LogLimiter;
 use quorate_proto::peer as wire;
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, Semaphore, watch};
 use tonic::transport::Channel;
 use tracing::{info, warn};
 
@@ -62,8 +62,9 @@ pub struct Peer {
     /// Set if the peer ran etcd when it last answered.
     pub(crate) etcd: ArcSwapOption<HttpPeer>,
     pub(crate) etcd_streams: Streams,
-    /// Set while a snapshot is being sent to this peer, until its source is closed.
-    pub is_sending_snapshot: Arc<AtomicBool>,
+    /// One permit. A snapshot for this peer holds it until its source is closed, so that threads do
+    /// not pile up on a disk that hangs.
+    pub snapshot_slot: Arc<Semaphore>,
     urls: Mutex<Vec<String>>,
     /// The URLs at which this member can be reached.
     pub own_urls: Arc<[String]>,
@@ -91,7 +92,7 @@ impl Peer {
             version: ArcSwapOption::empty(),
             etcd: ArcSwapOption::empty(),
             etcd_streams: Streams::default(),
-            is_sending_snapshot: Arc::default(),
+            snapshot_slot: Arc::new(Semaphore::new(1)),
             urls: Mutex::new(urls),
             own_urls,
             dialer,

@@ -20,7 +20,7 @@ use std::{
 
 use quorate_proto::peer::{self as wire, snapshot_answer::Answer, snapshot_chunk::Part};
 use quorate_runtime::{background, clock};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tracing::{debug, info, warn};
@@ -120,20 +120,20 @@ impl Drop for Report {
 
 /// Sends the newest durable state to `peer`. Dropping the future cancels the transfer.
 ///
-/// The caller has set `is_sending_snapshot`. It is cleared only when the source is closed too, so
-/// that threads do not pile up on a disk that hangs.
+/// `slot` is released only when the source is closed too.
 pub(crate) async fn send(
     peer: Arc<Peer>,
     source: Arc<dyn SnapshotSource>,
     message: wire::Message,
     report: Report,
+    slot: OwnedSemaphorePermit,
 ) {
     let metrics = TransferMetrics::sending(Arc::clone(&report.inbound), peer.id);
     let id = peer.id;
     let (mut end, ended) = oneshot::channel();
     let receiver = Arc::clone(&peer);
     let started = background::spawn_background("state-send", move || {
-        let result = on_runtime(&mut end, receiver, source, message);
+        let result = on_runtime(&mut end, receiver, source, message, slot);
         if end.send(result).is_err() {
             debug!("a snapshot transfer ended after it was cancelled");
         }
@@ -173,6 +173,7 @@ fn on_runtime(
     peer: Arc<Peer>,
     source: Arc<dyn SnapshotSource>,
     message: wire::Message,
+    slot: OwnedSemaphorePermit,
 ) -> Outcome {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -180,7 +181,7 @@ fn on_runtime(
         .map_err(SendError::Thread)?;
     let outcome = runtime.block_on(async {
         tokio::select! {
-            outcome = transfer(&peer, source.as_ref(), message) => outcome,
+            outcome = transfer(&peer, source.as_ref(), message, slot) => outcome,
             reason = must_close(source.as_ref()) => Err(SendError::Source(reason)),
             () = end.closed() => Err(SendError::Cancelled),
         }
@@ -203,11 +204,12 @@ async fn must_close(source: &dyn SnapshotSource) -> String {
 }
 
 /// Connects, opens the snapshot, and sends it in as many attempts as needed.
-async fn transfer(peer: &Peer, source: &dyn SnapshotSource, message: wire::Message) -> Outcome {
-    // Allows the next snapshot to this peer when dropped.
-    let busy = scopeguard::guard(Arc::clone(&peer.is_sending_snapshot), |flag| {
-        flag.store(false, Ordering::Release);
-    });
+async fn transfer(
+    peer: &Peer,
+    source: &dyn SnapshotSource,
+    message: wire::Message,
+    slot: OwnedSemaphorePermit,
+) -> Outcome {
     let Dialled { mut client, .. } = peer.dial(KeepAlive::BULK_CALL).await?;
     let opened = tokio::time::timeout(SNAPSHOT_STALL_TIMEOUT, source.open(message))
         .await
@@ -218,7 +220,7 @@ async fn transfer(peer: &Peer, source: &dyn SnapshotSource, message: wire::Messa
     }
     let sending = SnapshotSender::new(opened, nonce(), CHUNK_BYTES);
     let header = sending.header().clone();
-    let mut reading = ReaderThread::start(sending, busy)?;
+    let mut reading = ReaderThread::start(sending, slot)?;
     let mut pause = RETRY_PAUSE_MIN;
     loop {
         let error = match reading.attempt(&mut client, &header).await {
@@ -302,8 +304,8 @@ impl SharedProgress {
 }
 
 impl ReaderThread {
-    /// Starts the thread. It drops `busy` when it has closed the snapshot.
-    fn start(sending: SnapshotSender, busy: impl Send + 'static) -> Result<Self, SendError> {
+    /// Starts the thread. It releases `slot` when it has closed the snapshot.
+    fn start(sending: SnapshotSender, slot: OwnedSemaphorePermit) -> Result<Self, SendError> {
         // This needs no limit: the next request is sent only after the previous attempt has ended.
         let (requests, queued) = channel();
         let (fail, failed) = oneshot::channel();
@@ -311,7 +313,7 @@ impl ReaderThread {
         let reading = {
             let shared = Arc::clone(&shared);
             move || {
-                let _busy = busy;
+                let _slot = slot;
                 if let Err(reason) = read(sending, &queued, &shared)
                     && let Err(reason) = fail.send(reason)
                 {

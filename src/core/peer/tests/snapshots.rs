@@ -1,7 +1,5 @@
 //! Tests of snapshot transfers: complete, interrupted and corrupt ones.
 
-use std::sync::atomic::Ordering;
-
 use quorate_proto::peer::{snapshot_answer::Answer, snapshot_chunk::Part};
 use tonic::{Code, Status};
 
@@ -216,8 +214,9 @@ async fn send_to_unresponsive_peer() -> (Member, Arc<Peer>) {
     let peer = one.outbox.peer(2).unwrap();
     one.outbox.send(vec![request(1, 2)]);
     until("the peer is called", || recorded.count(kind::SNAPSHOT) == 1).await;
-    assert!(
-        peer.is_sending_snapshot.load(Ordering::Acquire),
+    assert_eq!(
+        peer.snapshot_slot.available_permits(),
+        0,
         "the windows hold less than the state"
     );
     (one, peer)
@@ -228,7 +227,7 @@ async fn send_to_unresponsive_peer() -> (Member, Arc<Peer>) {
 async fn stalled_snapshot_is_given_up() {
     let (one, peer) = send_to_unresponsive_peer().await;
     until("the source is closed", || {
-        !peer.is_sending_snapshot.load(Ordering::Acquire)
+        peer.snapshot_slot.available_permits() == 1
     })
     .await;
     until("sending ended", || {
@@ -242,7 +241,7 @@ async fn removing_an_unresponsive_peer_closes_the_source() {
     let (one, peer) = send_to_unresponsive_peer().await;
     one.outbox.set_peers(Vec::new());
     until("the source is closed", || {
-        !peer.is_sending_snapshot.load(Ordering::Acquire)
+        peer.snapshot_slot.available_permits() == 1
     })
     .await;
     assert_eq!(one.recorded.0.lock().snapshots_sent, [(2, false)]);

@@ -5,7 +5,10 @@ use std::{pin::pin, sync::Arc, time::Duration};
 use quorate_peer::{Outbox, Transport, message_type::HEARTBEAT};
 use quorate_proto::peer as wire;
 use quorate_raft::{Witness, WitnessState};
-use quorate_runtime::clock::{now, unix_millis};
+use quorate_runtime::{
+    blocking::{BlockingError, spawn_blocking},
+    clock::{now, unix_millis},
+};
 use quorate_storage::data_dir::{DataDir, LogOwner};
 use tokio::{
     sync::mpsc::Receiver,
@@ -14,7 +17,6 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::handler::{End, INPUTS_MAX, Input, WitnessHandler};
-use crate::threads::run_blocking;
 
 /// A witness waits this part (1/8) of a tick for a heartbeat that is late.
 const HEARTBEAT_DELAY_PART: u32 = 8;
@@ -95,15 +97,25 @@ impl Voting {
     /// Replaces the state `saved` on the disk. A stalled disk does not delay a stop.
     async fn save(&self, state: WitnessState, saved: WitnessState) -> Result<(), String> {
         let (dir, owner) = (Arc::clone(&self.dir), self.owner);
-        let mut saving = pin!(run_blocking(move || dir.set_witness_state(owner, state)));
+        let write = move || {
+            dir.set_witness_state(owner, state)
+                .map_err(|it| it.to_string())
+        };
+        let mut saving = pin!(async {
+            match spawn_blocking(write.clone()).await {
+                Ok(written) => written,
+                // The cluster may need this vote now, so the links wait for the sync.
+                Err(BlockingError::NoThread) => write(),
+                Err(error) => Err(error.to_string()),
+            }
+        });
         if let Ok(result) = timeout(self.sync_time_max, &mut saving).await {
-            return result.map_err(|it| it.to_string());
+            return result;
         }
         tracing::warn!("the disk is stalled; this witness cannot vote until its file is synced");
         self.handler.set_position(0, saved);
         let result = self.stop.run_until_cancelled(saving).await;
-        let result = result.ok_or("the disk is stalled")?;
-        result.map_err(|it| it.to_string())
+        result.ok_or("the disk is stalled")?
     }
 }
 
