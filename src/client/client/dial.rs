@@ -17,7 +17,10 @@ use std::{future::pending, time::Duration};
 use futures_util::{
     FutureExt, StreamExt, TryFutureExt, future::try_join, stream::FuturesUnordered,
 };
-use quorate_net::{http_limits::Windows, tls::connect::Connector};
+use quorate_net::{
+    http_limits::Windows,
+    tls::connect::{Connector, NO_ANSWER},
+};
 use tokio::time::{Instant, timeout};
 use tonic::{Status, transport::Channel};
 
@@ -109,7 +112,7 @@ impl Client {
             connection.check_voter(),
         )
         .await;
-        if let Err(problem) = tested.unwrap_or_else(|_| Err("no answer in time".to_owned())) {
+        if let Err(problem) = tested.unwrap_or_else(|_| Err(NO_ANSWER.to_owned())) {
             self.fail_over(&problem);
         }
     }
@@ -191,12 +194,16 @@ impl Client {
 
     /// Dials the endpoint with the index `at`, and returns that index with the result.
     ///
-    /// The connection and its test each have the whole dial timeout. An attempt that began anew
-    /// while its member answers would never succeed over a slow network.
+    /// The TCP handshake, the TLS handshake and the test each have the whole dial timeout. An attempt
+    /// that began anew while its member answers would never succeed over a slow network.
     async fn try_endpoint(&self, at: usize) -> (usize, Option<Dialed>) {
-        let record = |error: &String| drop(self.state.lock().dial_errors.insert(at, error.clone()));
-        let dial = self.dial(&self.options.endpoints[at]).inspect_err(record);
-        let Some((connection, preface)) = self.attempt(at, dial).await else {
+        let record = |error: &String| {
+            if error != NO_ANSWER {
+                self.state.lock().dial_errors.insert(at, error.clone());
+            }
+        };
+        let dialed = self.dial(&self.options.endpoints[at]).await;
+        let Some((connection, preface)) = self.note_error(at, dialed.inspect_err(record)) else {
             return (at, None);
         };
         let test = async {
@@ -217,8 +224,13 @@ impl Client {
             Duration::ZERO => step.await,
             limit => timeout(limit, step)
                 .await
-                .unwrap_or_else(|_| Err("no answer in time".to_owned())),
+                .unwrap_or_else(|_| Err(NO_ANSWER.to_owned())),
         };
+        self.note_error(at, done)
+    }
+
+    /// Records the error of a step as the last one.
+    fn note_error<T>(&self, at: usize, done: Result<T, String>) -> Option<T> {
         if let Err(error) = &done {
             let error = format!("{}: {error}", self.options.endpoints[at]);
             self.debug(|| error.clone());
@@ -233,13 +245,13 @@ impl Client {
         endpoint: &str,
     ) -> Result<(Connection, impl Future<Output = Result<(), String>> + use<>), String> {
         self.debug(|| format!("dialing {endpoint}"));
-        let connector = self.connector(endpoint)?;
-        let mut settings = self.options.channel_settings(&connector, Windows::CLIENT);
-        // A channel connects again after a failure. Without a limit, one unanswered attempt would
-        // block all requests for two minutes. The shorter limit in `attempt` ends the first one.
+        let mut connector = self.connector(endpoint)?;
+        // This also applies when the channel connects again after a failure. Without a limit, one
+        // unanswered attempt would block all requests for two minutes.
         if !self.options.dial_timeout.is_zero() {
-            settings = settings.connect_timeout(self.options.dial_timeout.saturating_mul(2));
+            connector = connector.with_step_timeout(self.options.dial_timeout);
         }
+        let settings = self.options.channel_settings(&connector, Windows::CLIENT);
         let (channel, preface) = preface::connect(settings, connector).await?;
         Ok((self.connection_over(channel), preface))
     }

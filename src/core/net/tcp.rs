@@ -28,7 +28,8 @@ use crate::host_names;
 /// An attempt has this head start before the next address is tried too (RFC 8305, section 5).
 const HEAD_START: Duration = Duration::from_millis(250);
 /// Linux repeats a lost SYN only after a second. Further attempts find the end of an outage sooner.
-const ATTEMPTS_PER_TIMEOUT: u32 = 4;
+/// They are at least [`HEAD_START`] apart.
+const ATTEMPTS_PER_TIMEOUT: u32 = 20;
 
 /// The variables of the environment that Go reads for HTTPS and for gRPC.
 static PROXY: LazyLock<Matcher> = LazyLock::new(|| {
@@ -114,7 +115,8 @@ impl TcpDialer {
         let Some(limit) = self.timeout else {
             return self.handshake(address).await;
         };
-        let handshakes = first_result(|| self.handshake(address), limit / ATTEMPTS_PER_TIMEOUT);
+        let pause = HEAD_START.max(limit / ATTEMPTS_PER_TIMEOUT);
+        let handshakes = first_result(|| self.handshake(address), pause);
         timeout(limit, handshakes).await?
     }
 

@@ -83,7 +83,9 @@ pub(crate) const SNAPSHOT_RESUME_TIMEOUT: Duration = if cfg!(test) {
 pub(crate) const SNAPSHOT_CANCEL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Shortest timeout of one URL; see [`attempt_timeout`].
-pub(crate) const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(4);
+pub(crate) const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(6);
+/// After this time without an answer, the next URL of the peer is tried too.
+pub(crate) const NEXT_URL_AFTER: Duration = Duration::from_secs(1);
 /// Pause after the first failed attempt. It doubles up to [`RETRY_PAUSE_MAX`]. Only the attempts
 /// of [`QUICK_RETRY_PAUSES_MS`] are closer together.
 pub(crate) const RETRY_PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -127,11 +129,11 @@ pub(crate) const MOVED_MEMBERS_MAX: usize = 64;
 pub(crate) const REPORTED_URLS_MAX: usize = 4;
 
 /// Returns the timeout of one URL, from name lookup to the first response. That takes three round
-/// trips with TLS. The TCP handshake may take half of it: a second more than the election timeout.
+/// trips with TLS. Each may take a second more than the election timeout.
 ///
 /// Source: etcd 3.7, `PeerDialTimeout` in `server/config/config.go`.
 pub fn attempt_timeout(election_timeout: Duration) -> Duration {
-    ATTEMPT_TIMEOUT_MIN.max((Duration::from_secs(1) + election_timeout) * 2)
+    ATTEMPT_TIMEOUT_MIN.max((Duration::from_secs(1) + election_timeout) * 3)
 }
 
 const _: () = assert!(REPLICATE_QUEUE_BYTES_MAX < MESSAGE_BYTES_MAX);

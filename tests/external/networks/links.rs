@@ -132,14 +132,16 @@ fn member_behind_one_way_firewall_serves() {
     });
 }
 
-/// Regression: each TCP handshake had one second, so the member never connected.
+/// Regression: the TCP handshake had one second, and all handshakes had four. So the member never connected.
 #[test]
 fn member_connects_over_a_round_trip_above_a_second() {
     let network = TestNetwork::new(3);
     network.run(async || {
-        let mut scenario = Scenario::start_by_address(&network, 3, &[]).await;
+        let hosts = [0, 1, 2].map(|i| address(i, 0).to_string());
+        let mut scenario =
+            Scenario::start_with_scheme(&network, &["--peer-auto-tls"], &hosts, "https").await;
         scenario.cluster.members[2].kill();
-        network.set_rule(delay(550), |from, to| from == 2 || to == 2);
+        network.set_rule(delay(700), |from, to| from == 2 || to == 2);
         scenario.restart(2);
         scenario.step("m3 is far away", &[0, 1, 2]).await;
         scenario.finish().await;
@@ -175,18 +177,31 @@ fn distant_member_joins_with_a_long_election_timeout() {
     });
 }
 
-/// Regression: the TCP handshake, the first frame and the test of the member shared one dial timeout.
+/// Regression: the handshakes of TCP and TLS and the test of the member shared one dial timeout.
 #[test]
 fn command_connects_over_a_round_trip_above_a_second() {
     let network = TestNetwork::new(1);
     network.run(async || {
         let mut cluster = network.cluster(&[]);
         set_addresses(&mut cluster.members[0], 0, 0, &[address(0, 0).to_string()]);
+        let url = format!("https://{}", endpoint(0));
+        cluster.members[0].add_flags(&[
+            "--auto-tls",
+            &format!("--listen-client-urls={url}"),
+            &format!("--advertise-client-urls={url}"),
+        ]);
         cluster.members[0].start();
         cluster.members[0].ready().await.unwrap();
         network.set_rule_for_clients(delay(550));
-        for endpoints in [&[endpoint(0)][..], &[endpoint(0), endpoint(0)]] {
-            let put = ["put", "k", "v", "--dial-timeout=2s"];
+        let both = [url.clone(), url];
+        for endpoints in [&both[..1], &both] {
+            let put = [
+                "put",
+                "k",
+                "v",
+                "--command-timeout=1m",
+                "--insecure-skip-tls-verify",
+            ];
             assert_eq!(stdout(&mut quorate(endpoints, &put)).await, "OK\n");
         }
     });

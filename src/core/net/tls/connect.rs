@@ -29,6 +29,8 @@ use crate::{
     tcp::{TcpDialer, host_of},
 };
 
+/// The error of a step that has exceeded its [time limit](Connector::with_step_timeout).
+pub const NO_ANSWER: &str = "no answer in time";
 /// Server name for connections to a Unix socket.
 const LOCAL_NAME: &str = "localhost";
 
@@ -49,6 +51,8 @@ pub struct Connector {
     /// TLS configuration and host name.
     tls: Option<(Arc<ClientTls>, String)>,
     tcp: TcpDialer,
+    /// The time limit for the socket, and then again for the TLS handshake.
+    step_timeout: Option<Duration>,
     offers_http_2: bool,
 }
 
@@ -104,6 +108,7 @@ impl Connector {
                 may_use_proxy: is_tls,
                 ..TcpDialer::default()
             },
+            step_timeout: None,
             offers_http_2: true,
         })
     }
@@ -111,6 +116,12 @@ impl Connector {
     /// Limits the TCP handshake with each address, but not the TLS handshake after it.
     pub fn with_tcp_timeout(mut self, timeout: Duration) -> Self {
         self.tcp.timeout = Some(timeout);
+        self
+    }
+
+    /// Limits the time until the socket is connected. The TLS handshake then has as much again.
+    pub fn with_step_timeout(mut self, timeout: Duration) -> Self {
+        self.step_timeout = Some(timeout);
         self
     }
 
@@ -173,7 +184,7 @@ impl Connector {
     pub async fn connect(&self) -> io::Result<Stream> {
         let socket = match &self.target {
             Target::Unix(path) => Socket::Unix(UnixStream::connect(path).await?),
-            Target::Tcp(uri) => Socket::Tcp(self.tcp.connect(uri).await?),
+            Target::Tcp(uri) => Socket::Tcp(self.in_time(self.tcp.connect(uri)).await??),
         };
         socket.set_nodelay()?;
         socket.set_keepalive()?;
@@ -184,10 +195,20 @@ impl Connector {
         if !self.offers_http_2 {
             Arc::make_mut(&mut config).alpn_protocols.clear();
         }
-        match TlsConnector::from(config).connect(name, socket).await {
+        let handshake = TlsConnector::from(config).connect(name, socket);
+        match self.in_time(handshake).await? {
             Ok(stream) => Ok(Stream::Tls(Box::new(stream.into()))),
             Err(error) => Err(handshake_failed(&error)),
         }
+    }
+
+    /// Runs a step of [`Self::connect`] within its time limit, if there is one.
+    async fn in_time<T>(&self, step: impl Future<Output = T>) -> io::Result<T> {
+        let Some(limit) = self.step_timeout else {
+            return Ok(step.await);
+        };
+        let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, NO_ANSWER);
+        tokio::time::timeout(limit, step).await.map_err(timed_out)
     }
 
     /// Returns the reason if one side rejects the other's certificate. It connects, sends nothing,

@@ -1,6 +1,7 @@
 //! Connects to a peer: tries each of its URLs until one is answered by the expected member.
 
 use std::{
+    collections::BTreeMap,
     error::Error,
     io,
     net::IpAddr,
@@ -10,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use http::Uri;
 use hyper_util::rt::TokioIo;
 use quorate_config::limits::PEER_VERSION;
@@ -34,7 +36,7 @@ use crate::{
     directories::{CompareError, Directories, DirectoryMismatch},
     introduction::{Ids, Introduction, check_format},
     keep_alive::{IdleTimeout, KeepAlive, PING_TIMEOUT},
-    link_limits::RECEIVE_BYTES_MAX,
+    link_limits::{NEXT_URL_AFTER, RECEIVE_BYTES_MAX},
 };
 
 /// A client for one peer. It adds the ids of this member to each call. Cheap to clone.
@@ -64,7 +66,7 @@ impl Dialer {
     /// has no TLS settings for its peers.
     pub fn connector(&self, url: &str) -> Result<Connector, UrlRefused> {
         let connector = Connector::new(url, self.tls.as_ref())?.with_source(self.source_address);
-        Ok(connector.with_tcp_timeout(self.attempt_timeout / 2))
+        Ok(connector.with_tcp_timeout(self.attempt_timeout / 3))
     }
 
     /// Turns a failed connection into [`DialError::Tls`] if a rejected certificate has caused it.
@@ -261,23 +263,34 @@ pub(crate) async fn dial_via(
     via: Option<u64>,
     keep_alive: KeepAlive,
 ) -> Result<Dialled, DialError> {
-    let mut last = DialError::NoUrl;
-    for url in urls {
-        match timeout(
-            dialer.attempt_timeout,
-            dial_one(url, dialer, to, via, keep_alive),
-        )
-        .await
-        {
+    let try_url = |position: usize| async move {
+        let url = &urls[position];
+        let dialling = dial_one(url, dialer, to, via, keep_alive);
+        let error = match timeout(dialer.attempt_timeout, dialling).await {
             Ok(Ok(dialled)) => return Ok(dialled),
-            Ok(Err(error @ DialError::NoResponse { .. })) => {
-                last = last.or_next(dialer.find_rejection(error).await);
+            Ok(Err(error @ DialError::NoResponse { .. })) => dialer.find_rejection(error).await,
+            Ok(Err(error)) => error,
+            Err(_) => DialError::TimedOut { url: url.clone() },
+        };
+        Err((position, error))
+    };
+    let mut untried = 0..urls.len();
+    let mut attempts = FuturesUnordered::new();
+    let mut errors = BTreeMap::new();
+    loop {
+        attempts.extend(untried.next().map(try_url));
+        match timeout(NEXT_URL_AFTER, attempts.next()).await {
+            Ok(Some(Ok(dialled))) => return Ok(dialled),
+            Ok(Some(Err((position, error)))) => drop(errors.insert(position, error)),
+            Ok(None) => {
+                return Err(errors
+                    .into_values()
+                    .fold(DialError::NoUrl, DialError::or_next));
             }
-            Ok(Err(error)) => last = last.or_next(error),
-            Err(_) => last = last.or_next(DialError::TimedOut { url: url.clone() }),
+            // The slow attempts continue beside the next one.
+            Err(_) => {}
         }
     }
-    Err(last)
 }
 
 /// Connects to `url` and checks that member `to` of this cluster answers. Also checks the member's

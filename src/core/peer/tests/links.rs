@@ -392,6 +392,32 @@ async fn all_urls_of_a_peer_are_tried() {
     one.connected_to(2).await;
 }
 
+/// With a long election timeout, each silent URL would otherwise cost many seconds.
+#[tokio::test]
+async fn next_url_is_tried_beside_a_silent_one() {
+    let two = Member::start(2).await;
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let urls = [
+        format!("http://{}", silent.local_addr().unwrap()),
+        two.url(),
+    ];
+    let hour = Duration::from_hours(1);
+    let dialer = Dialer {
+        attempt_timeout: hour,
+        ..caller(Ids {
+            cluster_id: CLUSTER,
+            member_id: 1,
+        })
+    };
+    let patient = KeepAlive {
+        timeout: hour,
+        ..KeepAlive::CONTROL
+    };
+    let dialling = dial(&urls, &dialer, 2, patient);
+    let dialled = tokio::time::timeout(Duration::from_mins(2), dialling).await;
+    assert_eq!(dialled.unwrap().unwrap().url, two.url());
+}
+
 #[tokio::test]
 async fn members_reach_each_other_through_a_unix_socket() {
     let folder = tempfile::tempdir().unwrap();

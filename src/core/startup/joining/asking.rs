@@ -8,6 +8,7 @@ use quorate_peer::{self as peer, AskError};
 use quorate_proto::{is_witness, peer as wire};
 use quorate_raft::term_max;
 use quorate_runtime::clock;
+use tokio_util::sync::CancellationToken;
 
 /// Timeout of the first query. Source: etcd 3.7, `BootstrapTimeoutEffective` in
 /// `server/config/config.go`.
@@ -59,7 +60,8 @@ pub(crate) struct Round {
 }
 
 /// Asks all URLs of the other members in `initial_cluster` for their cluster, and whether `member`
-/// was removed from it. `limit` applies to each query after its host is looked up.
+/// was removed from it. `limit` applies to each query after its host is looked up. One above
+/// [`SLOW_QUERY_TIMEOUT`] applies only while no member has answered.
 pub(crate) async fn round(config: &ServerConfig, member: u64, limit: Duration) -> Round {
     let tls = match super::super::tls_files::peer_calls(config) {
         Ok(tls) => tls,
@@ -71,10 +73,24 @@ pub(crate) async fn round(config: &ServerConfig, member: u64, limit: Duration) -
         }
     };
     let urls = config.other_initial_urls();
-    let answers = join_all(urls.iter().map(|url| {
-        peer::ask_cluster(url, member, limit, tls.as_ref(), config.peer_source_address)
-    }))
-    .await;
+    let answered = CancellationToken::new();
+    let ask = async |url: &str| {
+        let source = config.peer_source_address;
+        let answer = tokio::select! {
+            answer = peer::ask_cluster(url, member, limit, tls.as_ref(), source) => answer,
+            () = give_up(&answered), if limit > SLOW_QUERY_TIMEOUT => {
+                Err(AskError::TimedOut(SLOW_QUERY_TIMEOUT))
+            }
+        };
+        if answer
+            .as_ref()
+            .is_ok_and(|it| reason_to_ignore(it).is_none())
+        {
+            answered.cancel();
+        }
+        answer
+    };
+    let answers = join_all(urls.iter().map(String::as_str).map(ask)).await;
     let mut round = Round::default();
     for (url, answer) in urls.into_iter().zip(answers) {
         match answer {
@@ -89,6 +105,11 @@ pub(crate) async fn round(config: &ServerConfig, member: u64, limit: Duration) -
         }
     }
     round
+}
+
+/// Completes when another member has answered, but not before [`SLOW_QUERY_TIMEOUT`].
+async fn give_up(answered: &CancellationToken) {
+    tokio::join!(tokio::time::sleep(SLOW_QUERY_TIMEOUT), answered.cancelled());
 }
 
 /// Returns why an answer must be ignored, or `None` if it can be used.
