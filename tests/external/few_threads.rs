@@ -2,6 +2,8 @@
 
 use std::{fs, path::PathBuf};
 
+use quorate_proto::etcdserverpb::MoveLeaderRequest;
+
 use crate::common::{
     Clients, Cluster, Member, put_all, sites::Sites, storage::run, wait_until, wait_until_writable,
 };
@@ -50,13 +52,22 @@ async fn wait_until_idle(member: &Member) {
 #[tokio::test]
 async fn snapshot_is_sent_when_threads_can_be_started_again() {
     let mut cluster = Cluster::stable(3, &["--snapshot-catchup-entries=5"]).await;
-    cluster.move_leader(0).await;
+    cluster.move_leader(1).await;
     cluster.members[2].kill();
-    let clients = Clients::to(&cluster.members[0].endpoint()).await;
+    let mut clients = Clients::to(&cluster.members[0].endpoint()).await;
     let pairs = (0..600).map(|number| (format!("key{number}"), "x".repeat(8192)));
     put_all(&clients, pairs).await;
     // A physical compaction waits for a flush, after which the log is cut.
     run(&cluster, "compaction --physical 2").await.unwrap();
+    // A leader keeps its log for a stopped follower, so the sender leads only after its cut.
+    let status = clients.status().await.unwrap();
+    let target_id = status.header.unwrap().member_id;
+    let mut leader = Clients::to(&cluster.members[1].endpoint()).await;
+    leader
+        .maintenance
+        .move_leader(MoveLeaderRequest { target_id })
+        .await
+        .unwrap();
 
     let limit = NoNewThreads::of(&cluster.members[0]);
     cluster.members[2].start();
