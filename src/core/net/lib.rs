@@ -28,3 +28,5 @@ pub mod joined_writes;
 pub mod log_limiter;
 mod tcp;
 pub mod tls;
+
+pub use tcp::first_result;

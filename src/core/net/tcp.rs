@@ -183,7 +183,7 @@ async fn first_success<T, F: Future<Output = io::Result<T>>>(
 }
 
 /// Begins an attempt after each `pause`, until one of them has ended. Returns its result.
-async fn first_result<F: Future>(mut attempt: impl FnMut() -> F, pause: Duration) -> F::Output {
+pub async fn first_result<F: Future>(mut attempt: impl FnMut() -> F, pause: Duration) -> F::Output {
     let mut attempts = FuturesUnordered::new();
     loop {
         attempts.push(attempt());

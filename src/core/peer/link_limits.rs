@@ -86,6 +86,9 @@ pub(crate) const SNAPSHOT_CANCEL_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(6);
 /// After this time without an answer, the next URL of the peer is tried too.
 pub(crate) const NEXT_URL_AFTER: Duration = Duration::from_secs(1);
+/// After this time without an answer, a further connection to the same URL begins. An outage may
+/// have hit the handshakes of the earlier one, which then continue late or never.
+pub(crate) const NEXT_CONNECTION_AFTER: Duration = Duration::from_secs(2);
 /// Pause after the first failed attempt. It doubles up to [`RETRY_PAUSE_MAX`]. Only the attempts
 /// of [`QUICK_RETRY_PAUSES_MS`] are closer together.
 pub(crate) const RETRY_PAUSE_MIN: Duration = Duration::from_millis(50);

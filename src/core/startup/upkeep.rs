@@ -38,8 +38,8 @@ pub(crate) async fn start(
     outbox: Arc<Outbox>,
     is_restart: bool,
 ) -> Result<(), String> {
-    let saved = last_run(server);
-    save(config.data_dir.clone(), server).await;
+    let mut peers_file = PeersFile::new(config.data_dir.clone());
+    peers_file.update(server).await;
     if let Some(fault) = exclusion(server) {
         return Err(fault);
     }
@@ -48,7 +48,8 @@ pub(crate) async fn start(
         server: server.clone(),
     };
     let has_old_data = is_restart || server.state.etcd_mode().may_have_etcd_members;
-    let compares_hashes = config.hash_check_interval.is_some() && !saved.peers.is_empty();
+    let compares_hashes =
+        config.hash_check_interval.is_some() && !last_run(server).peers.is_empty();
     if is_restart && config.initial_corrupt_check {
         tracing::info!("starting initial corruption check");
         comparison.check_all_at_start().await?;
@@ -74,7 +75,7 @@ pub(crate) async fn start(
     spawn_task(follow_cluster(
         config.data_dir.clone(),
         server.clone(),
-        saved,
+        peers_file,
     ));
     Ok(())
 }
@@ -134,7 +135,7 @@ fn share_disk_space(
 
 /// Saves the peers when they change, removes etcd's files when etcd mode has ended, and stops the
 /// member when a CORRUPT alarm names it.
-async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: LastRun) {
+async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut peers_file: PeersFile) {
     let mut has_etcd_files = kept_etcd_files(&data_dir).exists();
     loop {
         server.next_check(false).await;
@@ -142,10 +143,7 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: Last
             has_etcd_files = false;
             tokio::spawn(remove_etcd_files(data_dir.clone()));
         }
-        if saved != last_run(&server) {
-            saved = last_run(&server);
-            save(data_dir.clone(), &server).await;
-        }
+        peers_file.update(&server).await;
         if let Some(fault) = exclusion(&server) {
             (server.on_fault)(fault);
             return;
@@ -182,12 +180,39 @@ pub(crate) fn last_run(server: &ServerHandle) -> LastRun {
     }
 }
 
-async fn save(data_dir: PathBuf, server: &ServerHandle) {
-    let facts = last_run(server);
-    if let Err(error) = run_blocking(move || facts.write(&data_dir)).await {
-        tracing::warn!(
-            %error,
-            "the list of peers was not saved; a repair of this member may not find them"
-        );
+/// Keeps the file with the facts of [`last_run`] up to date.
+struct PeersFile {
+    data_dir: PathBuf,
+    saved: Option<LastRun>,
+    has_failed: bool,
+}
+
+impl PeersFile {
+    fn new(data_dir: PathBuf) -> Self {
+        Self {
+            data_dir,
+            saved: None,
+            has_failed: false,
+        }
+    }
+
+    /// Writes the facts unless they are saved. Only the first of several failures is logged.
+    async fn update(&mut self, server: &ServerHandle) {
+        let facts = last_run(server);
+        if self.saved.as_ref() == Some(&facts) {
+            return;
+        }
+        let data_dir = self.data_dir.clone();
+        let written = run_blocking(move || facts.write(&data_dir).map(|()| facts)).await;
+        if let Err(error) = &written
+            && !self.has_failed
+        {
+            tracing::warn!(
+                %error,
+                "the list of peers was not saved; until it is, a repair of this member may not find them"
+            );
+        }
+        self.has_failed = written.is_err();
+        self.saved = written.ok();
     }
 }

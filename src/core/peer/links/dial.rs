@@ -16,6 +16,7 @@ use http::Uri;
 use hyper_util::rt::TokioIo;
 use quorate_config::limits::PEER_VERSION;
 use quorate_net::{
+    first_result,
     http_limits::{self, Windows},
     tls::{
         self, ClientTls,
@@ -36,7 +37,7 @@ use crate::{
     directories::{CompareError, Directories, DirectoryMismatch},
     introduction::{Ids, Introduction, check_format},
     keep_alive::{IdleTimeout, KeepAlive, PING_TIMEOUT},
-    link_limits::{NEXT_URL_AFTER, RECEIVE_BYTES_MAX},
+    link_limits::{NEXT_CONNECTION_AFTER, NEXT_URL_AFTER, RECEIVE_BYTES_MAX},
 };
 
 /// A client for one peer. It adds the ids of this member to each call. Cheap to clone.
@@ -265,7 +266,8 @@ pub(crate) async fn dial_via(
 ) -> Result<Dialled, DialError> {
     let try_url = |position: usize| async move {
         let url = &urls[position];
-        let dialling = dial_one(url, dialer, to, via, keep_alive);
+        let connect = || dial_one(url, dialer, to, via, keep_alive);
+        let dialling = first_result(connect, NEXT_CONNECTION_AFTER);
         let error = match timeout(dialer.attempt_timeout, dialling).await {
             Ok(Ok(dialled)) => return Ok(dialled),
             Ok(Err(error @ DialError::NoResponse { .. })) => dialer.find_rejection(error).await,

@@ -401,6 +401,28 @@ async fn next_url_is_tried_beside_a_silent_one() {
         format!("http://{}", silent.local_addr().unwrap()),
         two.url(),
     ];
+    assert_eq!(dial_patiently(&urls).await, two.url());
+}
+
+/// Regression: a handshake that an outage had hit delayed the link until the attempt timed out.
+#[tokio::test]
+async fn further_connection_begins_beside_a_silent_one() {
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let urls = [format!("http://{}", silent.local_addr().unwrap())];
+    let two_connections = async {
+        (
+            silent.accept().await.unwrap(),
+            silent.accept().await.unwrap(),
+        )
+    };
+    tokio::select! {
+        _both = two_connections => {}
+        dialled = dial_patiently(&urls) => panic!("{dialled}"),
+    }
+}
+
+/// Returns the URL at which member 2 answers. No attempt times out before the test does.
+async fn dial_patiently(urls: &[String]) -> String {
     let hour = Duration::from_hours(1);
     let dialer = Dialer {
         attempt_timeout: hour,
@@ -413,9 +435,9 @@ async fn next_url_is_tried_beside_a_silent_one() {
         timeout: hour,
         ..KeepAlive::CONTROL
     };
-    let dialling = dial(&urls, &dialer, 2, patient);
+    let dialling = dial(urls, &dialer, 2, patient);
     let dialled = tokio::time::timeout(Duration::from_mins(2), dialling).await;
-    assert_eq!(dialled.unwrap().unwrap().url, two.url());
+    dialled.unwrap().unwrap().url
 }
 
 #[tokio::test]

@@ -24,6 +24,7 @@ pub(super) async fn follow(
     ready: impl FnOnce(),
 ) -> Infallible {
     let mut ready = Some(ready);
+    let mut is_saved = true;
     loop {
         let leader = handler.leader();
         let asking = timeout(config.request_timeout(), outbox.ask_cluster(leader));
@@ -35,7 +36,7 @@ pub(super) async fn follow(
                 .find(|it| it.id == handler.ids.member_id)
         {
             let is_published = own.name == config.name;
-            update(config, handler, outbox, answer).await;
+            is_saved = update(config, handler, outbox, answer, is_saved).await;
             if !is_published {
                 outbox.send(vec![publication(config, handler.ids.member_id, leader)]);
             } else if let Some(ready) = ready.take() {
@@ -52,24 +53,30 @@ pub(super) async fn follow(
     }
 }
 
-/// Adopts the leader's answer, and saves it for the next start if it has changed.
+/// Adopts the leader's answer, and saves it for the next start unless that is done. Returns
+/// whether it is saved now. Only the first of several failures is logged.
 async fn update(
     config: &ServerConfig,
     handler: &WitnessHandler,
     outbox: &Outbox,
     answer: wire::ClusterAnswer,
-) {
+    was_saved: bool,
+) -> bool {
     let before = handler.last_run();
     handler.set_cluster(answer);
     let last_run = handler.last_run();
-    if last_run == before {
-        return;
+    if last_run == before && was_saved {
+        return true;
     }
     outbox.set_peers(last_run.peers.clone());
     let root = config.data_dir.clone();
-    if let Err(error) = run_blocking(move || last_run.write(&root)).await {
+    let written = run_blocking(move || last_run.write(&root)).await;
+    if let Err(error) = &written
+        && was_saved
+    {
         tracing::warn!(%error, "the list of peers was not saved");
     }
+    written.is_ok()
 }
 
 /// Returns the proposal of this witness's name. It has no client URLs, so no client dials it.
