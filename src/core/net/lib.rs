@@ -5,6 +5,7 @@
 //! | [`accept`] | the accept loop of all ports |
 //! | [`tls`] | certificates, trust, handshakes, and outgoing connections by URL |
 //! | `tcp` | outgoing TCP connections: several addresses, and `HTTPS_PROXY` |
+//! | [`attempts`] | overlapping attempts to connect |
 //! | [`host_names`] | lookups through the system's resolver, with a cache |
 //! | [`dns`] | lookups of SRV records, and of the names of an address |
 //! | [`http_limits`] | the settings of all HTTP connections |
@@ -19,6 +20,7 @@
 )]
 
 pub mod accept;
+pub mod attempts;
 pub mod clock;
 pub mod dns;
 pub mod file_changes;
@@ -28,5 +30,3 @@ pub mod joined_writes;
 pub mod log_limiter;
 mod tcp;
 pub mod tls;
-
-pub use tcp::first_result;

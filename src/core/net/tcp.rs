@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{FutureExt, StreamExt, future::BoxFuture, stream::FuturesUnordered};
+use futures_util::{FutureExt, future::BoxFuture};
 use http::Uri;
 use hyper_util::{
     client::{
@@ -23,7 +23,10 @@ use tokio::{
 };
 use tower_service::Service;
 
-use crate::host_names;
+use crate::{
+    attempts::{first_result, first_success},
+    host_names,
+};
 
 /// An attempt has this head start before the next address is tried too (RFC 8305, section 5).
 const HEAD_START: Duration = Duration::from_millis(250);
@@ -65,7 +68,7 @@ impl TcpDialer {
         match self.proxy_for(uri) {
             Some(proxy) => {
                 let through_proxy = self.connect_through(proxy, uri);
-                first_success([direct.boxed(), through_proxy.boxed()]).await
+                first_connection([direct.boxed(), through_proxy.boxed()]).await
             }
             None => direct.await,
         }
@@ -107,7 +110,7 @@ impl TcpDialer {
             .into_iter()
             .map(|address| self.connect_to(address))
             .collect();
-        first_success(attempts).await
+        first_connection(attempts).await
     }
 
     /// Connects to one address. Within the timeout, up to [`ATTEMPTS_PER_TIMEOUT`] handshakes begin.
@@ -159,66 +162,21 @@ pub(crate) fn host_of(uri: &Uri) -> String {
         .replacen("%25", "%", 1)
 }
 
-/// Begins each attempt when an earlier one has failed, or after [`HEAD_START`]. Returns the first
-/// success, or the first error. A timeout outranks that, since the other side may still be there.
-async fn first_success<T, F: Future<Output = io::Result<T>>>(
+/// Returns the first connection that an attempt makes, or the error of the first attempt. A timeout
+/// outranks that, since the other side may still be there.
+async fn first_connection<F: Future<Output = io::Result<TcpStream>>>(
     attempts: impl IntoIterator<Item = F>,
-) -> io::Result<T> {
-    let mut waiting = attempts.into_iter();
-    let mut running = FuturesUnordered::new();
-    let mut failure = None;
-    loop {
-        running.extend(waiting.next());
-        match timeout(HEAD_START, running.next()).await {
-            Ok(Some(Ok(stream))) => return Ok(stream),
-            Ok(Some(Err(error)))
-                if failure.is_none() || error.kind() == io::ErrorKind::TimedOut =>
-            {
-                failure = Some(error);
-            }
-            Ok(None) => return Err(failure.expect("there is at least one attempt")),
-            Ok(Some(Err(_))) | Err(_) => {}
-        }
-    }
-}
-
-/// Begins an attempt after each `pause`, until one of them has ended. Returns its result.
-pub async fn first_result<F: Future>(mut attempt: impl FnMut() -> F, pause: Duration) -> F::Output {
-    let mut attempts = FuturesUnordered::new();
-    loop {
-        attempts.push(attempt());
-        if let Ok(Some(result)) = timeout(pause, attempts.next()).await {
-            return result;
-        }
-    }
+) -> io::Result<TcpStream> {
+    first_success(attempts, HEAD_START).await.map_err(|errors| {
+        let errors = errors.into_iter();
+        let best = errors.min_by_key(|error| error.kind() != io::ErrorKind::TimedOut);
+        best.expect("there is at least one attempt")
+    })
 }
 
 #[cfg(test)]
 mod tests {
-    use std::future::pending;
-
     use super::*;
-
-    #[tokio::test]
-    async fn later_attempt_overtakes_those_without_an_answer() {
-        let mut begun = 0;
-        let attempt = || {
-            begun += 1;
-            let number = begun;
-            async move { if number < 3 { pending().await } else { number } }
-        };
-        assert_eq!(first_result(attempt, Duration::from_millis(1)).await, 3);
-    }
-
-    #[tokio::test]
-    async fn silent_and_closed_addresses_do_not_hide_the_next_one() {
-        let attempt = async |number| match number {
-            1 => pending().await,
-            2 => Err(io::ErrorKind::ConnectionRefused.into()),
-            _ => Ok(number),
-        };
-        assert_eq!(first_success([1, 2, 3].map(attempt)).await.unwrap(), 3);
-    }
 
     #[test]
     fn host_keeps_its_zone() {

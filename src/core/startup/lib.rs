@@ -26,6 +26,7 @@ mod error;
 mod fence;
 mod initial_users;
 mod joining;
+mod last_run_file;
 mod managed;
 mod new_member;
 mod offers;

@@ -21,7 +21,7 @@ use quorate_storage::data_dir::{
     notes::{LastRun, SeparateLog},
 };
 
-use crate::threads::run_blocking;
+use crate::{last_run_file::LastRunFile, threads::run_blocking};
 
 /// The pause after an attempt to transfer leadership, because writes wait during each attempt.
 const TRANSFER_PAUSE: Duration = Duration::from_secs(10);
@@ -38,8 +38,8 @@ pub(crate) async fn start(
     outbox: Arc<Outbox>,
     is_restart: bool,
 ) -> Result<(), String> {
-    let mut peers_file = PeersFile::new(config.data_dir.clone());
-    peers_file.update(server).await;
+    let mut last_run_file = LastRunFile::new(config.data_dir.clone(), None);
+    last_run_file.update(last_run(server)).await;
     if let Some(fault) = exclusion(server) {
         return Err(fault);
     }
@@ -75,7 +75,7 @@ pub(crate) async fn start(
     spawn_task(follow_cluster(
         config.data_dir.clone(),
         server.clone(),
-        peers_file,
+        last_run_file,
     ));
     Ok(())
 }
@@ -135,7 +135,7 @@ fn share_disk_space(
 
 /// Saves the peers when they change, removes etcd's files when etcd mode has ended, and stops the
 /// member when a CORRUPT alarm names it.
-async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut peers_file: PeersFile) {
+async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut last_run_file: LastRunFile) {
     let mut has_etcd_files = kept_etcd_files(&data_dir).exists();
     loop {
         server.next_check(false).await;
@@ -143,7 +143,7 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut peers_file:
             has_etcd_files = false;
             tokio::spawn(remove_etcd_files(data_dir.clone()));
         }
-        peers_file.update(&server).await;
+        last_run_file.update(last_run(&server)).await;
         if let Some(fault) = exclusion(&server) {
             (server.on_fault)(fault);
             return;
@@ -177,42 +177,5 @@ pub(crate) fn last_run(server: &ServerHandle) -> LastRun {
         is_etcd_mode: server.state.etcd_mode().replaces_damaged_members,
         separate_log: wal_dir.and_then(|it| SeparateLog::new(&server.config.data_dir, it)),
         ..LastRun::default()
-    }
-}
-
-/// Keeps the file with the facts of [`last_run`] up to date.
-struct PeersFile {
-    data_dir: PathBuf,
-    saved: Option<LastRun>,
-    has_failed: bool,
-}
-
-impl PeersFile {
-    fn new(data_dir: PathBuf) -> Self {
-        Self {
-            data_dir,
-            saved: None,
-            has_failed: false,
-        }
-    }
-
-    /// Writes the facts unless they are saved. Only the first of several failures is logged.
-    async fn update(&mut self, server: &ServerHandle) {
-        let facts = last_run(server);
-        if self.saved.as_ref() == Some(&facts) {
-            return;
-        }
-        let data_dir = self.data_dir.clone();
-        let written = run_blocking(move || facts.write(&data_dir).map(|()| facts)).await;
-        if let Err(error) = &written
-            && !self.has_failed
-        {
-            tracing::warn!(
-                %error,
-                "the list of peers was not saved; until it is, a repair of this member may not find them"
-            );
-        }
-        self.has_failed = written.is_err();
-        self.saved = written.ok();
     }
 }

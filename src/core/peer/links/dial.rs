@@ -1,7 +1,6 @@
 //! Connects to a peer: tries each of its URLs until one is answered by the expected member.
 
 use std::{
-    collections::BTreeMap,
     error::Error,
     io,
     net::IpAddr,
@@ -11,12 +10,11 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{StreamExt, stream::FuturesUnordered};
 use http::Uri;
 use hyper_util::rt::TokioIo;
 use quorate_config::limits::PEER_VERSION;
 use quorate_net::{
-    first_result,
+    attempts::{first_result, first_success},
     http_limits::{self, Windows},
     tls::{
         self, ClientTls,
@@ -268,31 +266,20 @@ pub(crate) async fn dial_via(
         let url = &urls[position];
         let connect = || dial_one(url, dialer, to, via, keep_alive);
         let dialling = first_result(connect, NEXT_CONNECTION_AFTER);
-        let error = match timeout(dialer.attempt_timeout, dialling).await {
-            Ok(Ok(dialled)) => return Ok(dialled),
-            Ok(Err(error @ DialError::NoResponse { .. })) => dialer.find_rejection(error).await,
-            Ok(Err(error)) => error,
-            Err(_) => DialError::TimedOut { url: url.clone() },
-        };
-        Err((position, error))
-    };
-    let mut untried = 0..urls.len();
-    let mut attempts = FuturesUnordered::new();
-    let mut errors = BTreeMap::new();
-    loop {
-        attempts.extend(untried.next().map(try_url));
-        match timeout(NEXT_URL_AFTER, attempts.next()).await {
-            Ok(Some(Ok(dialled))) => return Ok(dialled),
-            Ok(Some(Err((position, error)))) => drop(errors.insert(position, error)),
-            Ok(None) => {
-                return Err(errors
-                    .into_values()
-                    .fold(DialError::NoUrl, DialError::or_next));
+        match timeout(dialer.attempt_timeout, dialling).await {
+            Ok(Err(error @ DialError::NoResponse { .. })) => {
+                Err(dialer.find_rejection(error).await)
             }
-            // The slow attempts continue beside the next one.
-            Err(_) => {}
+            Ok(result) => result,
+            Err(_) => Err(DialError::TimedOut { url: url.clone() }),
         }
-    }
+    };
+    let dialled = first_success((0..urls.len()).map(try_url), NEXT_URL_AFTER).await;
+    dialled.map_err(|errors| {
+        errors
+            .into_iter()
+            .fold(DialError::NoUrl, DialError::or_next)
+    })
 }
 
 /// Connects to `url` and checks that member `to` of this cluster answers. Also checks the member's

@@ -13,7 +13,7 @@ use quorate_state::apply::Proposal;
 use tokio::time::{sleep, timeout};
 
 use super::handler::WitnessHandler;
-use crate::threads::run_blocking;
+use crate::last_run_file::LastRunFile;
 
 /// Asks the leader for the members once a second. `ready` is called when the list has this witness
 /// with its name.
@@ -24,7 +24,7 @@ pub(super) async fn follow(
     ready: impl FnOnce(),
 ) -> Infallible {
     let mut ready = Some(ready);
-    let mut is_saved = true;
+    let mut file = LastRunFile::new(config.data_dir.clone(), Some(handler.last_run()));
     loop {
         let leader = handler.leader();
         let asking = timeout(config.request_timeout(), outbox.ask_cluster(leader));
@@ -36,7 +36,7 @@ pub(super) async fn follow(
                 .find(|it| it.id == handler.ids.member_id)
         {
             let is_published = own.name == config.name;
-            is_saved = update(config, handler, outbox, answer, is_saved).await;
+            adopt(handler, outbox, &mut file, answer).await;
             if !is_published {
                 outbox.send(vec![publication(config, handler.ids.member_id, leader)]);
             } else if let Some(ready) = ready.take() {
@@ -53,30 +53,20 @@ pub(super) async fn follow(
     }
 }
 
-/// Adopts the leader's answer, and saves it for the next start unless that is done. Returns
-/// whether it is saved now. Only the first of several failures is logged.
-async fn update(
-    config: &ServerConfig,
+/// Adopts the leader's answer, and saves it for the next start.
+async fn adopt(
     handler: &WitnessHandler,
     outbox: &Outbox,
+    file: &mut LastRunFile,
     answer: wire::ClusterAnswer,
-    was_saved: bool,
-) -> bool {
+) {
     let before = handler.last_run();
     handler.set_cluster(answer);
     let last_run = handler.last_run();
-    if last_run == before && was_saved {
-        return true;
+    if last_run != before {
+        outbox.set_peers(last_run.peers.clone());
     }
-    outbox.set_peers(last_run.peers.clone());
-    let root = config.data_dir.clone();
-    let written = run_blocking(move || last_run.write(&root)).await;
-    if let Err(error) = &written
-        && was_saved
-    {
-        tracing::warn!(%error, "the list of peers was not saved");
-    }
-    written.is_ok()
+    file.update(last_run).await;
 }
 
 /// Returns the proposal of this witness's name. It has no client URLs, so no client dials it.
