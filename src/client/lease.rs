@@ -15,6 +15,9 @@ use crate::{
 
 /// Pause between attempts to revoke a lease.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// Limit for one revocation, even without a request timeout. The lease expires anyway, and a
+/// program that ends should not wait for a cluster that is gone.
+const REVOCATION_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// A lease that is renewed until this value is dropped. Then it expires after its time to live.
 #[derive(Debug)]
@@ -113,8 +116,18 @@ impl Lease {
 
     async fn try_revoke(&self) -> Result<(), Error> {
         let request = LeaseRevokeRequest { id: self.id };
+        let deadline = self
+            .client
+            .deadline()
+            .min(Instant::now() + REVOCATION_TIME_MAX);
         // Idempotent: a second revocation finds no such lease.
-        match call!(self.client, Idempotent, lease.lease_revoke(request)).await {
+        let revocation = call!(
+            self.client,
+            Idempotent,
+            lease.lease_revoke(request),
+            until = Some(deadline)
+        );
+        match revocation.await {
             Err(error) if error.to_string() != LEASE_NOT_FOUND => Err(error),
             _ => Ok(()),
         }

@@ -129,6 +129,8 @@ async fn print_leaders(session: &Session, name: Bytes) -> Result<(), CliError> {
         }
         session.client.fail_over(status.message());
         sleep(RETRY_PAUSE).await;
+        // An observer outlasts any outage, as a watch does.
+        session.client.connection_without_deadline().await;
     }
 }
 

@@ -3,6 +3,7 @@
 use std::{
     ffi::OsString,
     io::{self, IsTerminal},
+    time::Duration,
 };
 
 use quorate_client::Client;
@@ -47,6 +48,12 @@ impl Context {
             && (personality == Personality::Quorate || !global.user.is_empty());
         if waits_for_dial && !line.has("command-timeout") {
             global.command_timeout = global.command_timeout.max(global.dial_timeout);
+        }
+        let is_unlimited = personality == Personality::Etcdctl
+            && global.user.is_empty()
+            && has_no_timeout_in_etcdctl(&line.path);
+        if is_unlimited && !line.has("command-timeout") {
+            global.command_timeout = Duration::MAX;
         }
         let global = match personality {
             Personality::Quorate => Global {
@@ -115,4 +122,18 @@ impl Context {
             },
         ))
     }
+}
+
+/// Returns whether etcdctl runs the command at this path without a time limit. Scripts rely on that
+/// when they start a server and add users at once. Source: etcd 3.7, `etcdctl/ctlv3/command/`.
+fn has_no_timeout_in_etcdctl(path: &[String]) -> bool {
+    let path: Vec<_> = path.iter().map(String::as_str).collect();
+    matches!(
+        path[..],
+        [
+            "elect" | "lock" | "make-mirror" | "role" | "txn" | "user",
+            ..
+        ] | ["lease", "keep-alive" | "list" | "timetolive"]
+            | ["snapshot", "save"]
+    )
 }

@@ -2,6 +2,8 @@
 
 use std::{net::TcpListener, time::Instant};
 
+use tokio::process::Command;
+
 use crate::common::{
     Cluster, auth,
     command::{Running, etcdctl, output, quorate, stdout},
@@ -21,6 +23,44 @@ async fn dead_endpoint_is_skipped() {
         stdout(&mut etcdctl(&endpoints, &["get", "k"])).await,
         "k\nv\n"
     );
+}
+
+/// A container's script starts a server, and adds users at once.
+#[tokio::test]
+async fn commands_without_a_timeout_in_etcdctl_wait_for_their_server() {
+    let mut cluster = Cluster::single().await;
+    let endpoints = cluster.endpoints();
+    let dir = cluster.dir().to_owned();
+    let with_defaults = |line: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        command.args(["etcdctl", "--endpoints", &endpoints[0]]);
+        command.args(line.split(' ')).current_dir(&dir);
+        command.kill_on_drop(true);
+        command
+    };
+    stdout(&mut etcdctl(&endpoints, &["put", "e/1", "first"])).await;
+    let mut observer = Running::start(&mut quorate(&endpoints, &["elect", "-l", "e"]));
+    assert_eq!(observer.lines(2).await, ["e/1", "first"]);
+    cluster.members[0].kill();
+
+    let lines = [
+        "user add u:pw",
+        "role list",
+        "lease list",
+        "lock l true",
+        "snapshot save db",
+    ];
+    let waiting = lines.map(|line| Running::start(&mut with_defaults(line)));
+    // This command has a timeout, and it outlasts the default one.
+    let limited = output(&mut with_defaults("user list --command-timeout=7s")).await;
+    assert_eq!(limited.status.code(), Some(1));
+
+    cluster.members[0].restart().await;
+    for (line, command) in lines.into_iter().zip(waiting) {
+        assert_eq!(command.finish().await.1, Some(0), "{line}");
+    }
+    stdout(&mut etcdctl(&endpoints, &["put", "e/1", "second"])).await;
+    assert_eq!(observer.lines(2).await, ["e/1", "second"]);
 }
 
 /// A suspended process accepts connections. A write is sent only once, so it must go to another
