@@ -15,7 +15,7 @@ use rcgen::{
 use time::{Duration, OffsetDateTime};
 
 use super::{
-    expiry::{Expiry, ExpiryKind},
+    expiry::{DateWarning, Expiry, ExpiryKind},
     files::{CERTIFICATE, Contents, KEY},
     identity,
     protocols::Protocols,
@@ -66,7 +66,8 @@ fn is_usable(files: &IdentityFiles, now: i64) -> bool {
         return false;
     };
     let expiry = Expiry::of_certificates(ExpiryKind::Certificate, &files.cert, &certified.cert);
-    expiry.is_some_and(|expiry| expiry.warning(now).is_none())
+    // If the certificate is not valid yet, the clock is behind. Clients may trust this very one.
+    expiry.is_some_and(|it| matches!(it.warning(now), None | Some(DateWarning::NotYetValid)))
 }
 
 /// Generates a key and a self-signed certificate, and writes both. `now` is in Unix seconds.

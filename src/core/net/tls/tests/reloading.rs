@@ -202,3 +202,24 @@ fn self_signed_certificate_is_kept_and_renewed_before_it_expires() {
                 > clock::unix_millis().cast_signed() / 1000 + 300 * 24 * 3600
     );
 }
+
+/// A machine without a hardware clock starts in the past. Its clients still trust the certificate.
+#[test]
+fn self_signed_certificate_is_kept_while_the_clock_is_behind() {
+    let dir = tempfile::tempdir().unwrap();
+    let auto = AutoTls {
+        dir: dir.path().to_owned(),
+        hosts: vec!["127.0.0.1".into()],
+        validity_years: 1,
+    };
+    let files = auto.files();
+    let future = Leaf {
+        from_days: 100,
+        ..Leaf::default()
+    };
+    Files(&auto.dir).put("cert", &self_signed(&future));
+    fs::rename(auto.dir.join("cert.key"), &files.key).unwrap();
+    let before = fs::read(&files.cert).unwrap();
+    crate::tls::self_signed::load_or_create(&auto).unwrap();
+    assert_eq!(fs::read(&files.cert).unwrap(), before);
+}
