@@ -15,7 +15,7 @@ import plot
 LOAD = "kubernetes --connections 3 --clients 10 --pods 200 --rate 100"
 # Members need this long to finish the work of their start.
 SETTLING_SECONDS = 5
-COMMANDS = 50
+COMMANDS = 300
 
 
 def usage(members):
