@@ -31,10 +31,13 @@ impl LastContact {
         self.is_within(member, ticks) && !self.stopped.contains(&member)
     }
 
+    /// Returns the ticks since this member's last message, if it has sent one.
+    pub(crate) fn ticks_since(&self, member: u64) -> Option<usize> {
+        usize::try_from(self.now - self.last.get(&member)?).ok()
+    }
+
     /// Whether this member sent a message within the last `ticks` ticks.
     pub(crate) fn is_within(&self, member: u64, ticks: usize) -> bool {
-        self.last
-            .get(&member)
-            .is_some_and(|last| self.now - last <= ticks as u64)
+        self.ticks_since(member).is_some_and(|since| since <= ticks)
     }
 }

@@ -78,6 +78,11 @@ impl Node {
     pub(super) fn set_election_timeout(&mut self) {
         if self.raw.raft.election_elapsed == 0 {
             let wait = self.election_timeouts.draw(self.options.election_ticks);
+            let wait = if self.follows_leader() {
+                wait.max(self.leader_timeout())
+            } else {
+                wait
+            };
             self.raw.raft.set_randomized_election_timeout(wait);
         }
     }

@@ -12,6 +12,7 @@ impl Node {
     /// proposals that it forwards; the caller passes them to [`Self::propose`] in this order.
     /// Those from [`Self::forward`] must be dropped once this member no longer leads in this term.
     pub fn step(&mut self, message: wire::Message) -> Vec<Bytes> {
+        self.measure_stall(message.from);
         let raft = &self.raw.raft;
         let is_from_leader = message.from != 0 && message.from == raft.leader_id;
         if is_from_leader || raft.prs().get(message.from).is_some() {

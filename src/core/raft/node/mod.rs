@@ -18,6 +18,7 @@
 //! | [`elections`] | when a member may campaign; transfers of leadership |
 //! | [`succession`] | the quick election after a leader is lost |
 //! | [`availability`] | when this member cannot serve |
+//! | [`stalls`] | waiting for a leader that stalls briefly again and again |
 //! | [`slow_disk`] | serving while this member's disk is slow |
 //! | [`requests`] | proposals and read-index rounds of this member |
 //! | [`incoming`] | messages from other members |
@@ -44,6 +45,7 @@ mod retention;
 mod shortcuts;
 mod slow_disk;
 mod snapshots;
+mod stalls;
 mod succession;
 
 use std::{
@@ -53,7 +55,9 @@ use std::{
 
 use raft::{Config, ProgressState, RawNode, ReadOnlyOption, StateRole, eraftpb::Message};
 
-use self::{marks::Marks, probes::Probes, slow_disk::DiskLag, succession::Succession};
+use self::{
+    marks::Marks, probes::Probes, slow_disk::DiskLag, stalls::Stalls, succession::Succession,
+};
 use crate::{
     AppliedState, Committed, HardState, Leadership, LogPoint, LogState, LogStore, LogWrite,
     MembershipChange, Status, convert, deferred_messages::DeferredMessages, effects::Effects,
@@ -128,6 +132,7 @@ pub struct Node {
     is_stale: bool,
     removal_notice: RemovalNotice,
     succession: Succession,
+    stalls: Stalls,
     disk: DiskLag,
     /// `None` until this member has heard its first leader.
     ticks_without_leader: Option<usize>,
@@ -214,6 +219,7 @@ impl Node {
             is_stale: false,
             removal_notice: RemovalNotice::default(),
             succession: Succession::default(),
+            stalls: Stalls::default(),
             disk: DiskLag::default(),
             ticks_without_leader: None,
             forwarded_proposals: RequestNumbers::default(),
@@ -240,6 +246,7 @@ impl Node {
         self.tick_availability();
         self.tick_transfer();
         self.tick_disk();
+        self.tick_stalls();
         self.tick_succession();
         self.tick_marks();
         self.tick_timers();

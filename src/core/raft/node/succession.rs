@@ -2,6 +2,7 @@
 //!
 //! 1. A follower gives its leader up when that has stopped, or was silent for an election timeout.
 //!    It also gives up the candidate for which it has voted, when that has stopped.
+//!    [Recent stalls](super::stalls) prolong that timeout.
 //! 2. It asks for pre-votes at once, and again at each tick (section 9.6 of Ongaro's dissertation).
 //!    Members that still follow the leader ignore that, so one suspicion deposes no leader.
 //! 3. If several members ask, the one with the longest log goes first, and then the lowest id.
@@ -69,10 +70,9 @@ impl Node {
         let silent_ticks_max = if self.was_leader_reported() {
             SILENT_TICKS_AFTER_STOP
         } else {
-            self.options.election_ticks
+            self.leader_timeout()
         };
-        let silent_ticks = self.raw.raft.election_elapsed + 1;
-        if self.follows_leader() && silent_ticks >= silent_ticks_max {
+        if self.follows_leader() && self.silent_ticks() >= silent_ticks_max {
             self.give_up_leader();
         } else if self.seeks_successor() {
             self.campaign_unless_withdrawn();
@@ -138,7 +138,7 @@ impl Node {
             self.give_up_leader();
         }
         if !self.seeks_successor() {
-            return false;
+            return self.tolerates_silence();
         }
         if !self.outranks(request) {
             self.succession.withdrawn = WITHDRAWN_TICKS;
@@ -179,7 +179,12 @@ impl Node {
         }
     }
 
-    fn follows_leader(&self) -> bool {
+    /// Returns the ticks since the leader's last message, with the one that begins now.
+    pub(super) fn silent_ticks(&self) -> usize {
+        self.raw.raft.election_elapsed + 1
+    }
+
+    pub(super) fn follows_leader(&self) -> bool {
         self.raw.raft.leader_id != 0 && !self.is_leader()
     }
 

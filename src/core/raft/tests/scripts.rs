@@ -11,6 +11,7 @@
 //! campaign 1             member 1 stands for election
 //! tick 2 10              10 heartbeat intervals pass at member 2
 //! pass 1 100             the same, with all messages delivered, which is not shown
+//! wait 13                the same, at all members that are not paused
 //! propose 1 a b          proposals, offered to member 1
 //! change 1 learner 4     a change of membership: add, learner or remove
 //! read 1                 member 1 asks for a read index
@@ -144,13 +145,11 @@ impl Cluster {
                     self.settle();
                 }
             }
-            "pass" => {
-                self.is_quiet = true;
-                for _ in 0..number(2) {
-                    self.node(number(1)).tick();
-                    self.deliver_all();
-                }
-                self.is_quiet = false;
+            "pass" => self.pass(&[number(1)], number(2)),
+            "wait" => {
+                let ids = self.members.keys().copied();
+                let running: Vec<_> = ids.filter(|id| !self.paused.contains_key(id)).collect();
+                self.pass(&running, number(1));
             }
             "propose" => {
                 let batch: Vec<Bytes> = words[2..]
@@ -208,6 +207,16 @@ impl Cluster {
             other => panic!("no command {other}"),
         }
         self.settle();
+    }
+
+    /// Lets ticks pass at these members, and delivers all messages without showing them.
+    fn pass(&mut self, ids: &[u64], ticks: u64) {
+        self.is_quiet = true;
+        for _ in 0..ticks {
+            ids.iter().for_each(|id| self.node(*id).tick());
+            self.deliver_all();
+        }
+        self.is_quiet = false;
     }
 
     fn report_stopped(&mut self, stopped: u64, to: u64) {
