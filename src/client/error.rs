@@ -27,6 +27,10 @@ pub enum Error {
     #[error("{}", rpc_error::text(.0))]
     Login(Box<Status>),
 
+    /// No server has answered the first login within the dial timeout.
+    #[error("context deadline exceeded")]
+    LoginTimeout,
+
     /// An endpoint is malformed, or there is none.
     #[error("endpoint {0:?} is not a valid address")]
     BadEndpoint(String),
@@ -117,7 +121,7 @@ impl Error {
     /// failures without a status.
     pub fn code(&self) -> Code {
         match self {
-            Self::Deadline { .. } => Code::DeadlineExceeded,
+            Self::Deadline { .. } | Self::LoginTimeout => Code::DeadlineExceeded,
             _ => self.status().map_or(Code::Unknown, rpc_error::code),
         }
     }

@@ -29,7 +29,7 @@ pub struct Options {
     pub dial_timeout: Duration,
     /// Time limit for a request, including connections and retries: 5 s by default.
     pub request_timeout: Duration,
-    /// Time between keep-alive pings on a busy connection: at least 10 s.
+    /// Time between keep-alive pings on a busy connection: at least 10 s. Zero turns them off.
     pub keepalive_time: Duration,
     /// Time to wait for the answer to a ping: 6 s by default.
     pub keepalive_timeout: Duration,
@@ -42,6 +42,12 @@ pub struct Options {
     /// Whether the first request fails at once if all endpoints refuse the connection. By default,
     /// it waits until its deadline.
     pub fails_fast: bool,
+    /// Whether the first login must succeed within the dial timeout, as in etcd's client. By default,
+    /// it has the time of its request.
+    pub limits_first_login: bool,
+    /// Whether each attempt of a write asks the member to refuse it without a leader. The write then
+    /// outlasts the server's own timeout, after which it could not be repeated. Off by default.
+    pub writes_require_leader: bool,
     /// Whether timeouts are explained, which is the default. Otherwise they have etcd's text.
     pub explains_timeouts: bool,
     /// Whether a failover refuses the members of other clusters, which is the default.
@@ -77,6 +83,8 @@ impl Options {
             request_bytes_max: 2 * 1024 * 1024,
             response_bytes_max: i32::MAX as usize,
             fails_fast: false,
+            limits_first_login: false,
+            writes_require_leader: false,
             explains_timeouts: true,
             stays_in_cluster: true,
             on_warning: None,
@@ -128,7 +136,11 @@ impl Options {
 
     /// Returns the HTTP/2 settings of a connection.
     pub(crate) fn channel_settings(&self, connector: &Connector, windows: Windows) -> Endpoint {
-        http_limits::endpoint(connector.uri(), windows)
+        let settings = http_limits::endpoint(connector.uri(), windows);
+        if self.keepalive_time.is_zero() {
+            return settings;
+        }
+        settings
             .http2_keep_alive_interval(self.keepalive_time.max(KEEPALIVE_TIME_MIN))
             .keep_alive_timeout(self.keepalive_timeout)
             .keep_alive_while_idle(self.keepalive_while_idle)

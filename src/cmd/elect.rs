@@ -5,10 +5,11 @@ use std::{ffi::OsString, time::Duration};
 use bytes::Bytes;
 use quorate_client::{Connection, Error as RpcError, Lease, Retry, keys::requests, rpc_error};
 use quorate_proto::{
-    etcdserverpb::RangeResponse,
+    etcdserverpb::{RangeRequest, RangeResponse},
     v3electionpb::{LeaderRequest, LeaderResponse},
 };
 use tokio::time::sleep;
+use tonic::Status;
 
 use super::support::{
     context::{Context, Session},
@@ -97,41 +98,48 @@ async fn observe(context: &Context, name: Bytes) -> Result<(), CliError> {
     }
 }
 
-/// Prints leaders until the server ends the stream. A lost connection is replaced, without printing
-/// the same leader again.
+/// Prints leaders until the server refuses that. A lost stream is replaced, without printing the same
+/// leader again.
 async fn print_leaders(session: &Session, name: Bytes) -> Result<(), CliError> {
-    let lost = || CliError::new(Kind::General, "elect: observer lost");
     let mut printed = None;
     loop {
         let request = LeaderRequest { name: name.clone() };
         let rpc =
             async |connection: Connection, request| connection.election().observe(request).await;
-        let mut leaders = match session
+        let call = session
             .client
-            .call_until(None, Retry::Idempotent, request, rpc)
-            .await
-        {
-            Ok(leaders) => leaders,
-            Err(RpcError::Status(status)) if !rpc_error::is_unavailable(&status) => {
-                return Err(lost());
-            }
+            .call_until(None, Retry::Idempotent, request, rpc);
+        let failure = match call.await {
+            Ok(mut leaders) => loop {
+                match leaders.message().await {
+                    Ok(Some(leader)) => print(session, leader, &mut printed)?,
+                    Ok(None) => break refusal_to_read(session, &name).await,
+                    Err(status) => break Some(status),
+                }
+            },
+            Err(RpcError::Status(status)) => Some(*status),
             Err(error) => return Err(error.into()),
         };
-        let status = loop {
-            match leaders.message().await {
-                Ok(Some(leader)) => print(session, leader, &mut printed)?,
-                Ok(None) => return Err(lost()),
-                Err(status) => break status,
-            }
-        };
-        if !rpc_error::is_unavailable(&status) {
-            return Err(lost());
+        if failure.is_some_and(|status| !rpc_error::is_unavailable(&status)) {
+            return Err(CliError::new(Kind::General, "elect: observer lost"));
         }
-        session.client.fail_over(status.message());
+        session.client.fail_over("the observation has ended");
         sleep(RETRY_PAUSE).await;
         // An observer outlasts any outage, as a watch does.
         session.client.connection_without_deadline().await;
     }
+}
+
+/// Returns the server's error if the keys of the election cannot be read. etcd ends an observation
+/// without an error, both for a missing permission and for a lost quorum.
+async fn refusal_to_read(session: &Session, name: &Bytes) -> Option<Status> {
+    let prefix = [name, &b"/"[..]].concat().into();
+    let request = RangeRequest {
+        count_only: true,
+        ..requests::with_prefix(&prefix, 0)
+    };
+    let error = requests::range(&session.client, request).await.err()?;
+    error.status().cloned()
 }
 
 /// Prints a leader, unless it was printed last. `printed` is the revision of that leader's value.

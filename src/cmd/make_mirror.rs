@@ -4,6 +4,7 @@ use std::{ffi::OsString, num::NonZeroUsize, time::Duration};
 
 use clap::ArgAction;
 use quorate_client::gotext::{flag_int, parse_bool};
+use quorate_command_line::Personality;
 use quorate_tools::mirror::{Mirror, MirrorOptions};
 
 use super::support::{args::global::Global, context::Context, error::CliError, key, output};
@@ -129,7 +130,15 @@ impl Args {
             new_prefix: key::bytes(new_prefix),
             operations_max: NonZeroUsize::new(self.max_txn_ops),
         };
-        let mirror = Mirror::new(context.session()?.client, destination, options);
+        let source = context.session()?.client;
+        if context.personality == Personality::Etcdctl {
+            // etcdctl waits for clusters that are still starting.
+            for client in [&source, &destination] {
+                client.check_reachable().await?;
+                client.connection_without_deadline().await;
+            }
+        }
+        let mirror = Mirror::new(source, destination, options);
         // Revision 1 is the empty store, so it asks for the first copy too.
         let start_revision = (self.rev > 1).then_some(self.rev);
         tokio::select! {

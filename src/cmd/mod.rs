@@ -105,7 +105,7 @@ use support::{
     context::Context,
     error::{CliError, Kind, note},
     key, output,
-    runtime::runtime,
+    runtime::{runtime, runtime_with_worker},
 };
 
 /// Commands that connect to no server, and so ignore the `ETCDCTL_` variables.
@@ -276,7 +276,14 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
 }
 
 fn run_verb(verb: Verb, mut context: Context) -> Result<(), CliError> {
-    let runtime = runtime()?;
+    let runtime = match verb {
+        // A slow reader must cost these commands neither their lease nor events.
+        Verb::Elect(_)
+        | Verb::Lease(lease::Verb::KeepAlive(_))
+        | Verb::Lock(_)
+        | Verb::Watch(_) => runtime_with_worker()?,
+        _ => runtime()?,
+    };
     let result = runtime.block_on(async {
         if !matches!(
             verb,

@@ -1,9 +1,12 @@
 //! Explains why no server responded.
 
+use tokio::time::timeout;
+
 use super::Client;
 use crate::{
     error::{Diagnosis, Error, Stage},
     gotext::format_duration,
+    options::Credentials,
 };
 
 impl Client {
@@ -16,16 +19,15 @@ impl Client {
     /// connections are retried, so that long work survives the restart of a server.
     ///
     /// # Errors
-    /// No endpoint can be dialed.
+    /// No endpoint can be dialed, or [`Error::LoginTimeout`].
     pub async fn check_reachable(&self) -> Result<(), Error> {
-        {
-            let mut state = self.state.lock();
-            let was_reached = state.has_response || state.open.is_some();
-            if was_reached || !self.options.fails_fast {
-                return Ok(());
-            }
-            state.dial_errors.clear();
+        if self.was_reached() {
+            return Ok(());
         }
+        if !self.options.fails_fast {
+            return self.check_first_login().await;
+        }
+        self.state.lock().dial_errors.clear();
         let connection = self.connect_once().await;
         let errors = self.state.lock().dial_errors.clone();
         if connection.is_some() || errors.len() < self.options.endpoints.len() {
@@ -47,6 +49,23 @@ impl Client {
                 problem,
             }),
         })
+    }
+
+    fn was_reached(&self) -> bool {
+        let state = self.state.lock();
+        state.has_response || state.open.is_some()
+    }
+
+    /// Logs in within the dial timeout, if the options ask for that. Source: etcd 3.7,
+    /// `client/v3/client.go`.
+    async fn check_first_login(&self) -> Result<(), Error> {
+        let limit = self.options.dial_timeout;
+        let logs_in = matches!(self.options.credentials, Some(Credentials::User { .. }));
+        if self.options.limits_first_login && logs_in && !limit.is_zero() {
+            let connected = timeout(limit, self.connection_without_deadline()).await;
+            connected.map_err(|_| Error::LoginTimeout)?;
+        }
+        Ok(())
     }
 
     /// Explains that the request's timeout has passed.

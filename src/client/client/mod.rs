@@ -246,8 +246,10 @@ impl Client {
             }
 
             let may_move = attempt == 1 && self.has_other_endpoints();
-            let mut request = request_until(deadline);
-            if may_move && retry == Retry::AtMostOnce {
+            let awaits_leader = retry == Retry::AtMostOnce && self.options.writes_require_leader;
+            // Quorate reports a write that no leader has taken as "no leader" only if it has a deadline.
+            let mut request = request_until(deadline.or(awaits_leader.then_some(retry_until)));
+            if awaits_leader || (may_move && retry == Retry::AtMostOnce) {
                 require_leader(&mut request);
             }
             let sent = rpc(connection.clone(), request);

@@ -1,21 +1,25 @@
 //! `lease keep-alive`: renews a lease once, or repeatedly until it has expired.
 
-use std::ffi::OsString;
+use std::{ffi::OsString, time::Duration};
 
 use quorate_client::{
-    Retry,
+    Error as RpcError, Retry,
     gotext::Hex16,
     lease_renewal::{renew_once, renew_until_expired},
 };
 use quorate_command_line::Personality;
 use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
+use tokio::{sync::mpsc, task::JoinSet};
 
 use super::id::lease_id;
 use crate::cmd::support::{
-    context::Context,
+    context::{Context, Session},
     error::{CliError, Kind},
     output::{self, Format, Reply},
 };
+
+/// Renewals that may wait for the output, as in etcd's client. Source: etcd 3.7, `client/v3/lease.go`.
+const UNPRINTED_MAX: usize = 16;
 
 /// Keep a lease alive
 ///
@@ -50,14 +54,12 @@ impl Args {
             return session.output.print(Reply::LeaseKeepAlive(&reply));
         }
         session.client.check_reachable().await?;
-        let print =
-            |reply: &LeaseKeepAliveResponse| session.output.print(Reply::LeaseKeepAlive(reply));
         // etcdctl ignores the command timeout here.
         let mut first_wait = context.global.dial_timeout;
         if context.personality == Personality::Quorate && context.line.has("command-timeout") {
             first_wait = first_wait.max(context.global.command_timeout);
         }
-        renew_until_expired(&session.client, id, first_wait, print).await?;
+        renew_and_print(&session, id, first_wait).await?;
         if context.personality == Personality::Quorate {
             let text = format!(
                 "lease {} has expired or was revoked, or no member has renewed it in time",
@@ -70,4 +72,24 @@ impl Args {
         }
         Ok(())
     }
+}
+
+/// Renews the lease in a separate task until it has expired, and prints the renewals.
+async fn renew_and_print(session: &Session, id: i64, first_wait: Duration) -> Result<(), CliError> {
+    let (renewed, mut replies) = mpsc::channel(UNPRINTED_MAX);
+    let client = session.client.clone();
+    let mut renewals = JoinSet::new();
+    renewals.spawn(async move {
+        let report = |reply: &LeaseKeepAliveResponse| {
+            // If the output is blocked, this renewal is not printed.
+            let _ = renewed.try_send(*reply);
+            Ok::<_, RpcError>(())
+        };
+        renew_until_expired(&client, id, first_wait, report).await
+    });
+    while let Some(reply) = replies.recv().await {
+        session.output.print(Reply::LeaseKeepAlive(&reply))?;
+    }
+    let ended: Result<(), RpcError> = renewals.join_all().await.into_iter().collect();
+    Ok(ended?)
 }

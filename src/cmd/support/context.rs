@@ -49,11 +49,11 @@ impl Context {
         if waits_for_dial && !line.has("command-timeout") {
             global.command_timeout = global.command_timeout.max(global.dial_timeout);
         }
-        let is_unlimited = personality == Personality::Etcdctl
-            && global.user.is_empty()
-            && has_no_timeout_in_etcdctl(&line.path);
-        if is_unlimited && !line.has("command-timeout") {
-            global.command_timeout = Duration::MAX;
+        if personality == Personality::Etcdctl {
+            global.limits_first_login = true;
+            if has_no_timeout_in_etcdctl(&line) {
+                global.command_timeout = Duration::MAX;
+            }
         }
         let global = match personality {
             Personality::Quorate => Global {
@@ -124,16 +124,14 @@ impl Context {
     }
 }
 
-/// Returns whether etcdctl runs the command at this path without a time limit. Scripts rely on that
-/// when they start a server and add users at once. Source: etcd 3.7, `etcdctl/ctlv3/command/`.
-fn has_no_timeout_in_etcdctl(path: &[String]) -> bool {
-    let path: Vec<_> = path.iter().map(String::as_str).collect();
-    matches!(
-        path[..],
-        [
-            "elect" | "lock" | "make-mirror" | "role" | "txn" | "user",
-            ..
-        ] | ["lease", "keep-alive" | "list" | "timetolive"]
-            | ["snapshot", "save"]
-    )
+/// Returns whether etcdctl runs this command without a time limit. Scripts rely on that when they
+/// start a server and add users at once. Source: etcd 3.7, `etcdctl/ctlv3/command/`.
+fn has_no_timeout_in_etcdctl(line: &Line) -> bool {
+    let path: Vec<_> = line.path.iter().map(String::as_str).collect();
+    match path[..] {
+        ["elect" | "lock" | "role" | "txn" | "user", ..]
+        | ["lease", "keep-alive" | "list" | "timetolive"] => true,
+        ["snapshot", "save"] => !line.has("command-timeout"),
+        _ => false,
+    }
 }

@@ -3,10 +3,12 @@
 //! - [`args`] reads the key, the range and the command from arguments, environment and interactive
 //!   lines.
 //! - [`Watcher`] keeps the watches alive when connections are lost.
+//! - [`read_ahead`] takes the events while the output or the command is slow.
 //! - [`exec`] runs the command for an event.
 
 mod args;
 mod exec;
+mod read_ahead;
 
 use std::{collections::HashMap, env, ffi::OsString, os::unix::ffi::OsStrExt};
 
@@ -17,6 +19,7 @@ use quorate_client::{
 };
 use quorate_command_line::Personality;
 use quorate_proto::etcdserverpb::WatchResponse;
+use read_ahead::ReadAhead;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 use super::support::{
@@ -81,8 +84,8 @@ impl Args {
         session.client.check_reachable().await?;
         let mut watcher = Watcher::new(&session.client);
         watcher.add(watch);
-        while watcher.is_watching() {
-            let (_, reply) = watcher.next().await;
+        let mut replies = ReadAhead::start(watcher);
+        while let Some(reply) = replies.next().await {
             show(context, &session, &command, &reply).await?;
         }
         Err(CliError::new(

@@ -52,7 +52,7 @@ async fn commands_without_a_timeout_in_etcdctl_wait_for_their_server() {
     ];
     let waiting = lines.map(|line| Running::start(&mut with_defaults(line)));
     // This command has a timeout, and it outlasts the default one.
-    let limited = output(&mut with_defaults("user list --command-timeout=7s")).await;
+    let limited = output(&mut with_defaults("get k --command-timeout=7s")).await;
     assert_eq!(limited.status.code(), Some(1));
 
     cluster.members[0].restart().await;
@@ -61,6 +61,44 @@ async fn commands_without_a_timeout_in_etcdctl_wait_for_their_server() {
     }
     stdout(&mut etcdctl(&endpoints, &["put", "e/1", "second"])).await;
     assert_eq!(observer.lines(2).await, ["e/1", "second"]);
+}
+
+#[tokio::test]
+async fn write_without_a_timeout_in_etcdctl_waits_for_a_quorum() {
+    let mut cluster = Cluster::start(2, &[]).await;
+    let endpoints = [cluster.members[0].endpoint()];
+    cluster.members[1].kill();
+    let mut clients = cluster.clients().await;
+    wait_until("the leader is lost", async || {
+        clients.status().await.unwrap().leader == 0
+    })
+    .await;
+    let waiting = Running::start(&mut etcdctl(&endpoints, &["role", "add", "r"]));
+    // This outlasts the server's own timeout of 7 s.
+    let limited = output(&mut etcdctl(
+        &endpoints,
+        &["get", "k", "--command-timeout=9s"],
+    ))
+    .await;
+    assert_eq!(limited.status.code(), Some(1));
+    cluster.members[1].restart().await;
+    let created = vec!["Role r created".to_owned()];
+    assert_eq!(waiting.finish().await, (created, Some(0)));
+}
+
+/// Source: etcdctl 3.7.5, which creates no client then.
+#[tokio::test]
+async fn unanswered_login_ends_each_command_of_etcdctl_with_code_2() {
+    let endpoints = [format!("127.0.0.1:{}", free_ports(1)[0])];
+    for line in ["get k", "watch k", "lease keep-alive 1f", "user list"] {
+        let mut command = etcdctl(&endpoints, &["--user=a:b", "--dial-timeout=200ms"]);
+        let ended = output(command.args(line.split(' '))).await;
+        assert_eq!(ended.status.code(), Some(2), "{line}");
+        assert_eq!(
+            ended.stderr, b"Error: context deadline exceeded\n",
+            "{line}"
+        );
+    }
 }
 
 /// A suspended process accepts connections. A write is sent only once, so it must go to another

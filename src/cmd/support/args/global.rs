@@ -197,6 +197,10 @@ pub(crate) struct Global {
     #[arg(skip)]
     pub fails_fast: bool,
 
+    /// Whether the first login must succeed within the dial timeout, as in etcdctl.
+    #[arg(skip)]
+    pub limits_first_login: bool,
+
     /// Whether timeouts are explained, instead of being reported as etcdctl does.
     #[arg(skip)]
     pub explains_timeouts: bool,

@@ -34,7 +34,7 @@ impl From<Error> for CliError {
         let kind = match &error {
             Error::BadToken => return Self::bad_args("--auth-jwt-token is not a valid token"),
             // In etcdctl, a refused login means that no client is created.
-            Error::Login(_) | Error::Renewal(_) => Kind::Connection,
+            Error::Login(_) | Error::LoginTimeout | Error::Renewal(_) => Kind::Connection,
             Error::Tls(cause) if matches!(**cause, TlsError::NoSystemAuthorities(_)) => {
                 Kind::General
             }
