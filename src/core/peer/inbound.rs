@@ -34,9 +34,12 @@ pub trait Inbound: Send + Sync + 'static {
     /// Called when a connection to `member` was made and the data directory ids were compared.
     /// After a mismatch, no messages are exchanged.
     fn directories_compared(&self, member: u64, verdict: Result<(), &DirectoryMismatch>);
-    /// Called when a message to `member` could not be delivered. Also called when either side has
-    /// begun to use a new route, because messages on the old one may be lost.
+    /// Called when a message to `member` could not be delivered. Also called when the stream of
+    /// entries to it has moved to a new route, because entries on the old one may be lost.
     fn unreachable(&self, member: u64);
+    /// Called when any other stream from or to `member` has moved to a new route. Requests and
+    /// responses may be lost, but the entries that this member sends are not.
+    fn route_changed(&self, member: u64);
     /// Called when the connections to and from `member` have closed, and its machine refuses a new
     /// one. Its process has ended, unless a firewall rejects the connections.
     fn stopped(&self, member: u64);

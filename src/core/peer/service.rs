@@ -206,10 +206,9 @@ impl PeerService {
         self.call_back(from);
         let outbox = self.outbox.clone();
         // Responses to this member's requests may have been lost on the caller's old route.
-        if let Some(peer) = outbox.as_ref().and_then(|outbox| outbox.peer(from))
-            && peer.stream_opened(expected, Side::Peer, relay_of(request.metadata()))
-        {
-            self.inbound.unreachable(from);
+        if let Some(peer) = outbox.as_ref().and_then(|outbox| outbox.peer(from)) {
+            let via = relay_of(request.metadata());
+            peer.stream_opened(expected, Side::Peer, via, &*self.inbound);
         }
         Ok(Response::new(MessageStream::new(
             self.ids,

@@ -98,6 +98,10 @@ impl Inbound for PeerHandler {
         self.server.node.unreachable(member);
     }
 
+    fn route_changed(&self, member: u64) {
+        self.server.node.route_changed(member);
+    }
+
     fn stopped(&self, member: u64) {
         self.server.node.report_stopped(member);
     }

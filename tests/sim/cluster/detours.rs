@@ -47,20 +47,17 @@ impl Cluster {
     }
 
     /// Reports to both ends that messages may have been lost, as the transport does.
-    fn route_changed(&mut self, one: usize, other: usize) {
+    fn route_changed(&mut self, from: usize, to: usize) {
         self.trace
-            .record(self.now, "route changed", &[one as u64, other as u64]);
+            .record(self.now, "route changed", &[from as u64, to as u64]);
         self.refresh_links();
-        for (from, to) in [(one, other), (other, one)] {
-            let incarnation = self.members[from].incarnation;
-            self.schedule_after(
-                0,
-                Event::Link(LinkEvent::Unreachable {
-                    from,
-                    incarnation,
-                    to,
-                }),
-            );
-        }
+        let unreachable = LinkEvent::Unreachable {
+            from,
+            incarnation: self.members[from].incarnation,
+            to,
+        };
+        self.schedule_after(0, Event::Link(unreachable));
+        let changed = LinkEvent::RouteChanged { at: to, peer: from };
+        self.schedule_after(0, Event::Link(changed));
     }
 }

@@ -39,6 +39,11 @@ pub(super) enum LinkEvent {
         incarnation: u64,
         to: usize,
     },
+    /// A member learns that `peer` has connected to it over a new route.
+    RouteChanged {
+        at: usize,
+        peer: usize,
+    },
     /// The next part of a snapshot arrives, or an attempt to resume.
     SnapshotPart(u64),
     /// A request arrives at the leader.
@@ -217,6 +222,15 @@ impl Cluster {
                 {
                     sender.assembly.inbound.unreachable(to);
                     self.settle(from);
+                }
+            }
+            LinkEvent::RouteChanged { at, peer } => {
+                if let Some(process) = &self.members[at].process {
+                    process
+                        .assembly
+                        .inbound
+                        .route_changed(self.members[peer].id);
+                    self.settle(at);
                 }
             }
             LinkEvent::SnapshotPart(number) => self.part_arrives(number),

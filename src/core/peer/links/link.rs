@@ -251,9 +251,7 @@ fn on_connected(peer: &Peer, stream: Route, dialled: &Dialled, inbound: &dyn Inb
     if stream == Route::Control {
         peer.client.send_replace(Some(dialled.client.clone()));
     }
-    if peer.stream_opened(stream, Side::Own, dialled.via) {
-        inbound.unreachable(peer.id);
-    }
+    peer.stream_opened(stream, Side::Own, dialled.via, inbound);
     if peer.connectivity.link_up(stream, Side::Own) {
         info!(peer = %format_args!("{:x}", peer.id), direction = "outbound", "{CONNECTED}");
     }

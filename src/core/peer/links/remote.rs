@@ -23,6 +23,7 @@ use super::{
 };
 use crate::{
     etcd::{client::HttpPeer, streams::Streams},
+    inbound::Inbound,
     keep_alive::KeepAlive,
     link_limits::{
         CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, REPLICATE_QUEUE_BYTES_MAX,
@@ -221,6 +222,11 @@ impl Peer {
         self.has_dropped_message.swap(false, Ordering::Relaxed)
     }
 
+    /// Returns whether a large batch of entries was sent since the last call.
+    pub(crate) fn take_large_batch(&self) -> bool {
+        self.replicate.take_large_batch()
+    }
+
     /// Ends both streams permanently. Aborting their tasks would not be enough: HTTP/2 polls the
     /// request bodies elsewhere, so the requests would stay open.
     pub fn close(&self) {
@@ -229,12 +235,23 @@ impl Peer {
         self.etcd_streams.close();
     }
 
-    /// Records a new stream. Returns whether messages on an earlier one may be lost, because that
-    /// had another route or may be dead.
-    pub(crate) fn stream_opened(&self, stream: Route, made_by: Side, via: Option<u64>) -> bool {
+    /// Records a new stream. Reports that messages on an earlier one may be lost, if that had another
+    /// route or may be dead.
+    pub(crate) fn stream_opened(
+        &self,
+        stream: Route,
+        made_by: Side,
+        via: Option<u64>,
+        inbound: &dyn Inbound,
+    ) {
         let has_new_route = self.connectivity.set_route(stream, made_by, via);
         let has_doubt = self.queue(stream).take_doubt();
-        has_new_route || has_doubt
+        let sends_entries = stream == Route::Replicate && made_by == Side::Own;
+        if has_doubt || (has_new_route && sends_entries) {
+            inbound.unreachable(self.id);
+        } else if has_new_route {
+            inbound.route_changed(self.id);
+        }
     }
 
     /// Creates a return stream: it takes this peer's messages over a connection that the peer made.

@@ -77,6 +77,7 @@ fn append(from: u64, to: u64, index: u64, bytes: usize) -> wire::Message {
 struct Recorded {
     messages: Vec<wire::Message>,
     unreachable: Vec<u64>,
+    route_changes: Vec<u64>,
     stopped: Vec<u64>,
     snapshots_sent: Vec<(u64, bool)>,
     transfers: Vec<SnapshotTransferEvent>,
@@ -137,6 +138,10 @@ impl Inbound for Recorder {
 
     fn deliver(&self, messages: Vec<wire::Message>) {
         self.0.lock().messages.extend(messages);
+    }
+
+    fn route_changed(&self, member: u64) {
+        self.0.lock().route_changes.push(member);
     }
 
     fn unreachable(&self, member: u64) {

@@ -60,7 +60,9 @@ async fn messages_calls_and_snapshots_take_a_detour_and_return() {
     exchange(&one, &two, 1).await;
     exchange(&two, &one, 1).await;
     until("both streams of both sides are reported", || {
-        one.recorded.0.lock().unreachable.len() >= 4
+        // Only one of them carries the entries of this member.
+        let recorded = one.recorded.0.lock();
+        !recorded.unreachable.is_empty() && recorded.route_changes.len() >= 3
     })
     .await;
     assert_eq!(

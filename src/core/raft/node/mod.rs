@@ -269,6 +269,12 @@ impl Node {
         self.raw.report_unreachable(member);
     }
 
+    /// Reports that responses of this member may be lost. The entries in flight are not sent again,
+    /// because the next heartbeat finds out what the member has.
+    pub fn report_lost_responses(&mut self, member: u64) {
+        self.probes.clear(member);
+    }
+
     /// Drops entries from memory that are applied here, and that all active followers have.
     fn shrink_window(&mut self) {
         let mut needed = self.applied.min(self.returned);

@@ -117,6 +117,7 @@ pub(crate) enum Control {
     },
     SnapshotInstalled(AppliedState),
     Unreachable(u64),
+    RouteChanged(u64),
     SnapshotSent {
         member: u64,
         index: Option<u64>,
@@ -161,11 +162,13 @@ impl Inbox {
         has_proposals || has_controls || has_reads || has_progress || !self.messages.is_empty()
     }
 
-    /// Whether a report that `member` is unreachable is queued.
-    fn has_unreachable(&self, member: u64) -> bool {
-        self.controls
-            .iter()
-            .any(|control| matches!(control, Control::Unreachable(id) if *id == member))
+    /// Whether `control` is a report of lost messages that is queued already.
+    fn has_same_report(&self, control: &Control) -> bool {
+        self.controls.iter().any(|queued| match (queued, control) {
+            (Control::Unreachable(one), Control::Unreachable(other))
+            | (Control::RouteChanged(one), Control::RouteChanged(other)) => one == other,
+            _ => false,
+        })
     }
 }
 
@@ -302,15 +305,11 @@ impl Mailbox {
         put.is_ok()
     }
 
-    /// Adds a control item. Several reports of the same unreachable member count as one.
+    /// Adds a control item. Equal reports of lost messages count as one.
     pub(crate) fn control(&self, control: Control) {
         // A closed mailbox needs no control items.
         let _ = self.put(|inbox| {
-            let is_repeated = match control {
-                Control::Unreachable(member) => inbox.has_unreachable(member),
-                _ => false,
-            };
-            if !is_repeated {
+            if !inbox.has_same_report(&control) {
                 inbox.controls.push(control);
             }
             Ok(())

@@ -265,6 +265,11 @@ impl NodeHandle {
         self.mailbox.control(Control::Unreachable(member));
     }
 
+    /// Reports that messages from or to this member may be lost, but no entries that were sent to it.
+    pub fn route_changed(&self, member: u64) {
+        self.mailbox.control(Control::RouteChanged(member));
+    }
+
     /// Reports that the process of this member seems to have ended: its connection closed, and a new
     /// one was refused. If it was the leader, an election begins at once.
     pub fn report_stopped(&self, member: u64) {

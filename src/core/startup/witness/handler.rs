@@ -246,6 +246,8 @@ impl Inbound for WitnessHandler {
         self.link_event(member, LinkEvent::SendFailed);
     }
 
+    fn route_changed(&self, _member: u64) {}
+
     fn stopped(&self, member: u64) {
         self.push(Input::Stopped(member));
     }

@@ -10,6 +10,8 @@
 //! - A large backlog waits for the link's next attempt to connect, which usually succeeds. On the
 //!   return stream it would be overtaken by later appends on the link. The follower would reject
 //!   those, and the leader would send the backlog again.
+//! - When the link moves to a new route, its waiting appends are dropped. They would overtake those
+//!   on the old route, and the leader sends both again.
 //! - A return stream that is older than the link's last failure may be dead too. So what it has
 //!   taken counts as lost when a new stream is open.
 
@@ -27,7 +29,8 @@ use tokio_stream::Stream;
 
 use crate::{
     link_limits::{
-        BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, MESSAGE_BYTES_MAX, RETURN_BACKLOG_BYTES_MAX,
+        BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, LARGE_BATCH_BYTES, MESSAGE_BYTES_MAX,
+        RETURN_BACKLOG_BYTES_MAX,
     },
     message_type::{APPEND, weight},
 };
@@ -51,8 +54,11 @@ struct State {
     /// Whether the link has its own stream.
     is_linked: bool,
     return_stream: ReturnStream,
-    /// Whether a return stream has taken messages after the link had failed.
+    /// Whether a return stream has taken messages after the link had failed, or a move of the link
+    /// has dropped appends.
     has_doubtful_messages: bool,
+    /// Whether a stream has taken a batch of [`LARGE_BATCH_BYTES`] since that was last asked.
+    has_large_batch: bool,
     /// A closed queue accepts and returns no messages.
     is_closed: bool,
     waker: Option<Waker>,
@@ -138,6 +144,9 @@ impl Queue {
     /// Creates a stream that takes from this queue. Any earlier one ends.
     pub(crate) fn attach(self: &Arc<Self>) -> Outgoing {
         let mut state = self.state.lock();
+        if state.is_linked && state.taken {
+            state.drop_appends();
+        }
         state.stream += 1;
         state.taken = false;
         state.is_linked = true;
@@ -201,9 +210,15 @@ impl Queue {
         lost
     }
 
-    /// Returns whether a return stream that may be dead has taken messages since the last call.
+    /// Returns whether messages may have been lost since the last call: on a return stream that may
+    /// be dead, or when the link moved.
     pub(crate) fn take_doubt(&self) -> bool {
         std::mem::take(&mut self.state.lock().has_doubtful_messages)
+    }
+
+    /// Returns whether a stream has taken a large batch since the last call.
+    pub(crate) fn take_large_batch(&self) -> bool {
+        std::mem::take(&mut self.state.lock().has_large_batch)
     }
 
     /// Ends the current stream and all later ones.
@@ -311,6 +326,13 @@ impl State {
         }
     }
 
+    fn drop_appends(&mut self) {
+        let before = self.waiting.len();
+        self.waiting.retain(|(_, message)| message.r#type != APPEND);
+        self.bytes = self.waiting.iter().map(|(weight, _)| weight).sum();
+        self.has_doubtful_messages |= self.waiting.len() < before;
+    }
+
     fn clear(&mut self) -> VecDeque<(usize, wire::Message)> {
         self.bytes = 0;
         std::mem::take(&mut self.waiting)
@@ -331,6 +353,7 @@ impl State {
             messages.extend(self.waiting.pop_front().map(|(_, message)| message));
         }
         self.bytes -= bytes;
+        self.has_large_batch |= bytes >= LARGE_BATCH_BYTES;
         assert!(
             !self.waiting.is_empty() || self.bytes == 0,
             "an empty queue holds no bytes"

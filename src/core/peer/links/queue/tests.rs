@@ -37,6 +37,22 @@ fn queued_messages_leave_in_one_batch_in_order() {
 }
 
 #[test]
+fn move_to_a_new_route_drops_only_the_waiting_appends() {
+    let queue = Arc::new(Queue::new(100, 1 << 20));
+    let mut old = queue.attach();
+    queue.push(message(1, 10)).unwrap();
+    assert_eq!(take(&mut old), Poll::Ready(Some(vec![1])));
+    let proposal = wire::Message {
+        r#type: crate::message_type::PROPOSE,
+        ..message(3, 10)
+    };
+    queue.push(message(2, 10)).unwrap();
+    queue.push(proposal).unwrap();
+    assert_eq!(take(&mut queue.attach()), Poll::Ready(Some(vec![3])));
+    assert!(queue.take_doubt());
+}
+
+#[test]
 fn batch_size_is_limited_but_holds_at_least_one_message() {
     let queue = Arc::new(Queue::new(100, 1 << 30));
     let mut stream = queue.attach();

@@ -40,10 +40,12 @@ impl NodeLoop {
                     self.node.snapshot_installed(state);
                 }
                 Control::Unreachable(member) => {
-                    if member == self.node.status().leader {
-                        self.resending.is_due = true;
-                    }
+                    self.resending.is_due |= member == self.node.status().leader;
                     self.node.report_unreachable(member);
+                }
+                Control::RouteChanged(member) => {
+                    self.resending.is_due |= member == self.node.status().leader;
+                    self.node.report_lost_responses(member);
                 }
                 Control::SnapshotSent { member, index } => self.node.report_snapshot(member, index),
                 Control::TransferLeader(member) => self.node.transfer_leader(member),
