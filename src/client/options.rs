@@ -27,7 +27,8 @@ pub struct Options {
     pub credentials: Option<Credentials>,
     /// Time limit for connecting to one endpoint: 2 s by default. Zero means no limit.
     pub dial_timeout: Duration,
-    /// Time limit for a request, including connections and retries: 5 s by default.
+    /// Time limit for a request, including connections and retries: 5 s by default. With
+    /// `Duration::MAX`, a write also outlasts the timeout of a member that has no leader.
     pub request_timeout: Duration,
     /// Time between keep-alive pings on a busy connection: at least 10 s. Zero turns them off.
     pub keepalive_time: Duration,
@@ -45,9 +46,6 @@ pub struct Options {
     /// Whether the first login must succeed within the dial timeout, as in etcd's client. By default,
     /// it has the time of its request.
     pub limits_first_login: bool,
-    /// Whether each attempt of a write asks the member to refuse it without a leader. The write then
-    /// outlasts the server's own timeout, after which it could not be repeated. Off by default.
-    pub writes_require_leader: bool,
     /// Whether timeouts are explained, which is the default. Otherwise they have etcd's text.
     pub explains_timeouts: bool,
     /// Whether a failover refuses the members of other clusters, which is the default.
@@ -84,7 +82,6 @@ impl Options {
             response_bytes_max: i32::MAX as usize,
             fails_fast: false,
             limits_first_login: false,
-            writes_require_leader: false,
             explains_timeouts: true,
             stays_in_cluster: true,
             on_warning: None,

@@ -246,10 +246,8 @@ impl Client {
             }
 
             let may_move = attempt == 1 && self.has_other_endpoints();
-            let awaits_leader = retry == Retry::AtMostOnce && self.options.writes_require_leader;
-            // Quorate reports a write that no leader has taken as "no leader" only if it has a deadline.
-            let mut request = request_until(deadline.or(awaits_leader.then_some(retry_until)));
-            if awaits_leader || (may_move && retry == Retry::AtMostOnce) {
+            let mut request = request_until(deadline);
+            if may_move && retry == Retry::AtMostOnce {
                 require_leader(&mut request);
             }
             let sent = rpc(connection.clone(), request);
@@ -329,7 +327,18 @@ impl Client {
             || rpc_error::is_connection_error(status);
         // A member refuses a write with this text only if it has not proposed it.
         let awaits_leader = retry == Retry::AtMostOnce && status.message() == NO_LEADER;
-        self.can_leave_learner(status) || awaits_leader || (lost && retry.allows_after(status))
+        self.can_leave_learner(status)
+            || awaits_leader
+            || (retry == Retry::AtMostOnce && self.was_not_proposed(status))
+            || (lost && retry.allows_after(status))
+    }
+
+    /// Whether a member has given up a write that no leader has taken. A proxy reports the end of
+    /// the client's deadline alike, so this is known only without a request timeout.
+    fn was_not_proposed(&self, status: &Status) -> bool {
+        self.options.request_timeout == Duration::MAX
+            && status.code() == Code::DeadlineExceeded
+            && status.message() == "context deadline exceeded"
     }
 
     /// Whether a learner has refused the request, and another endpoint may serve it.

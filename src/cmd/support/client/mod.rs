@@ -6,8 +6,6 @@ pub(crate) mod endpoints;
 mod errors;
 mod patience;
 
-use std::time::Duration;
-
 pub(crate) use discovery::discover_endpoints;
 pub(crate) use errors::own_call_error;
 pub(crate) use patience::Patience;
@@ -44,7 +42,6 @@ impl Global {
             response_bytes_max: self.response_bytes_max(),
             fails_fast: self.fails_fast,
             limits_first_login: self.limits_first_login,
-            writes_require_leader: self.command_timeout == Duration::MAX,
             // Both are off under the name etcdctl.
             explains_timeouts: self.explains_timeouts,
             stays_in_cluster: self.explains_timeouts,
