@@ -74,6 +74,40 @@ pub fn framed(message: &impl Message) -> Bytes {
     bytes.freeze()
 }
 
+/// On a slow line, a list would otherwise delay the renewals of leases.
+#[tokio::test]
+async fn large_response_shares_each_update_of_the_window() {
+    /// The initial window of every connection.
+    const WINDOW_BYTES: usize = 65_535;
+    let cluster = Cluster::single().await;
+    put(&mut cluster.clients().await, "large", vec![b'x'; 1 << 20]).await;
+    let connection = connection(&cluster.members[0].endpoint(), 4 << 20).await;
+    let range = async |key: &'static str| {
+        let (response, mut body) = call(&connection, "Range").await;
+        let request = RangeRequest {
+            key: key.into(),
+            ..Default::default()
+        };
+        body.send_data(framed(&request), true).unwrap();
+        response.await.unwrap().into_body()
+    };
+
+    let mut large = range("large").await;
+    let mut received = 0;
+    while received < WINDOW_BYTES {
+        received += large.data().await.unwrap().unwrap().len();
+    }
+    let mut small = range("small").await;
+    large.flow_control().release_capacity(received).unwrap();
+    let answer = timeout(DEADLINE, small.data()).await;
+    assert!(
+        answer
+            .expect("the large response has taken the window")
+            .unwrap()
+            .is_ok()
+    );
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn unread_responses_use_bounded_memory() {

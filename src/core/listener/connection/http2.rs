@@ -23,6 +23,9 @@ use tokio::time::{sleep, sleep_until};
 use super::{calls::CallQueue, socket::ClientStream};
 use crate::{body::Incoming, limits::connections::UnreadData};
 
+/// The most that a waiting call claims of the window of its connection: one frame.
+const CLAIMED_BYTES_MAX: usize = 16 * 1024;
+
 /// A connection as a future. It passes each request to `handle`, and adds the call to `calls`.
 pub(super) struct Http2Connection<H> {
     pub h2: Connection<ClientStream<Stream>, UnreadData>,
@@ -81,7 +84,7 @@ where
                     *self = Self::Sending(Sending {
                         body,
                         stream,
-                        next: None,
+                        next: UnreadData::default(),
                         is_first: true,
                     });
                 }
@@ -97,8 +100,8 @@ struct Sending<B> {
     body: B,
     stream: SendStream<UnreadData>,
     /// Data that waits until the client's flow-control window is open.
-    next: Option<UnreadData>,
-    /// The first data is queued at once. It is in memory anyway, and most responses have no more.
+    next: UnreadData,
+    /// The first data is queued at once if it is small. It is in memory anyway, and most responses have no more.
     is_first: bool,
 }
 
@@ -106,19 +109,11 @@ impl<B: Body<Data = UnreadData> + Unpin> Sending<B> {
     /// Queues the frames of the body, until it ends or the client resets the stream.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), h2::Error>> {
         loop {
-            if self.next.is_some() && !self.is_first {
-                // A larger claim would take the connection's window from other calls.
-                self.stream.reserve_capacity(1);
-                while self.stream.capacity() == 0 {
-                    let Some(capacity) = ready!(self.stream.poll_capacity(cx)) else {
-                        return Poll::Ready(Err(Reason::CANCEL.into()));
-                    };
-                    capacity?;
-                }
-            }
-            if let Some(data) = self.next.take() {
+            while self.next.has_remaining() {
+                let bytes = ready!(self.poll_sendable_bytes(cx))?;
+                let data = self.next.split_to(bytes);
                 self.is_first = false;
-                let is_last = self.body.is_end_stream();
+                let is_last = !self.next.has_remaining() && self.body.is_end_stream();
                 self.stream.send_data(data, is_last)?;
                 if is_last {
                     return Poll::Ready(Ok(()));
@@ -129,7 +124,7 @@ impl<B: Body<Data = UnreadData> + Unpin> Sending<B> {
             };
             match frame {
                 Some(Ok(frame)) => match frame.into_data() {
-                    Ok(data) if data.has_remaining() => self.next = Some(data),
+                    Ok(data) if data.has_remaining() => self.next = data,
                     Ok(_empty) => {}
                     Err(frame) => {
                         let trailers = frame.into_trailers().unwrap_or_default();
@@ -143,6 +138,31 @@ impl<B: Body<Data = UnreadData> + Unpin> Sending<B> {
                 None => return Poll::Ready(self.stream.send_data(UnreadData::default(), true)),
             }
         }
+    }
+
+    /// Waits for the client's flow-control window. Returns how much of `next` may be queued.
+    ///
+    /// h2 gives each update of the connection's window to the call that has claimed it first. So a
+    /// call that waits claims little, or a large response would delay the renewals of leases.
+    fn poll_sendable_bytes(&mut self, cx: &mut Context<'_>) -> Poll<Result<usize, h2::Error>> {
+        let bytes = self.next.remaining();
+        let is_small = bytes <= CLAIMED_BYTES_MAX;
+        if is_small && self.is_first {
+            return Poll::Ready(Ok(bytes));
+        }
+        self.stream.reserve_capacity(bytes.min(CLAIMED_BYTES_MAX));
+        while self.stream.capacity() == 0 {
+            let Some(capacity) = ready!(self.stream.poll_capacity(cx)) else {
+                return Poll::Ready(Err(Reason::CANCEL.into()));
+            };
+            capacity?;
+        }
+        if is_small {
+            return Poll::Ready(Ok(bytes));
+        }
+        // The other calls have had their turn, so this one takes what is left.
+        self.stream.reserve_capacity(bytes);
+        Poll::Ready(Ok(self.stream.capacity()))
     }
 }
 

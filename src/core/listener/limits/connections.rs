@@ -274,6 +274,21 @@ pub struct UnreadData {
     charge: Option<Charge>,
 }
 
+impl UnreadData {
+    /// Removes and returns at most `bytes` from the front. Both parts share their memory, so its
+    /// charge stays with the rest.
+    pub(crate) fn split_to(&mut self, bytes: usize) -> Self {
+        if bytes >= self.data.len() {
+            return std::mem::take(self);
+        }
+        let account = self.charge.as_ref().map(|charge| &charge.account);
+        Self {
+            data: self.data.split_to(bytes),
+            charge: account.map(|account| account.charge(Phase::Unread, 0)),
+        }
+    }
+}
+
 impl Buf for UnreadData {
     fn remaining(&self) -> usize {
         self.data.len()
