@@ -50,8 +50,6 @@ pub(crate) const RETURN_BACKLOG_BYTES_MAX: usize = 64 * 1024;
 pub(crate) const BATCH_MESSAGES_MAX: usize = 1024;
 /// Size at which a batch takes no further message.
 pub(crate) const BATCH_BYTES_MAX: usize = 1024 * 1024;
-/// Size from which a batch may fill the buffer of a slow line, so that other packets are lost.
-pub(crate) const LARGE_BATCH_BYTES: usize = 32 * 1024;
 /// Largest message with entries or rows that a member accepts. It does not depend on this member's
 /// flags, because those of the sender may differ, or may have been higher earlier.
 pub(crate) const RECEIVE_BYTES_MAX: usize = REQUEST_BYTES_CAP + 2 * REPLICATE_QUEUE_BYTES_MAX;

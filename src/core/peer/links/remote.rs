@@ -222,11 +222,6 @@ impl Peer {
         self.has_dropped_message.swap(false, Ordering::Relaxed)
     }
 
-    /// Returns whether a large batch of entries was sent since the last call.
-    pub(crate) fn take_large_batch(&self) -> bool {
-        self.replicate.take_large_batch()
-    }
-
     /// Ends both streams permanently. Aborting their tasks would not be enough: HTTP/2 polls the
     /// request bodies elsewhere, so the requests would stay open.
     pub fn close(&self) {

@@ -145,9 +145,6 @@ impl State {
     fn tick(&mut self) -> Option<wire::Ping> {
         for peer in self.peers.values() {
             self.routes.set_rejected(peer.id, peer.is_rejected());
-            if peer.take_large_batch() {
-                self.routes.on_large_batch(peer.id);
-            }
         }
         let ping = self.routes.tick();
         self.publish();

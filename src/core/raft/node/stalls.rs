@@ -37,7 +37,9 @@ impl Node {
         if self.stalls.remembered == 0 {
             self.stalls.tolerated_ticks = 0;
         }
-        if self.follows_leader() && self.silent_ticks() >= self.options.election_ticks {
+        let is_silent = self.follows_leader() && self.silent_ticks() >= self.options.election_ticks;
+        // Without pre-votes, nothing orders the candidates, so equal timeouts would split the votes.
+        if is_silent && self.options.pre_vote {
             self.stalls.silent_leader = Some((self.raw.raft.leader_id, self.raw.raft.term));
         }
     }

@@ -29,8 +29,7 @@ use tokio_stream::Stream;
 
 use crate::{
     link_limits::{
-        BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, LARGE_BATCH_BYTES, MESSAGE_BYTES_MAX,
-        RETURN_BACKLOG_BYTES_MAX,
+        BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, MESSAGE_BYTES_MAX, RETURN_BACKLOG_BYTES_MAX,
     },
     message_type::{APPEND, weight},
 };
@@ -57,8 +56,6 @@ struct State {
     /// Whether a return stream has taken messages after the link had failed, or a move of the link
     /// has dropped appends.
     has_doubtful_messages: bool,
-    /// Whether a stream has taken a batch of [`LARGE_BATCH_BYTES`] since that was last asked.
-    has_large_batch: bool,
     /// A closed queue accepts and returns no messages.
     is_closed: bool,
     waker: Option<Waker>,
@@ -216,11 +213,6 @@ impl Queue {
         std::mem::take(&mut self.state.lock().has_doubtful_messages)
     }
 
-    /// Returns whether a stream has taken a large batch since the last call.
-    pub(crate) fn take_large_batch(&self) -> bool {
-        std::mem::take(&mut self.state.lock().has_large_batch)
-    }
-
     /// Ends the current stream and all later ones.
     pub(crate) fn close(&self) {
         {
@@ -353,7 +345,6 @@ impl State {
             messages.extend(self.waiting.pop_front().map(|(_, message)| message));
         }
         self.bytes -= bytes;
-        self.has_large_batch |= bytes >= LARGE_BATCH_BYTES;
         assert!(
             !self.waiting.is_empty() || self.bytes == 0,
             "an empty queue holds no bytes"

@@ -6,7 +6,7 @@
 //! A member is *calm* while Raft's heartbeats arrive and no member doubts a link. It then pings at
 //! every 20th tick, and assumes that its links work in between. Otherwise it pings at every tick.
 
-use std::{collections::BTreeMap, ops::RangeInclusive};
+use std::collections::BTreeMap;
 
 use quorate_proto::{is_witness, peer as wire};
 
@@ -14,11 +14,6 @@ use quorate_proto::{is_witness, peer as wire};
 const SILENCE_TICKS: u64 = 3;
 /// The round trip that is assumed before the first response. It leaves time to connect.
 const FIRST_ROUND_TRIP_TICKS: u64 = 4;
-/// A response after this many ticks was probably sent again by TCP, as on a link that is full. A
-/// later one ends an outage.
-const DELAY_TICKS: RangeInclusive<u64> = 2..=10;
-/// For this long, a large batch may have filled the link, and such a delay postpones a relay.
-const DELAY_COUNTS_TICKS: u64 = 200;
 /// A link is offered to others after it has worked for this long. Otherwise a member that starts
 /// would be reached through the first member that connects to it.
 const OFFER_TICKS: u64 = 3;
@@ -88,11 +83,6 @@ struct Link {
     heartbeat_at: Option<u64>,
     /// How long the last response took.
     round_trip: u64,
-    /// Until when a large batch may have filled the link.
-    loaded_until: u64,
-    /// The longest recent delay of a response, and when it was seen. See [`DELAY_TICKS`].
-    delay: u64,
-    delayed_at: u64,
     /// When the first response after a silence arrived. `None` during a silence.
     works_since: Option<u64>,
     /// Whether the two members reject each other's identity. A relay must not hide that.
@@ -154,13 +144,6 @@ impl Routes {
     pub fn set_rejected(&mut self, peer: u64, is_rejected: bool) {
         if let Some(link) = self.links.get_mut(&peer) {
             link.is_rejected = is_rejected;
-        }
-    }
-
-    /// Records that a large batch was sent to a peer.
-    pub fn on_large_batch(&mut self, peer: u64) {
-        if let Some(link) = self.links.get_mut(&peer) {
-            link.loaded_until = self.now + DELAY_COUNTS_TICKS;
         }
     }
 
@@ -283,7 +266,7 @@ impl Routes {
         }
         sender.responded_at = now;
         sender.heard_at = now;
-        sender.note_delay(now);
+        sender.awaited_since = None;
         sender.round_trip = now.saturating_sub(pong.tick);
         sender.works_since.get_or_insert(now);
         sender.peer_detours.clone_from(&pong.relayed);
@@ -300,7 +283,7 @@ impl Routes {
             }
             // The response to an earlier ping may list a peer that has stopped since.
             let needed_relay_at_ping =
-                pong.tick >= link.heard_at + link.patience_for_move(link.lost_relays);
+                pong.tick >= link.heard_at + doubled(link.patience(), link.lost_relays);
             match &mut link.relay {
                 Some(relay) if relay.id == from => {
                     relay.confirmed_at = now;
@@ -412,22 +395,6 @@ impl Link {
         SILENCE_TICKS + 2 * self.round_trip
     }
 
-    /// Returns the ticks without a response after which the messages take another way. On a link that
-    /// is only full, that does not help, and the leader would send its entries again.
-    fn patience_for_move(&self, doublings: u32) -> u64 {
-        doubled(self.patience(), doublings).max(SILENCE_TICKS + 2 * self.delay)
-    }
-
-    /// Ends the wait for a response, and records it if it was a delay.
-    fn note_delay(&mut self, now: u64) {
-        let waited = self.awaited_since.take().map_or(0, |since| now - since);
-        let may_be_full = now < self.loaded_until;
-        if may_be_full && DELAY_TICKS.contains(&waited) && waited >= self.delay {
-            self.delay = waited;
-            self.delayed_at = now;
-        }
-    }
-
     fn is_silent(&self, at: u64) -> bool {
         at >= self.heard_at + self.patience()
     }
@@ -450,7 +417,7 @@ impl Link {
             self.one_way_ticks += 1;
         }
         // Like a change of route, this repeats the entries in flight. So the wait doubles too.
-        let wait = self.patience_for_move(self.one_way_count);
+        let wait = doubled(self.patience(), self.one_way_count);
         // When the latency rises, the peer's pings arrive before the responses to ours. But then the
         // peer lacks responses too, and its connections are no better than ours.
         let peer_is_better = self.gets_responses || self.is_one_way;
@@ -459,9 +426,6 @@ impl Link {
 
     fn tick(&mut self, now: u64) {
         self.heartbeat_at.take_if(|at| now >= *at + ALERT_TICKS);
-        if now >= self.delayed_at + DELAY_COUNTS_TICKS {
-            self.delay = 0;
-        }
         let is_silent = self.is_silent(now);
         if is_silent {
             self.works_since = None;

@@ -94,22 +94,6 @@ fn false_alarm_is_not_reported() {
 }
 
 #[test]
-fn delays_after_a_large_batch_postpone_the_relay() {
-    let mut network = Network::healthy(3);
-    network.0[0].on_large_batch(1);
-    network.run(2, &[(0, 1)]);
-    network.run(5, &[]);
-    assert_eq!(network.run(6, &[(0, 1)]), 0);
-    assert_eq!(network.run(1, &[(0, 1)]), 1);
-
-    // The end of a long outage is no delay.
-    network.run(200, &[(0, 1)]);
-    network.0[0].on_large_batch(1);
-    network.run(20, &[]);
-    assert_eq!(network.run(3, &[(0, 1)]), 1);
-}
-
-#[test]
 fn lost_relay_is_replaced_and_detours_have_one_hop() {
     let mut network = Network::healthy(4);
     network.run(5, &[(0, 1)]);
