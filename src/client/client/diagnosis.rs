@@ -12,10 +12,10 @@ use crate::{
 impl Client {
     /// Starts a new command on this client, so that [`Self::check_reachable`] applies again.
     pub fn begin_command(&self) {
-        self.state.lock().has_response = false;
+        self.state.lock().was_reached = false;
     }
 
-    /// Tries each endpoint once, if the client should not wait and has had no response yet. Later
+    /// Tries each endpoint once, if the client should not wait and has reached no server yet. Later
     /// connections are retried, so that long work survives the restart of a server.
     ///
     /// # Errors
@@ -53,7 +53,7 @@ impl Client {
 
     fn was_reached(&self) -> bool {
         let state = self.state.lock();
-        state.has_response || state.open.is_some()
+        state.was_reached || state.open.is_some()
     }
 
     /// Logs in within the dial timeout, if the options ask for that. Source: etcd 3.7,

@@ -51,6 +51,7 @@ impl Client {
         };
         state.next = at;
         state.open = Some(connection.clone());
+        state.was_reached = true;
         state.answered_at = Some(Instant::now());
         state.login_error = login_error;
         Some(connection)

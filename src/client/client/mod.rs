@@ -88,7 +88,8 @@ struct State {
     next: usize,
     open: Option<Connection>,
     last_error: Option<String>,
-    has_response: bool,
+    /// Whether a connection was made or a response has arrived, since the command began.
+    was_reached: bool,
     /// When the member of the open connection has last answered.
     answered_at: Option<Instant>,
     /// The cluster of the first usable endpoint. The client must not continue in another one.
@@ -263,7 +264,7 @@ impl Client {
             };
             let Err(status) = answer.map_err(|_| self.deadline_error())? else {
                 let mut state = self.state.lock();
-                state.has_response = true;
+                state.was_reached = true;
                 state.answered_at = Some(Instant::now());
                 return Ok(());
             };

@@ -2,7 +2,7 @@
 //!
 //! - [`args`] reads the key, the range and the command from arguments, environment and interactive
 //!   lines.
-//! - [`Watcher`] keeps the watches alive when connections are lost.
+//! - [`Watcher`](quorate_client::watcher::Watcher) keeps the watches alive when connections are lost.
 //! - [`read_ahead`] takes the events while the output or the command is slow.
 //! - [`exec`] runs the command for an event.
 
@@ -10,16 +10,15 @@ mod args;
 mod exec;
 mod read_ahead;
 
-use std::{collections::HashMap, env, ffi::OsString, os::unix::ffi::OsStrExt};
+use std::{env, ffi::OsString, os::unix::ffi::OsStrExt};
 
-use args::{Options, WatchCommand};
+use args::Options;
 use quorate_client::{
     Error as RpcError,
-    watcher::{Watch, WatchId, Watcher, reason},
+    watcher::{Watch, reason},
 };
 use quorate_command_line::Personality;
-use quorate_proto::etcdserverpb::WatchResponse;
-use read_ahead::ReadAhead;
+use read_ahead::{ReadAhead, Received, Request};
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 use super::support::{
@@ -28,6 +27,8 @@ use super::support::{
     error::{CliError, Kind, note},
     output::Reply,
 };
+
+const READER_RUNS: &str = "the reader runs while it can get requests";
 
 /// Watch a key or a range of keys
 ///
@@ -74,7 +75,7 @@ impl Args {
         if self.interactive {
             return interactive(&context.session()?, &environment, context).await;
         }
-        let WatchCommand { watch, command } = args::from_arguments(
+        let watch = args::from_arguments(
             self.args,
             context.line.before_dashes,
             &self.options,
@@ -82,11 +83,11 @@ impl Args {
         )?;
         let session = context.session()?;
         session.client.check_reachable().await?;
-        let mut watcher = Watcher::new(&session.client);
-        watcher.add(watch);
-        let mut replies = ReadAhead::start(watcher);
-        while let Some(reply) = replies.next().await {
-            show(context, &session, &command, &reply).await?;
+        let (requests, mut replies) = ReadAhead::start(&session.client);
+        requests.send(Request::Watch(watch)).expect(READER_RUNS);
+        drop(requests);
+        while let Some(received) = replies.next().await {
+            show(context, &session, received).await?;
         }
         Err(CliError::new(
             Kind::Interrupted,
@@ -102,8 +103,10 @@ async fn interactive(
     context: &Context,
 ) -> Result<(), CliError> {
     let mut lines = BufReader::new(tokio::io::stdin()).split(b'\n');
-    let mut watcher = Watcher::new(&session.client);
-    let mut commands = HashMap::new();
+    if context.personality == Personality::Etcdctl {
+        session.client.check_reachable().await?;
+    }
+    let (requests, mut replies) = ReadAhead::start(&session.client);
     loop {
         tokio::select! {
             line = lines.next_segment() => {
@@ -112,24 +115,24 @@ async fn interactive(
                     let text = "error reading watch request line: EOF";
                     return Err(CliError::new(Kind::InvalidInput, text));
                 };
-                command(&line, &mut watcher, &mut commands, environment, context.personality)?;
+                if let Some(request) = parse_line(&line, environment, context.personality)? {
+                    requests.send(request).expect(READER_RUNS);
+                }
             }
-            (watch, reply) = watcher.next() => show(context, session, &commands[&watch], &reply).await?,
+            Some(received) = replies.next() => show(context, session, received).await?,
         }
     }
 }
 
-/// Runs an interactive line.
+/// Reads an interactive line. Reports an invalid one, and returns `None` then.
 ///
 /// # Errors
 /// A `watch` line with wrong arguments ends the program: exit code 128.
-fn command(
+fn parse_line(
     line: &[u8],
-    watcher: &mut Watcher,
-    commands: &mut HashMap<WatchId, Vec<OsString>>,
     environment: &args::Environment,
     personality: Personality,
-) -> Result<(), CliError> {
+) -> Result<Option<Request>, CliError> {
     let mut words = words(line, personality)?.into_iter();
     let line = String::from_utf8_lossy(line);
     match words.next().as_deref().map(OsStrExt::as_bytes) {
@@ -139,32 +142,25 @@ fn command(
                 note(format_args!(
                     "Invalid command {line} (command type or key is not provided)"
                 ));
-                return Ok(());
+                return Ok(None);
             }
             match args::from_line(&words, environment)? {
-                Ok(WatchCommand { watch, command }) => {
-                    let id = watcher.add(watch);
-                    commands.insert(id, command);
-                }
+                Ok(watch) => return Ok(Some(Request::Watch(watch))),
                 Err(error) => note(format_args!("Invalid command {line} ({error})")),
             }
         }
-        Some(b"progress") => watcher.ask_progress(),
+        Some(b"progress") => return Ok(Some(Request::Progress)),
         Some(_) => note(format_args!("Invalid command {line} (only support watch)")),
         None => note(format_args!(
             "Invalid command: {line} (watch and progress supported)"
         )),
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Prints one reply and runs the command for its events.
-async fn show(
-    context: &Context,
-    session: &Session,
-    command: &[OsString],
-    reply: &WatchResponse,
-) -> Result<(), CliError> {
+async fn show(context: &Context, session: &Session, received: Received) -> Result<(), CliError> {
+    let Received { reply, command, .. } = &received;
     if reply.canceled {
         if let Some(refused) = session.client.login_error() {
             return Err(RpcError::Login(Box::new(refused)).into());

@@ -90,7 +90,13 @@ async fn write_without_a_timeout_in_etcdctl_waits_for_a_quorum() {
 #[tokio::test]
 async fn unanswered_login_ends_each_command_of_etcdctl_with_code_2() {
     let endpoints = [format!("127.0.0.1:{}", free_ports(1)[0])];
-    for line in ["get k", "watch k", "lease keep-alive 1f", "user list"] {
+    for line in [
+        "get k",
+        "watch k",
+        "watch -i",
+        "lease keep-alive 1f",
+        "user list",
+    ] {
         let mut command = etcdctl(&endpoints, &["--user=a:b", "--dial-timeout=200ms"]);
         let ended = output(command.args(line.split(' '))).await;
         assert_eq!(ended.status.code(), Some(2), "{line}");

@@ -9,6 +9,7 @@ use tokio::{
 use crate::common::{
     Cluster, DEADLINE, auth,
     command::{Running, etcdctl, output, stdout},
+    http::metric,
     put, range_all, wait_for, wait_until,
 };
 
@@ -90,6 +91,35 @@ async fn failures_end_the_mirror_with_their_reason() {
 }
 
 /// Regression: the mirror ended when its destination was down for longer than the timeout.
+/// Only the first login is limited by the dial timeout, even if no request has followed it.
+#[tokio::test]
+async fn mirror_with_a_login_waits_for_its_destination_before_the_first_key() {
+    let (source, mut destination) = tokio::join!(Cluster::single(), Cluster::single());
+    let endpoint = destination.members[0].endpoint();
+    let args = [
+        "make-mirror",
+        &endpoint,
+        "--dest-user=a:b",
+        "--dial-timeout=5s",
+        "--command-timeout=8s",
+    ];
+    let mut mirror = Running::start(&mut etcdctl(&source.endpoints(), &args));
+    wait_until("the mirror watches", async || {
+        metric(&source.endpoints()[0], "etcd_debugging_mvcc_watcher_total").await > 0.0
+    })
+    .await;
+    destination.members[0].terminate().await;
+    put(&mut source.clients().await, "k", "v").await;
+    assert_reports_waiting(&mut mirror).await;
+}
+
+async fn assert_reports_waiting(mirror: &mut Running) {
+    let mut errors = BufReader::new(mirror.child.stderr.as_mut().unwrap()).lines();
+    let line = timeout(DEADLINE, errors.next_line()).await.unwrap();
+    let note = line.unwrap().unwrap();
+    assert!(note.starts_with("Waiting for the destination"), "{note}");
+}
+
 #[tokio::test]
 async fn mirror_waits_for_its_destination() {
     let (source, mut destination) = tokio::join!(Cluster::single(), Cluster::single());
@@ -109,13 +139,7 @@ async fn mirror_waits_for_its_destination() {
     .await;
     destination.members[0].terminate().await;
     put(&mut source.clients().await, "next", "v").await;
-    let mut errors = BufReader::new(mirror.child.stderr.take().unwrap()).lines();
-    let note = timeout(DEADLINE, errors.next_line())
-        .await
-        .unwrap()
-        .unwrap()
-        .unwrap();
-    assert!(note.starts_with("Waiting for the destination"), "{note}");
+    assert_reports_waiting(&mut mirror).await;
     destination.members[0].restart().await;
     wait_until("the next key arrives", async || {
         has_keys(&destination, 2).await

@@ -46,17 +46,21 @@ async fn compaction_does_not_overtake_the_slow_reader_of_a_watch() {
     let cluster = Cluster::single().await;
     let endpoints = cluster.endpoints();
     let mut watch = Running::start(&mut etcdctl(&endpoints, &["watch", "k", "--rev=1"]));
+    let mut interactive = Running::start(&mut etcdctl(&endpoints, &["watch", "-i"]));
+    interactive.write_line("watch k --rev=1").await;
     let value = "v".repeat(100_000);
     let mut clients = cluster.clients().await;
     for _ in 0..PUTS {
         put(&mut clients, "k", value.as_str()).await;
     }
-    wait_until("the command has taken all events", async || {
+    wait_until("the commands have taken all events", async || {
         let sent = metric(&endpoints[0], "etcd_network_client_grpc_sent_bytes_total").await;
-        sent >= (PUTS * value.len()) as f64
+        sent >= (2 * PUTS * value.len()) as f64
     })
     .await;
     stdout(&mut etcdctl(&endpoints, &["compaction", &PUTS.to_string()])).await;
-    let lines = watch.lines(3 * PUTS).await;
-    assert_eq!(lines.iter().filter(|line| **line == value).count(), PUTS);
+    for command in [&mut watch, &mut interactive] {
+        let lines = command.lines(3 * PUTS).await;
+        assert_eq!(lines.iter().filter(|line| **line == value).count(), PUTS);
+    }
 }

@@ -101,7 +101,8 @@ struct Sending<B> {
     stream: SendStream<UnreadData>,
     /// Data that waits until the client's flow-control window is open.
     next: UnreadData,
-    /// The first data is queued at once if it is small. It is in memory anyway, and most responses have no more.
+    /// Whether nothing is queued yet. Small data is then queued at once, since most responses have
+    /// no more.
     is_first: bool,
 }
 
