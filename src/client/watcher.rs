@@ -10,8 +10,8 @@ use std::{collections::VecDeque, time::Duration};
 use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::{
-        RangeRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
-        watch_request::RequestUnion,
+        RangeRequest, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest,
+        WatchResponse, watch_request::RequestUnion,
     },
     mvccpb::Event,
 };
@@ -294,9 +294,7 @@ impl Watcher {
                     pending,
                 });
                 self.warned = false;
-                self.unsent.retain(|request| {
-                    !matches!(request.request_union, Some(RequestUnion::CreateRequest(_)))
-                });
+                self.unsent.retain(|request| *request == progress_request());
             }
             Err(status) if is_retryable(&self.client, &status) => {
                 self.reconnect(&rpc_error::text(&status)).await;
@@ -362,6 +360,10 @@ impl Watcher {
         else {
             return;
         };
+        if reply.compact_revision != 0 {
+            // The server keeps such a watch, and answers no request for progress meanwhile.
+            self.unsent.push_back(cancel_request(reply.watch_id));
+        }
         if reply.canceled || reply.compact_revision != 0 {
             self.remove(
                 at,
@@ -429,6 +431,12 @@ impl Entry {
 pub(crate) fn progress_request() -> WatchRequest {
     WatchRequest {
         request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})),
+    }
+}
+
+fn cancel_request(watch_id: i64) -> WatchRequest {
+    WatchRequest {
+        request_union: Some(RequestUnion::CancelRequest(WatchCancelRequest { watch_id })),
     }
 }
 

@@ -101,6 +101,8 @@ async fn observe(context: &Context, name: Bytes) -> Result<(), CliError> {
 /// Prints leaders until the server refuses that. A lost stream is replaced, without printing the same
 /// leader again.
 async fn print_leaders(session: &Session, name: Bytes) -> Result<(), CliError> {
+    // Only the first connection has a time limit.
+    session.client.connection(session.client.deadline()).await?;
     let mut printed = None;
     loop {
         let request = LeaderRequest { name: name.clone() };
@@ -118,6 +120,7 @@ async fn print_leaders(session: &Session, name: Bytes) -> Result<(), CliError> {
                 }
             },
             Err(RpcError::Status(status)) => Some(*status),
+            Err(RpcError::Deadline { .. }) => None,
             Err(error) => return Err(error.into()),
         };
         if failure.is_some_and(|status| !rpc_error::is_unavailable(&status)) {
@@ -125,8 +128,6 @@ async fn print_leaders(session: &Session, name: Bytes) -> Result<(), CliError> {
         }
         session.client.fail_over("the observation has ended");
         sleep(RETRY_PAUSE).await;
-        // An observer outlasts any outage, as a watch does.
-        session.client.connection_without_deadline().await;
     }
 }
 

@@ -105,6 +105,7 @@ async fn interactive(
     let mut lines = BufReader::new(tokio::io::stdin()).split(b'\n');
     if context.personality == Personality::Etcdctl {
         session.client.check_reachable().await?;
+        check_login(session)?;
     }
     let (requests, mut replies) = ReadAhead::start(&session.client);
     loop {
@@ -162,9 +163,7 @@ fn parse_line(
 async fn show(context: &Context, session: &Session, received: Received) -> Result<(), CliError> {
     let Received { reply, command, .. } = &received;
     if reply.canceled {
-        if let Some(refused) = session.client.login_error() {
-            return Err(RpcError::Login(Box::new(refused)).into());
-        }
+        check_login(session)?;
         note(format_args!("watch was canceled ({})", reason(reply)));
     }
     let revision = reply.header.unwrap_or_default().revision;
@@ -180,4 +179,12 @@ async fn show(context: &Context, session: &Session, received: Received) -> Resul
         exec::run(context.variables_for_child(), command, revision, event).await?;
     }
     Ok(())
+}
+
+/// Fails if the server has refused the login.
+fn check_login(session: &Session) -> Result<(), CliError> {
+    match session.client.login_error() {
+        Some(refused) => Err(RpcError::Login(Box::new(refused)).into()),
+        None => Ok(()),
+    }
 }

@@ -75,7 +75,8 @@ async fn read(
                 Request::Watch(WatchCommand { watch, command }) => {
                     commands.insert(watcher.add(watch), Arc::from(command));
                 }
-                Request::Progress => watcher.ask_progress(),
+                Request::Progress if watcher.is_watching() => watcher.ask_progress(),
+                Request::Progress => {}
             },
             (watch, reply) = watcher.next(), if watcher.is_watching() => {
                 let memory = Arc::clone(&free_bytes).acquire_many_owned(weight(&reply)).await;

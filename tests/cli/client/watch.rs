@@ -178,3 +178,24 @@ async fn wrong_password_ends_a_watch_with_exit_code_2() {
     ));
     assert_eq!(watch.finish().await, (Vec::new(), Some(2)));
 }
+
+#[tokio::test]
+async fn progress_is_reported_after_another_watch_was_compacted() {
+    let cluster = Cluster::single().await;
+    let endpoints = cluster.endpoints();
+    for line in [
+        &["put", "a", "1"][..],
+        &["put", "a", "2"],
+        &["compaction", "3"],
+    ] {
+        stdout(&mut etcdctl(&endpoints, line)).await;
+    }
+    let mut watch = Running::start(&mut etcdctl(&endpoints, &["watch", "-i"]));
+    let mut errors = BufReader::new(watch.child.stderr.take().unwrap()).lines();
+    watch.write_line("watch b").await;
+    watch.write_line("watch a --rev=1").await;
+    let note = timeout(DEADLINE, errors.next_line()).await.unwrap();
+    assert!(note.unwrap().unwrap().contains("compacted"));
+    watch.write_line("progress").await;
+    assert_eq!(watch.lines(1).await, ["progress notify: 3"]);
+}
