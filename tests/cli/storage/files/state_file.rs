@@ -86,12 +86,19 @@ async fn lost_write_of_a_page_is_repaired() {
     let path = cluster.members[0].data_dir.join(STATE);
     let page_bytes = rustix::param::page_size();
     // LMDB gives a page the same role again only in some rounds.
-    for round in 0..12 {
+    let mut rounds_left = 12;
+    for round in 0..100 {
         let before = fs::read(&path).unwrap();
         let revision = put(&mut cluster.clients().await, "0", value("own", round)).await;
         cluster.members[0].terminate().await;
         save(&cluster.members[0], "whole");
         let after = fs::read(&path).unwrap();
+        // A timer may have caused a further commit. The last commit shares the pages of that one, so
+        // neither would be intact.
+        if last_commit(&after) != last_commit(&before) + 1 {
+            cluster.members[0].restart().await;
+            continue;
+        }
 
         for (number, old) in before.chunks(page_bytes).enumerate().skip(2) {
             let mut state = after.clone();
@@ -111,8 +118,22 @@ async fn lost_write_of_a_page_is_repaired() {
             cluster.members[0].kill();
             put_back(&cluster.members[0], "whole");
         }
+        rounds_left -= 1;
+        if rounds_left == 0 {
+            return;
+        }
         cluster.members[0].restart().await;
     }
+    panic!("too few rounds had a single commit");
+}
+
+/// Returns the number of the last commit of a state file.
+fn last_commit(state: &[u8]) -> u64 {
+    /// The place of that number in a meta page.
+    const AT: usize = 144;
+    let meta_pages = state.chunks(rustix::param::page_size()).take(2);
+    let numbers = meta_pages.map(|page| u64::from_ne_bytes(page[AT..AT + 8].try_into().unwrap()));
+    numbers.max().unwrap()
 }
 
 /// Regression: `recover plan` advised to look for a backup.
