@@ -24,6 +24,13 @@ impl Node {
         }
     }
 
+    /// Ends the wait for the first leader, which may be lost again before the next tick.
+    pub(super) fn note_first_leader(&mut self) {
+        if self.raw.raft.leader_id != 0 {
+            self.ticks_without_leader.get_or_insert(0);
+        }
+    }
+
     /// Whether this member cannot serve. A starting member waits for its first leader instead.
     pub(super) fn is_cut_off(&self) -> bool {
         if self.is_blocked_by_disk() {

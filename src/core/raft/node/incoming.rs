@@ -79,6 +79,7 @@ impl Node {
         if let Err(error) = self.raw.step(message) {
             tracing::debug!("the consensus library dropped a message: {error}");
         }
+        self.note_first_leader();
         if is_notice {
             self.drop_acknowledgement(unsent);
         }
