@@ -1,6 +1,6 @@
 //! An open connection to one member: the clients of its services, and the check of its health.
 
-use std::time::Duration;
+use std::{pin::pin, time::Duration};
 
 use quorate_proto::{
     etcdserverpb::{
@@ -13,7 +13,7 @@ use quorate_proto::{
     v3electionpb::election_client::ElectionClient,
     v3lockpb::lock_client::LockClient,
 };
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{
     Request, Status,
     metadata::MetadataValue,
@@ -23,6 +23,7 @@ use tonic::{
 
 use crate::{
     login::Login,
+    observed::Traffic,
     rpc_error::{NO_LEADER, is_unavailable},
 };
 
@@ -31,13 +32,15 @@ const API_VERSION: &str = "3.7";
 
 /// How often a slow request checks whether its member still has a leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// If a member does not answer such a check within this time, another endpoint is used.
+/// If a member is silent for this long during such a check, another endpoint is used.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
 
 /// An open connection to one endpoint.
 #[derive(Clone, Debug)]
 pub struct Connection {
     pub(crate) channel: Channel,
+    /// Tells a slow link from a silent member.
+    pub traffic: Traffic,
     pub(crate) login: Login,
     pub(crate) request_bytes_max: usize,
     pub(crate) response_bytes_max: usize,
@@ -110,10 +113,10 @@ impl Connection {
     pub(crate) async fn until_unusable(&self) -> Status {
         loop {
             sleep(LEADER_CHECK_INTERVAL).await;
-            match timeout(SILENCE_MAX, self.check_leader()).await {
-                Ok(Err(status)) if status.message() == NO_LEADER => return status,
-                Err(_) => return Status::unavailable("no answer in time"),
-                Ok(_) => {}
+            match self.unless_silent(self.check_leader()).await {
+                Some(Err(status)) if status.message() == NO_LEADER => return status,
+                None => return Status::unavailable("no answer in time"),
+                Some(_) => {}
             }
         }
     }
@@ -132,13 +135,28 @@ impl Connection {
 
     /// Checks that the member answers, votes and has a leader. Otherwise it returns the problem.
     pub(crate) async fn check_voter(&self) -> Result<(), String> {
-        match timeout(SILENCE_MAX, self.check_leader()).await {
-            Err(_) => Err("no answer in time".to_owned()),
-            Ok(Ok(status)) if status.is_learner => Err("it is a learner".to_owned()),
-            Ok(Err(status)) if is_unavailable(&status) => Err(status.message().to_owned()),
+        match self.unless_silent(self.check_leader()).await {
+            None => Err("no answer in time".to_owned()),
+            Some(Ok(status)) if status.is_learner => Err("it is a learner".to_owned()),
+            Some(Err(status)) if is_unavailable(&status) => Err(status.message().to_owned()),
             // Servers check the leader first. So a refusal for a missing login also proves a
             // leader.
-            Ok(_) => Ok(()),
+            Some(_) => Ok(()),
+        }
+    }
+
+    /// Waits for an answer of the member. Returns `None` if it is silent for [`SILENCE_MAX`].
+    async fn unless_silent<T>(&self, answer: impl Future<Output = T>) -> Option<T> {
+        let since = Instant::now();
+        let mut answer = pin!(answer);
+        loop {
+            let overdue_at = self.traffic.overdue_at(since, SILENCE_MAX);
+            if Instant::now() >= overdue_at {
+                return None;
+            }
+            if let Ok(answer) = timeout_at(overdue_at, &mut answer).await {
+                return Some(answer);
+            }
         }
     }
 }

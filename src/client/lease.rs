@@ -3,18 +3,13 @@
 use std::time::Duration;
 
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest};
-use tokio::{
-    task::JoinHandle,
-    time::{Instant, sleep},
-};
+use tokio::{task::JoinHandle, time::Instant};
 
 use crate::{
     call, client::Client, error::Error, lease_renewal::renew_until_expired,
     rpc_error::LEASE_NOT_FOUND,
 };
 
-/// Pause between attempts to revoke a lease.
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// Limit for one revocation, even without a request timeout. The lease expires anyway, and a
 /// program that ends should not wait for a cluster that is gone.
 const REVOCATION_TIME_MAX: Duration = Duration::from_secs(60);
@@ -24,7 +19,6 @@ const REVOCATION_TIME_MAX: Duration = Duration::from_secs(60);
 pub struct Lease {
     client: Client,
     id: i64,
-    ttl: Duration,
     /// Ends when the lease is lost.
     renewals: JoinHandle<Result<(), Error>>,
 }
@@ -57,7 +51,6 @@ impl Client {
         Ok(Lease {
             client: self.clone(),
             id,
-            ttl,
             renewals,
         })
     }
@@ -97,24 +90,6 @@ impl Lease {
             return Ok(());
         }
         self.renewals.abort();
-        self.try_revoke().await
-    }
-
-    /// Revokes the lease after a lost connection, with retries for as long as it may live.
-    pub(crate) async fn revoke_with_retries(self) -> Result<(), Error> {
-        self.renewals.abort();
-        let until = Instant::now() + self.ttl;
-        loop {
-            // A server also needs a moment to notice that the old call has ended.
-            sleep(RETRY_PAUSE).await;
-            let revoked = self.try_revoke().await;
-            if revoked.is_ok() || Instant::now() >= until {
-                return revoked;
-            }
-        }
-    }
-
-    async fn try_revoke(&self) -> Result<(), Error> {
         let request = LeaseRevokeRequest { id: self.id };
         let deadline = self
             .client

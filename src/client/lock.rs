@@ -1,27 +1,43 @@
 //! Acquiring a lock or an election under a lease.
 //!
+//! A lock or election `NAME` is a queue of keys `NAME/LEASE`. The key that was created first is the
+//! holder. Source: etcd 3.7, `client/v3/concurrency`.
+//!
 //! 1. A lease is granted and renewed for as long as the lock is awaited or held.
-//! 2. One call waits on the server until the lock is acquired or the election won. The server
-//!    removes the client's entry from the queue when the call ends.
-//! 3. When the connection is lost, the server may remove the entry at any later moment. So the old
-//!    entry is not used again: its lease is revoked, and a new lease gets a new entry at the end of
-//!    the queue. The same happens if the member is frozen or cut off, and would never answer.
+//! 2. The client creates its key under that lease.
+//! 3. It waits until the key before its own is deleted, and reads the queue again.
+//!
+//! Each step may be repeated at any member, so a waiter keeps its place when a member fails. The
+//! servers' Lock service cannot offer that, because it removes the key of a call that has ended.
 
-use std::future::pending;
+use std::{future::pending, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_proto::{
     etcdserverpb::{
-        Compare, ResponseHeader,
+        Compare, PutRequest, RangeRequest,
         compare::{CompareTarget, TargetUnion},
+        range_request::{SortOrder, SortTarget},
+        request_op::Request,
     },
-    v3electionpb::CampaignRequest,
-    v3lockpb::LockRequest,
+    lease_in_lock_key,
+    mvccpb::event::EventType,
 };
-use tonic::{Code, Status};
+use tokio::time::sleep;
 
-use crate::{call, client::Client, error::Error, lease::Lease, rpc_error};
+use crate::{
+    call,
+    client::Client,
+    error::Error,
+    keys::requests,
+    lease::Lease,
+    rpc_error::{self, LEASE_NOT_FOUND},
+    watcher::{Watcher, cancellation},
+};
+
+/// Pause before a step is repeated that the cluster has not answered.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// A lock that is held, or the leadership of an election. If this value is dropped, the lock is
 /// released when its lease expires.
@@ -76,8 +92,7 @@ impl Client {
         ttl_secs: i64,
         cancel: impl Future<Output = ()> + Send,
     ) -> Result<Lock, Error> {
-        let claim = Claim::Lock { name: name.into() };
-        acquire(self, claim, ttl_secs, Box::pin(cancel)).await
+        self.campaign(name, Bytes::new(), ttl_secs, cancel).await
     }
 
     /// Waits until this client leads an election, and publishes `value` to its observers. The rest
@@ -93,121 +108,153 @@ impl Client {
         ttl_secs: i64,
         cancel: impl Future<Output = ()> + Send,
     ) -> Result<Lock, Error> {
-        let claim = Claim::Leadership {
-            name: name.into(),
-            value: value.into(),
-        };
-        acquire(self, claim, ttl_secs, Box::pin(cancel)).await
+        acquire(self, name.into(), value.into(), ttl_secs, Box::pin(cancel)).await
     }
 }
 
-/// What a client waits for.
-#[derive(Clone)]
-enum Claim {
-    Lock { name: Bytes },
-    Leadership { name: Bytes, value: Bytes },
-}
-
-/// The common part of the responses to both kinds of claims.
-struct Granted {
-    key: Bytes,
-    header: Option<ResponseHeader>,
-}
-
-/// Queues under one lease after another, until the claim is granted or fails permanently.
+/// Waits in the queue `name` under a new lease. After a failure, it revokes the lease.
 async fn acquire(
     client: &Client,
-    claim: Claim,
+    name: Bytes,
+    value: Bytes,
     ttl_secs: i64,
     mut cancel: BoxFuture<'_, ()>,
 ) -> Result<Lock, Error> {
+    let mut lease = tokio::select! {
+        lease = client.lease(ttl_secs) => lease?,
+        // If the lease is granted all the same, it expires.
+        () = &mut cancel => return Err(Error::Canceled),
+    };
+    let waiter = Waiter::new(client, &name, lease.id());
+    let first_at = tokio::select! {
+        first_at = waiter.join_and_wait(value) => first_at,
+        () = lease.until_lost() => Err(Error::LeaseLost),
+        () = &mut cancel => Err(Error::Canceled),
+    };
+    match first_at {
+        Ok(revision) => Ok(Lock {
+            key: waiter.key,
+            revision,
+            lease,
+        }),
+        Err(error) => {
+            // If the revocation fails, the key is deleted when the lease expires.
+            let _ = lease.revoke().await;
+            Err(error)
+        }
+    }
+}
+
+/// One client's entry in a queue.
+struct Waiter<'a> {
+    client: &'a Client,
+    /// The beginning of all keys of the queue.
+    prefix: Bytes,
+    key: Bytes,
+    lease: i64,
+}
+
+impl<'a> Waiter<'a> {
+    fn new(client: &'a Client, name: &[u8], lease: i64) -> Self {
+        let prefix = [name, b"/"].concat();
+        let key = [&prefix, lease_in_lock_key(lease).as_bytes()].concat();
+        Self {
+            client,
+            prefix: prefix.into(),
+            key: key.into(),
+            lease,
+        }
+    }
+
+    /// Returns a revision at which the key is the first of its queue. It outlasts any outage, so
+    /// the caller must end it when the lease is lost.
+    async fn join_and_wait(&self, value: Bytes) -> Result<i64, Error> {
+        let created = until_answered(|| self.join(value.clone())).await?;
+        loop {
+            if let Some(revision) = until_answered(|| self.advance(created)).await? {
+                return Ok(revision);
+            }
+        }
+    }
+
+    /// Creates the key unless an earlier attempt has. Returns its create revision.
+    async fn join(&self, value: Bytes) -> Result<i64, Error> {
+        let put = Request::RequestPut(PutRequest {
+            key: self.key.clone(),
+            value,
+            lease: self.lease,
+            ..PutRequest::default()
+        });
+        let request = requests::conditional(vec![requests::modified_at(&self.key, 0)], vec![put]);
+        let reply = match call!(self.client, Idempotent, kv.txn(request)).await {
+            Err(error) if error.to_string() == LEASE_NOT_FOUND => return Err(Error::LeaseLost),
+            reply => reply?,
+        };
+        if reply.succeeded {
+            return Ok(reply.header.unwrap_or_default().revision);
+        }
+        let (own, _) = requests::get(self.client, &self.key, 0).await?;
+        Ok(own.ok_or(Error::LeaseLost)?.create_revision)
+    }
+
+    /// Returns the store's revision if the key is the first. Otherwise it waits for the key before
+    /// it, and returns `None`.
+    async fn advance(&self, created: i64) -> Result<Option<i64>, Error> {
+        let own_and_previous = RangeRequest {
+            max_create_revision: created,
+            sort_target: SortTarget::Create.into(),
+            sort_order: SortOrder::Descend.into(),
+            limit: 2,
+            keys_only: true,
+            ..requests::with_prefix(&self.prefix, 0)
+        };
+        let reply = requests::range(self.client, own_and_previous).await?;
+        let revision = reply.header.unwrap_or_default().revision;
+        match &reply.kvs[..] {
+            [own] if own.key == self.key => Ok(Some(revision)),
+            [own, previous] if own.key == self.key => {
+                self.wait_for_deletion(&previous.key, revision).await?;
+                Ok(None)
+            }
+            _ => Err(Error::LeaseLost),
+        }
+    }
+
+    /// Waits until a key is deleted after `revision`. Also returns if the deletion might be missed,
+    /// because the history was compacted or the member has become unusable.
+    async fn wait_for_deletion(&self, key: &Bytes, revision: i64) -> Result<(), Error> {
+        let connection = self.client.connection_without_deadline().await;
+        let mut watcher = Watcher::of_key(self.client, key, revision + 1);
+        loop {
+            let reply = tokio::select! {
+                (_, reply) = watcher.next() => reply,
+                // Without this check, a frozen member would be noticed only by missing pings.
+                _ = self.client.replace_if_unusable(&connection),
+                    if self.client.has_other_endpoints() => return Ok(()),
+            };
+            let mut kinds = reply.events.iter().map(|event| event.r#type());
+            if reply.compact_revision != 0 || kinds.any(|kind| kind == EventType::Delete) {
+                return Ok(());
+            }
+            if reply.canceled {
+                return Err(cancellation(&reply));
+            }
+        }
+    }
+}
+
+/// Repeats a step for as long as the cluster is unavailable.
+async fn until_answered<T, F>(step: impl Fn() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
     loop {
-        let mut lease = tokio::select! {
-            lease = client.lease(ttl_secs) => lease?,
-            // If the lease is granted all the same, it expires.
-            () = &mut cancel => return Err(Error::Canceled),
-        };
-        let answer = tokio::select! {
-            answer = wait_in_queue(client, claim.clone(), lease.id()) => answer,
-            () = lease.until_lost() => Err(Error::LeaseLost),
-            () = &mut cancel => Err(Error::Canceled),
-        };
-        match answer {
-            Ok(Granted { key, header }) => {
-                return Ok(Lock {
-                    key,
-                    revision: header.unwrap_or_default().revision,
-                    lease,
-                });
-            }
+        match step().await {
+            Err(Error::Deadline { .. }) => {}
             Err(Error::Status(status))
-                if rpc_error::is_unavailable(&status) || rpc_error::is_timeout(&status) =>
-            {
-                client.fail_over(&rpc_error::text(&status));
-            }
-            Err(error) => {
-                // If the revocation fails, the queue entry is removed when the lease expires.
-                let _ = lease.revoke().await;
-                return Err(without_unknown_code(error));
-            }
+                if rpc_error::is_unavailable(&status) || rpc_error::is_timeout(&status) => {}
+            answered => return answered,
         }
-        // The old entry must not stay in the queue ahead of the new one.
-        tokio::select! {
-            revoked = lease.revoke_with_retries() => revoked?,
-            () = &mut cancel => return Err(Error::Canceled),
-        }
-    }
-}
-
-/// Waits until the server grants the claim. Fails with `Unavailable` if the cluster continues without
-/// that member: the entry would become the first unnoticed, and block all others.
-async fn wait_in_queue(client: &Client, claim: Claim, lease: i64) -> Result<Granted, Error> {
-    let connection = client.connection(client.deadline()).await?;
-    tokio::select! {
-        answer = request(client, claim, lease) => answer,
-        () = Box::pin(client.until_left_behind(&connection)) => {
-            let status = Status::unavailable("the member has lost its cluster");
-            Err(Error::Status(Box::new(status)))
-        }
-    }
-}
-
-/// Sends the claim. The request has no deadline.
-/// It may have queued before the leader was lost, so the caller repeats it under another lease.
-async fn request(client: &Client, claim: Claim, lease: i64) -> Result<Granted, Error> {
-    match claim {
-        Claim::Lock { name } => {
-            let request = LockRequest { name, lease };
-            let reply = call!(client, UnlessLeaderless, lock.lock(request), until = None).await?;
-            Ok(Granted {
-                key: reply.key,
-                header: reply.header,
-            })
-        }
-        Claim::Leadership { name, value } => {
-            let request = CampaignRequest { name, lease, value };
-            let reply = call!(
-                client,
-                UnlessLeaderless,
-                election.campaign(request),
-                until = None
-            )
-            .await?;
-            Ok(Granted {
-                key: reply.leader.unwrap_or_default().key,
-                header: reply.header,
-            })
-        }
-    }
-}
-
-/// The lock and election services report their own errors with the code Unknown. This keeps only
-/// the message.
-fn without_unknown_code(error: Error) -> Error {
-    match error {
-        Error::Status(status) if rpc_error::code(&status) == Code::Unknown => {
-            Error::Other(status.message().to_owned())
-        }
-        error => error,
+        sleep(RETRY_PAUSE).await;
     }
 }

@@ -36,6 +36,7 @@ use crate::{
     client::{Client, Retry},
     connection::Connection,
     error::Error,
+    observed::{self, Traffic},
     options::Options,
     rpc_error,
 };
@@ -208,10 +209,11 @@ impl Member {
         let settings = options
             .channel_settings(&connector, Windows::PROXY)
             .connect_timeout(options.dial_timeout);
-        let channel = || settings.connect_with_connector_lazy(connector.clone());
+        let traffic = Traffic::default();
+        let channel = || observed::connect_lazily(&settings, connector.clone(), traffic.clone());
         Ok(Arc::new(Self {
             url: address(endpoint, options.tls_by_default)?,
-            connection: client.connection_over(channel()),
+            connection: client.connection_over(channel(), traffic.clone()),
             watch_channels: (0..WATCH_CONNECTIONS).map(|_| channel()).collect(),
             watches_opened: AtomicUsize::new(0),
             connector,

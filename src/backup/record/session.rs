@@ -31,8 +31,8 @@ use crate::{
 const TICK: Duration = Duration::from_millis(100);
 /// A segment of this size is sealed even while the store is busy.
 const SEGMENT_BYTES_MAX: u64 = 64 << 20;
-/// A watch that was up to date may owe events for this long. A new one may have to search the
-/// timeline.
+/// A watch that was up to date may owe events for this long, unless its link is busy. A new one may
+/// have to search the timeline.
 const STALL_MAX: Duration = Duration::from_secs(3);
 /// No further poll is made while this many wait for their events.
 const WAITING_POLLS_MAX: usize = 3600;
@@ -242,10 +242,12 @@ impl<'a> Session<'a> {
         if needs_progress && watch.last_reply.elapsed() > TICK {
             watch.ask_progress();
         }
+        let owed_since = watch.last_reply.max(self.caught_up_at);
+        let traffic = &self.source.connection.traffic;
         if !self.is_behind() {
             self.caught_up_at = Instant::now();
             self.silence_max = STALL_MAX;
-        } else if watch.last_reply.max(self.caught_up_at).elapsed() > self.silence_max {
+        } else if Instant::now() > traffic.overdue_at(owed_since, self.silence_max) {
             return Err(Status::unavailable("the watch has stalled"));
         }
         Ok(())

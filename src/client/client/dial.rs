@@ -12,7 +12,7 @@
 //!
 //! A connection that was idle for [`IDLE_MAX`] is tested again before a write.
 
-use std::{future::pending, time::Duration};
+use std::time::Duration;
 
 use futures_util::{
     FutureExt, StreamExt, TryFutureExt, future::try_join, stream::FuturesUnordered,
@@ -24,10 +24,11 @@ use quorate_net::{
 use tokio::time::{Instant, timeout};
 use tonic::{Status, transport::Channel};
 
-use super::{Client, preface};
+use super::Client;
 use crate::{
     address::address,
     connection::{Connection, SILENCE_MAX},
+    observed::{self, Traffic},
     rpc_error::{self, NO_LEADER},
 };
 
@@ -124,23 +125,9 @@ impl Client {
     }
 
     /// Waits until the member of a connection is unusable, and returns a new connection.
-    pub(super) async fn replace_if_unusable(&self, connection: &Connection) -> Connection {
+    pub(crate) async fn replace_if_unusable(&self, connection: &Connection) -> Connection {
         self.fail_over(connection.until_unusable().await.message());
         self.connection_without_deadline().await
-    }
-
-    /// Waits until the member of a connection is unusable while another member has a leader.
-    pub(crate) async fn until_left_behind(&self, connection: &Connection) {
-        if !self.has_other_endpoints() {
-            return pending().await;
-        }
-        loop {
-            let other = self.replace_if_unusable(connection).await;
-            // An election, or a lost quorum, affects all members.
-            if other.check_voter().await.is_ok() && connection.check_voter().await.is_err() {
-                return;
-            }
-        }
     }
 
     /// Returns a connector to an endpoint, with this client's TLS settings.
@@ -156,9 +143,10 @@ impl Client {
     }
 
     /// Gives a channel this client's token and limits.
-    pub(crate) fn connection_over(&self, channel: Channel) -> Connection {
+    pub(crate) fn connection_over(&self, channel: Channel, traffic: Traffic) -> Connection {
         Connection {
             channel,
+            traffic,
             login: self.login.clone(),
             request_bytes_max: self.options.request_bytes_max,
             response_bytes_max: self.options.response_bytes_max,
@@ -240,7 +228,7 @@ impl Client {
         done.ok()
     }
 
-    /// Connects to `endpoint`. The returned future awaits its first frame: see [`preface`].
+    /// Connects to `endpoint`. The returned future awaits its first frame: see [`observed`].
     async fn dial(
         &self,
         endpoint: &str,
@@ -253,8 +241,9 @@ impl Client {
             connector = connector.with_step_timeout(self.options.dial_timeout);
         }
         let settings = self.options.channel_settings(&connector, Windows::CLIENT);
-        let (channel, preface) = preface::connect(settings, connector).await?;
-        Ok((self.connection_over(channel), preface))
+        let traffic = Traffic::default();
+        let (channel, preface) = observed::connect(settings, connector, traffic.clone()).await?;
+        Ok((self.connection_over(channel, traffic), preface))
     }
 
     /// Checks the leader and the cluster id of a member, if there are several endpoints.

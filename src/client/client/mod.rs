@@ -18,7 +18,6 @@
 
 mod diagnosis;
 mod dial;
-mod preface;
 
 use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
 

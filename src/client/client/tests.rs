@@ -249,6 +249,7 @@ async fn write_goes_to_the_next_endpoint_if_its_connection_cannot_be_restored() 
         .connect_lazy();
     client.state.lock().open = Some(Connection {
         channel,
+        traffic: crate::Traffic::default(),
         login: Login::default(),
         request_bytes_max: 100,
         response_bytes_max: 100,

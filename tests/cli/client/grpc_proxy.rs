@@ -7,6 +7,8 @@ use quorate_proto::{
         RangeRequest, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest,
         WatchResponse, range_request::SortTarget, watch_request::RequestUnion,
     },
+    v3electionpb::{CampaignRequest, election_client::ElectionClient},
+    v3lockpb::{LockRequest, lock_client::LockClient},
 };
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -392,17 +394,19 @@ async fn namespace_confines_keys_watches_and_locks() {
         &["watch", "", "--prefix", "--rev=1"],
     ));
     assert_eq!(watch.lines(3).await, ["PUT", "k", "v"]);
-    let lock = Running::start(&mut etcdctl(
-        &proxy.endpoints(),
-        &["lock", "l", "--ttl=600"],
-    ))
-    .lines(1)
-    .await
-    .remove(0);
-    let leader = Running::start(&mut etcdctl(&proxy.endpoints(), &["elect", "e", "me"]))
-        .lines(1)
-        .await
-        .remove(0);
+    let mut proxied = proxy.clients().await;
+    let grant = LeaseGrantRequest { id: 1, ttl: 600 };
+    proxied.lease.lease_grant(grant).await.unwrap();
+    let (name, lease) = ("l".into(), 1);
+    let mut locks = LockClient::new(proxied.channel.clone());
+    let lock = locks.lock(LockRequest { name, lease }).await.unwrap();
+    assert_eq!(lock.into_inner().key, "l/1");
+    let (name, value) = ("e".into(), "me".into());
+    let campaign = CampaignRequest { name, lease, value };
+    let won = ElectionClient::new(proxied.channel)
+        .campaign(campaign)
+        .await;
+    assert_eq!(won.unwrap().into_inner().leader.unwrap().key, "e/1");
     let keys: Vec<_> = range_all(&mut direct)
         .await
         .unwrap()
@@ -410,16 +414,7 @@ async fn namespace_confines_keys_watches_and_locks() {
         .into_iter()
         .map(|pair| pair.key)
         .collect();
-    assert_eq!(
-        keys,
-        [
-            "a",
-            &format!("n/{leader}"),
-            "n/k",
-            &format!("n/{lock}"),
-            "z"
-        ]
-    );
+    assert_eq!(keys, ["a", "n/e/1", "n/k", "n/l/1", "z"]);
     assert_eq!(run(&["del", "", "--prefix"]).await, "3\n");
 }
 

@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use tokio::{io::AsyncReadExt, net::TcpListener, process::Command, time::timeout};
 
 use crate::common::{
-    Cluster, DEADLINE, SHORT_TTL_SECS,
+    Cluster, DEADLINE, Member, SHORT_TTL_SECS,
     command::{Running, etcdctl, output, quorate, stdout},
     wait_until,
 };
@@ -311,6 +311,75 @@ async fn waiters_and_listeners_fail_over() {
     assert_eq!(finish_with_signal(waiter, Signal::INT).await.0, Some(0));
 }
 
+/// Regression: a waiter queued again under a new lease, behind those of other members.
+#[tokio::test]
+async fn waiter_keeps_its_place_when_its_member_fails() {
+    for fail in [Member::kill, Member::pause] {
+        let mut cluster = Cluster::start(3, &[]).await;
+        let endpoints = cluster.endpoints();
+        let healthy = &endpoints[1..];
+        let lock = |endpoints| {
+            let args = ["lock", "a", "--ttl=600", "--keepalive-time=0"];
+            Running::start(&mut etcdctl(endpoints, &args))
+        };
+        let mut holder = lock(healthy);
+        holder.lines(2).await;
+        let mut early = lock(&endpoints);
+        wait_for_keys(healthy, "a/", 2).await;
+        let mut late = lock(healthy);
+        wait_for_keys(healthy, "a/", 3).await;
+
+        fail(&mut cluster.members[0]);
+        finish_with_signal(holder, Signal::INT).await;
+
+        let first = tokio::select! {
+            _ = early.lines(2) => "early",
+            _ = late.lines(2) => "late",
+        };
+        assert_eq!(first, "early");
+    }
+}
+
+/// Its reads of the queue time out meanwhile.
+#[tokio::test]
+async fn waiter_outlasts_a_lost_quorum() {
+    let mut cluster = Cluster::start(2, &[]).await;
+    let endpoints = cluster.endpoints();
+    let args = ["lock", "a", "--ttl=600", "--command-timeout=2s"];
+    let mut holder = Running::start(&mut etcdctl(&endpoints, &args[..3]));
+    let held = holder.lines(2).await.remove(0);
+    let mut waiter = Running::start(&mut quorate(&endpoints, &args));
+    wait_for_keys(&endpoints, "a/", 2).await;
+    let mut queue = keys(&endpoints, "a/").await;
+    queue.retain(|key| *key != held);
+
+    cluster.members[1].kill();
+    let read = ["get", "a", "--command-timeout=6s"];
+    let refused = output(&mut etcdctl(&endpoints, &read)).await;
+    assert!(!refused.status.success());
+    cluster.members[1].restart().await;
+    finish_with_signal(holder, Signal::INT).await;
+
+    assert_eq!(waiter.lines(1).await, queue);
+}
+
+#[tokio::test]
+async fn waiter_whose_key_is_deleted_never_gets_the_lock() {
+    let cluster = Cluster::single().await;
+    let endpoints = cluster.endpoints();
+    let mut holder = Running::start(&mut etcdctl(&endpoints, &["lock", "a"]));
+    let held = holder.lines(2).await.remove(0);
+    let waiter = Running::start(&mut etcdctl(&endpoints, &["lock", "a", "echo", "ran"]));
+    wait_for_keys(&endpoints, "a/", 2).await;
+    let mut queue = keys(&endpoints, "a/").await;
+    queue.retain(|key| *key != held);
+
+    stdout(&mut etcdctl(&endpoints, &["del", &queue[0]])).await;
+    finish_with_signal(holder, Signal::INT).await;
+
+    assert_eq!(waiter.finish().await, (Vec::new(), Some(1)));
+}
+
 #[tokio::test]
 async fn fenced_lock_refuses_writes_after_it_is_lost() {
     let cluster = Cluster::single().await;
@@ -381,8 +450,6 @@ async fn fenced_lock_refuses_writes_after_it_is_lost() {
     );
 }
 
-/// The server uses the caller's permissions, also when it deletes the key of a client that
-/// disconnected.
 #[tokio::test]
 async fn locks_and_elections_need_write_permission() {
     let cluster = Cluster::single().await;
@@ -406,17 +473,6 @@ async fn locks_and_elections_need_write_permission() {
     ] {
         stdout(&mut etcdctl(&endpoints, args)).await;
     }
-    let root = async |prefix: &str, count: usize| {
-        wait_until(&format!("{count} keys below {prefix}"), async || {
-            let keys = stdout(&mut etcdctl(
-                &endpoints,
-                &["--user=root:x", "get", "--prefix", "--keys-only", prefix],
-            ))
-            .await;
-            keys.lines().filter(|line| !line.is_empty()).count() == count
-        })
-        .await;
-    };
     let denied = (
         Some(1),
         String::new(),
@@ -460,23 +516,6 @@ async fn locks_and_elections_need_write_permission() {
         .await,
         lost
     );
-
-    let mut holder = Running::start(&mut etcdctl(&endpoints, &["--user=ann:x", "lock", "a"]));
-    holder.lines(2).await;
-    let mut waiter = Running::start(&mut etcdctl(
-        &endpoints,
-        &["--user=ann:x", "lock", "a", "--ttl", "600"],
-    ));
-    root("a/", 2).await;
-    // The lease has a TTL of ten minutes, so the server must delete the key itself.
-    waiter.signal(Signal::KILL);
-    waiter.child.wait().await.unwrap();
-    root("a/", 1).await;
-    assert_eq!(
-        finish_with_signal(holder, Signal::INT).await,
-        (Some(0), String::new())
-    );
-    root("", 0).await;
 }
 
 /// The endpoint accepts connections and sends no response.

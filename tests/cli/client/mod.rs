@@ -16,6 +16,7 @@ mod low_limits;
 mod make_mirror;
 mod ranges;
 mod retries;
+mod slow_links;
 mod slow_readers;
 mod status;
 mod tcp_gateway;

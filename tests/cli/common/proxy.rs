@@ -73,11 +73,12 @@ impl Proxy {
         proxy
     }
 
+    pub fn log(&self) -> String {
+        fs::read_to_string(&self.log).unwrap()
+    }
+
     pub async fn wait_for_log(&self, text: &str) {
-        wait_until(text, async || {
-            fs::read_to_string(&self.log).unwrap().contains(text)
-        })
-        .await;
+        wait_until(text, async || self.log().contains(text)).await;
     }
 
     pub async fn clients(&self) -> Clients {

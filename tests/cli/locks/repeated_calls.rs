@@ -124,6 +124,16 @@ async fn waiting_call_outlives_its_token() {
     }
 }
 
+/// The lease lives for ten minutes, so the server must delete the key.
+#[tokio::test]
+async fn cancelled_call_of_a_user_leaves_no_key() {
+    for service in [Service::Lock, Service::Election] {
+        let (_cluster, mut clients, root, waiting) = wait_as_alice(service).await;
+        waiting.abort();
+        wait_for_queue(&mut clients, &root, &["job/1"]).await;
+    }
+}
+
 /// Regression: the user could not delete its key any more, which then blocked all others.
 #[tokio::test]
 async fn waiting_call_that_loses_its_permission_leaves_no_key() {
