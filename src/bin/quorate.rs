@@ -18,5 +18,6 @@ fn main() -> ExitCode {
     unsafe {
         quorate_allocator::set_purge_delay(quorate_allocator::PURGE_DELAY_MAX);
     }
+    quorate_platform::treat_signals_as_go_does();
     cmd::run(&Invocation::of_process())
 }

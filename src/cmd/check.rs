@@ -12,6 +12,7 @@ use quorate_client::{
     keys::{range::prefix_range, requests::with_prefix},
 };
 use quorate_command_line::Personality;
+use quorate_platform::StopSignals;
 use quorate_proto::etcdserverpb::{
     CompactionRequest, DefragmentRequest, DeleteRangeRequest, RangeRequest,
 };
@@ -24,7 +25,6 @@ use super::{
         context::Context,
         error::{CliError, Kind, note},
         output::{Output, row},
-        signals::Signals,
     },
 };
 
@@ -302,7 +302,7 @@ impl<'a> Writer<'a> {
     async fn clean_up(&self, cleanup: &Cleanup) -> Result<(), CliError> {
         let outcome = tokio::select! {
             outcome = Box::pin(self.delete_and_shrink(cleanup)) => outcome,
-            Ok(()) = Signals::next() => Err(CliError::new(Kind::Interrupted, "interrupted")),
+            Ok(()) = StopSignals::next() => Err(CliError::new(Kind::Interrupted, "interrupted")),
         };
         outcome.map_err(|error| {
             error

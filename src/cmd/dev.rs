@@ -13,6 +13,7 @@ use std::{
 
 use clap::Parser;
 use quorate_net::tls::authority::{Authority, Subject};
+use quorate_platform::StopSignals;
 use tokio::{
     signal::unix::{SignalKind, signal},
     time::sleep,
@@ -22,7 +23,6 @@ use super::support::{
     error::{CliError, Kind, note},
     output,
     runtime::runtime,
-    signals::Signals,
 };
 
 const HOST: &str = "127.0.0.1";
@@ -77,7 +77,7 @@ impl Cli {
             return Err(CliError::bad_args("a witness needs two other members"));
         }
         runtime()?.block_on(async {
-            let mut signals = Signals::listen()?;
+            let mut signals = StopSignals::listen()?;
             let private = fs::Permissions::from_mode(0o700);
             let dir = tempfile::Builder::new()
                 .prefix("quorate-dev-")
@@ -85,7 +85,7 @@ impl Cli {
                 .tempdir()?;
             tokio::select! {
                 biased;
-                () = signals.wait() => {}
+                _ = signals.wait() => {}
                 closed = terminal_closed() => closed?,
                 failed = self.run_members(dir.path()) => failed?,
             }

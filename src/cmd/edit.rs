@@ -4,6 +4,7 @@ use std::{env, ffi::OsString, fs, path::Path};
 
 use bytes::Bytes;
 use quorate_client::{Client, gotext::quote, keys::requests};
+use quorate_platform::StopSignals;
 use quorate_proto::mvccpb::KeyValue;
 use quorate_tools::keys::write::set_value_if;
 
@@ -13,7 +14,6 @@ use super::support::{
     key,
     keys::text_diff,
     output::{self, Decode, row},
-    signals::Signals,
 };
 
 /// Change a value in your editor, without overwriting other changes
@@ -51,7 +51,7 @@ impl Args {
             return Err(error.hint("An editor could damage it. Use `quorate cas --file`."));
         }
         // Ctrl-C is meant for the editor. It must not end this process and leave the file behind.
-        let _signals = Signals::listen()?;
+        let _signals = StopSignals::listen()?;
         let mut file = tempfile::Builder::new()
             .prefix("quorate-edit-")
             .tempfile()?

@@ -3,7 +3,9 @@
 use std::{ffi::OsString, time::Duration};
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use quorate_client::{Connection, Error as RpcError, Lease, Retry, keys::requests, rpc_error};
+use quorate_platform::StopSignals;
 use quorate_proto::{
     etcdserverpb::{RangeRequest, RangeResponse},
     v3electionpb::{LeaderRequest, LeaderResponse},
@@ -16,7 +18,6 @@ use super::support::{
     error::{CliError, Kind},
     key,
     output::Reply,
-    signals::Signals,
 };
 
 /// Error text for an expired lease. Source: etcd 3.7, `etcdctl/ctlv3/command/elect_command.go`.
@@ -63,10 +64,13 @@ impl Args {
 /// is lost.
 async fn campaign(context: &Context, name: Bytes, value: Bytes) -> Result<(), CliError> {
     let session = context.session()?;
-    let mut signals = Signals::listen()?;
-    let campaign = session
-        .client
-        .campaign(name, value, Lease::DEFAULT_TTL_SECS, signals.wait());
+    let mut signals = StopSignals::listen()?;
+    let campaign = session.client.campaign(
+        name,
+        value,
+        Lease::DEFAULT_TTL_SECS,
+        signals.wait().map(drop),
+    );
     let mut leadership = match campaign.await {
         Err(RpcError::LeaseLost) => return Err(CliError::new(Kind::General, SESSION_EXPIRED)),
         won => won?,
@@ -78,7 +82,7 @@ async fn campaign(context: &Context, name: Bytes, value: Bytes) -> Result<(), Cl
             values_only: false,
         })?;
         tokio::select! {
-            () = signals.wait() => Ok(()),
+            _ = signals.wait() => Ok(()),
             () = leadership.lease.until_lost() => {
                 Err(CliError::new(Kind::General, SESSION_EXPIRED))
             }
@@ -91,10 +95,10 @@ async fn campaign(context: &Context, name: Bytes, value: Bytes) -> Result<(), Cl
 
 async fn observe(context: &Context, name: Bytes) -> Result<(), CliError> {
     let session = context.session()?;
-    let mut signals = Signals::listen()?;
+    let mut signals = StopSignals::listen()?;
     tokio::select! {
         lost = print_leaders(&session, name) => lost,
-        () = signals.wait() => Ok(()),
+        _ = signals.wait() => Ok(()),
     }
 }
 

@@ -8,12 +8,14 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use quorate_client::{
     Client, Error, Lease, Lock,
     gotext::{flag_int, quote},
     keys::requests,
 };
 use quorate_command_line::Personality;
+use quorate_platform::StopSignals;
 use tokio::process::Command;
 
 use super::support::{
@@ -22,7 +24,6 @@ use super::support::{
     error::{CliError, Kind, note},
     key,
     output::{self, Format, Reply},
-    signals::Signals,
 };
 
 const FENCED: &str = "A lock alone does not prevent concurrent writes: a paused or disconnected holder may not know that its lease has expired.
@@ -73,7 +74,7 @@ impl Args {
         }
         let name = key::bytes(self.args.remove(0));
         let session = context.session()?;
-        let mut signals = Signals::listen()?;
+        let mut signals = StopSignals::listen()?;
         // A TTL of 0 or less means the default. Source: etcd 3.7,
         // `client/v3/concurrency/session.go`.
         let ttl = if self.ttl > 0 {
@@ -83,7 +84,7 @@ impl Args {
         };
         let mut lock = match session
             .client
-            .lock_or_cancel(name, ttl, signals.wait())
+            .lock_or_cancel(name, ttl, signals.wait().map(drop))
             .await
         {
             Err(Error::LeaseLost) => {
@@ -102,7 +103,7 @@ impl Args {
         session: &Session,
         context: &Context,
         lock: &mut Lock,
-        signals: &mut Signals,
+        signals: &mut StopSignals,
     ) -> Result<(), CliError> {
         let mut variables = vec![
             ("ETCD_LOCK_KEY", OsStr::from_bytes(&lock.key).to_owned()),
@@ -150,7 +151,7 @@ impl Args {
             output::line(&guard.compare())?;
         }
         tokio::select! {
-            () = signals.wait() => Ok(()),
+            _ = signals.wait() => Ok(()),
             () = lock.lease.until_lost() => Err(CliError::new(Kind::General, "session expired")),
         }
     }

@@ -7,6 +7,7 @@ use std::{
 
 use console::style;
 use quorate_client::gotext::{format_duration, parse_duration};
+use quorate_platform::StopSignals;
 use quorate_tools::cluster::{overview, status::StatusCollector, view::View};
 
 use super::support::{
@@ -14,7 +15,6 @@ use super::support::{
     error::{CliError, Kind, note},
     output,
     rows::members::{by_name, member_row, problems, revision, site_lines, verdict},
-    signals::Signals,
 };
 
 /// Default timeout while watching, so that a silent member does not stall the page.
@@ -56,10 +56,10 @@ impl Args {
                 Err(CliError::already_reported(Kind::General))
             };
         }
-        let mut signals = Signals::listen()?;
+        let mut signals = StopSignals::listen()?;
         tokio::select! {
             failure = self.follow(&context, collector, view) => failure,
-            () = signals.wait() => Ok(()),
+            _ = signals.wait() => Ok(()),
         }
     }
 

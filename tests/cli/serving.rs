@@ -255,6 +255,39 @@ fn sigterm_and_sigint_stop_cleanly() {
     }
 }
 
+/// A wrapper relays a signal that the process group has got too, and scripts repeat it.
+#[test]
+fn repeated_signal_does_not_abort_the_stop() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = Server::ready(dir.path(), &[]);
+    // This unfinished request prolongs the stop.
+    let mut client = TcpStream::connect(server.address()).unwrap();
+    let head =
+        "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ncontent-length: 9\r\nexpect: 100-continue\r\n\r\n";
+    client.write_all(head.as_bytes()).unwrap();
+    client.read_exact(&mut [0]).unwrap();
+
+    server.signal(Signal::TERM);
+    server.wait_for("stopping on a signal");
+    server.signal(Signal::TERM);
+
+    let (status, log) = server.wait_for_exit();
+    assert_eq!(status.code(), Some(0), "{}", log.join("\n"));
+}
+
+/// Source: etcd 3.7.5, like every Go program.
+#[test]
+fn signals_without_a_meaning_have_no_effect() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::ready(dir.path(), &[]);
+    for signal in [Signal::USR1, Signal::USR2, Signal::ALARM, Signal::XFSZ] {
+        server.signal(signal);
+    }
+    server.signal(Signal::TERM);
+    let (status, log) = server.wait_for_exit();
+    assert_eq!(status.code(), Some(0), "{}", log.join("\n"));
+}
+
 #[test]
 fn killed_server_starts_again() {
     let dir = tempfile::tempdir().unwrap();

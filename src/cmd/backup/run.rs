@@ -8,6 +8,7 @@ use hyper::{server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_backup::{Follower, Metrics, PublicKeys, Settings, now, scratch_file};
 use quorate_net::tls::Socket;
+use quorate_platform::StopSignals;
 use quorate_proxy::listener::{Listener, Serving};
 use tokio::time::timeout;
 
@@ -15,7 +16,6 @@ use crate::cmd::support::{
     backup::{open_store, parse_period, restrict_new_files},
     context::Context,
     error::{CliError, Kind, note},
-    signals::Signals,
 };
 
 /// After a signal, the time for reading the last changes, and again for their upload.
@@ -76,14 +76,13 @@ impl Args {
         }
 
         let metrics = serve_metrics(self.metrics_addr.as_deref(), follower.metrics());
-        let mut signals = Signals::listen()?;
+        let mut signals = StopSignals::listen()?;
         let stop_at = Cell::new(None);
 
         let stop = async {
             signals.wait().await;
             stop_at.set(Some(now()));
-            // A second signal ends the wait early.
-            let _ = timeout(STOP_WITHIN, signals.wait()).await;
+            let _ = timeout(STOP_WITHIN, signals.wait_for_abort()).await;
         };
         let has_all_changes = tokio::select! {
             biased;
@@ -94,7 +93,7 @@ impl Args {
 
         tokio::select! {
             finished = timeout(STOP_WITHIN, follower.finish()) => finished.map_err(|_| unsaved())??,
-            () = signals.wait() => return Err(unsaved()),
+            () = signals.wait_for_abort() => return Err(unsaved()),
         }
         if has_all_changes {
             Ok(())

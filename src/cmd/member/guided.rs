@@ -11,6 +11,7 @@
 use std::{mem::discriminant, time::Duration};
 
 use quorate_client::{Error as RpcError, gotext::format_duration};
+use quorate_platform::StopSignals;
 use quorate_proto::{
     MemberKind,
     etcdserverpb::{Member, MemberAddResponse, MemberListResponse},
@@ -36,7 +37,6 @@ use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind, note},
     output::{Format, Output, Reply, unsupported},
-    signals::Signals,
 };
 
 /// Pause between two status requests while waiting.
@@ -172,7 +172,7 @@ fn dry_run(output: &Output, view: &View, goal: &Goal) -> Result<(), CliError> {
 }
 
 async fn interruption() -> Result<(), CliError> {
-    Signals::next().await?;
+    StopSignals::next().await?;
     Err(CliError::new(Kind::Interrupted, "interrupted").hint(RUN_AGAIN))
 }
 

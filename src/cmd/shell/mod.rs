@@ -27,12 +27,12 @@ use std::{
 use error::invalid;
 use interpreter::Interpreter;
 use jobs::print;
+use quorate_platform::StopSignals;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
 use super::support::{
     context::Context,
     error::{CliError, Kind},
-    signals::Signals,
     terminal,
 };
 
@@ -80,7 +80,7 @@ async fn run_script(
 ) -> Result<(), CliError> {
     // This listener also receives signals between commands, and those that a command handles
     // itself.
-    let mut signals = Signals::listen()?;
+    let mut signals = StopSignals::listen()?;
     let mut lines = 0;
     while !shell.has_ended {
         let first_line = lines + 1;
@@ -92,7 +92,7 @@ async fn run_script(
         };
         let statement = tokio::select! {
             biased;
-            () = signals.wait() => return Err(at_line(CliError::new(Kind::Signal, "interrupted"))),
+            _ = signals.wait() => return Err(at_line(CliError::new(Kind::Signal, "interrupted"))),
             read = read_statement(&mut script, bytes_max) => read.map_err(at_line)?,
         };
         shell.jobs.check_failures().map_err(at_line)?;

@@ -3,7 +3,7 @@
 //! | purpose | modules |
 //! |---|---|
 //! | reading the command line | [`args`], [`key`], [`terminal`] |
-//! | running a command | [`context`], [`runtime`], [`signals`], [`error`] |
+//! | running a command | [`context`], [`runtime`], [`error`] |
 //! | talking to a cluster | [`client`] |
 //! | output and progress for many keys | [`keys`] |
 //! | backup files | [`backup`] |
@@ -21,5 +21,4 @@ pub(crate) mod output;
 pub(crate) mod proxy;
 pub(crate) mod rows;
 pub(crate) mod runtime;
-pub(crate) mod signals;
 pub(crate) mod terminal;

@@ -39,11 +39,12 @@ use app::{App, Effect};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use monitor::Source;
 use quorate_client::{Client, Options};
+use quorate_platform::StopSignals;
 use ratatui::crossterm::event::{Event, KeyEventKind};
 use terminal::Screen;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::support::{context::Context, error::CliError, output::Decode, signals::Signals};
+use super::support::{context::Context, error::CliError, output::Decode};
 
 /// A question is shown when no key has arrived for this long. Earlier keys are no answer to it.
 const QUESTION_PAUSE: Duration = Duration::from_millis(150);
@@ -81,7 +82,7 @@ impl Args {
             .clone()
             .unwrap_or_else(|| global.endpoints.join(","));
 
-        let mut signals = Signals::listen()?;
+        let mut signals = StopSignals::listen()?;
         let mut hang_up = signal(SignalKind::hangup())?;
         let mut quit = signal(SignalKind::quit())?;
         let mut screen = Screen::open()?;
@@ -89,7 +90,7 @@ impl Args {
         tokio::select! {
             ended = interact(&mut screen, App::new(title, self.allow_changes), &source) => ended,
             error = monitor => Err(error.into()),
-            () = signals.wait() => Ok(()),
+            _ = signals.wait() => Ok(()),
             _ = hang_up.recv() => Ok(()),
             _ = quit.recv() => Ok(()),
         }

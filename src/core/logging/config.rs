@@ -37,6 +37,8 @@ pub struct Rotation {
     pub backups_max: usize,
     /// Name rotated files by local time instead of UTC.
     pub local_time: bool,
+    /// Compress rotated files with gzip.
+    pub compress: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

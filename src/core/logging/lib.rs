@@ -7,7 +7,9 @@
 //! crate `log`.
 
 mod config;
+mod file;
 mod line;
+mod old_files;
 mod queue;
 mod sink;
 

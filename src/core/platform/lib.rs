@@ -13,6 +13,7 @@ mod faults;
 mod linux;
 #[cfg(target_os = "macos")]
 mod macos;
+mod signals;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +24,7 @@ pub use faults::major_page_faults;
 pub use linux::*;
 #[cfg(target_os = "macos")]
 pub use macos::*;
+pub use signals::{StopSignals, treat_signals_as_go_does};
 
 #[cfg(not(any(target_os = "linux", target_os = "macos")))]
 compile_error!("Quorate builds only for Linux and macOS; see docs/building.md");

@@ -20,7 +20,12 @@ pub(crate) fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> 
             "" => continue,
             "default" | "stderr" | JOURNAL => LogOutput::Stderr,
             "stdout" => LogOutput::Stdout,
-            path => LogOutput::File(path.into()),
+            path => {
+                let url_path = path
+                    .strip_prefix("file://")
+                    .filter(|it| it.starts_with('/'));
+                LogOutput::File(url_path.unwrap_or(path).into())
+            }
         };
         if !outputs.contains(&output) {
             outputs.push(output);
@@ -64,14 +69,6 @@ pub(super) fn warn_of_differences(settings: &Settings, warnings: &mut Vec<String
             "--log-outputs={JOURNAL} writes to stderr, which systemd forwards to the journal"
         ));
     }
-    if settings.get(flags::ENABLE_LOG_ROTATION)
-        && compresses(&settings.get(flags::LOG_ROTATION_CONFIG_JSON))
-    {
-        warnings.push(
-            "--log-rotation-config-json: compress has no effect: compressing logs is not built yet"
-                .into(),
-        );
-    }
 }
 
 #[derive(Default, Deserialize)]
@@ -84,15 +81,10 @@ struct RotationJson {
     compress: bool,
 }
 
-/// Whether rotated files should be compressed.
-fn compresses(json: &str) -> bool {
-    serde_json::from_str(json).is_ok_and(|json: RotationJson| json.compress)
-}
-
-/// Parses `--log-rotation-config-json`.
+/// Parses `--log-rotation-config-json`. As in Go, the case of its names does not matter.
 pub(super) fn rotation(json: &str) -> Result<Rotation, ConfigError> {
-    let json: RotationJson =
-        serde_json::from_str(json).map_err(|error| ConfigError::RotationJson(error.to_string()))?;
+    let json: RotationJson = serde_json::from_str(&json.to_lowercase())
+        .map_err(|error| ConfigError::RotationJson(error.to_string()))?;
     let megabytes = if json.maxsize == 0 {
         ROTATION_MEGABYTES_DEFAULT
     } else {
@@ -103,5 +95,6 @@ pub(super) fn rotation(json: &str) -> Result<Rotation, ConfigError> {
         age_days_max: json.maxage,
         backups_max: json.maxbackups,
         local_time: json.localtime,
+        compress: json.compress,
     })
 }

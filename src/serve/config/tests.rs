@@ -299,13 +299,14 @@ fn rotation_needs_exactly_one_file() {
         logs(&[rotate, "--log-outputs=/a,/b"]),
         Err(ConfigError::RotationNeedsOneFile)
     );
-    let json = r#"--log-rotation-config-json={"maxsize":1,"maxbackups":2}"#;
+    let json = r#"--log-rotation-config-json={"maxsize":1,"MaxBackups":2,"compress":true}"#;
     let config = logs(&[rotate, "--log-outputs=/a,stderr", json]).unwrap();
     let rotation = Rotation {
         file_bytes_max: 1024 * 1024,
         age_days_max: 0,
         backups_max: 2,
         local_time: false,
+        compress: true,
     };
     assert_eq!(config.rotation, Some(rotation));
     assert!(matches!(
@@ -315,6 +316,10 @@ fn rotation_needs_exactly_one_file() {
     assert_eq!(
         logs(&["--log-outputs=systemd/journal"]).unwrap().outputs,
         [LogOutput::Stderr]
+    );
+    assert_eq!(
+        logs(&["--log-outputs=file:///a"]).unwrap().outputs,
+        [LogOutput::File("/a".into())]
     );
 }
 

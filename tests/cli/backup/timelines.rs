@@ -289,6 +289,20 @@ async fn stop_without_the_last_changes_is_a_failure() {
     assert!(process.log().contains("the last changes are not saved"));
 }
 
+/// Regression: the second signal of a wrapper such as `timeout` cost the last changes.
+#[tokio::test]
+async fn repeated_signal_does_not_abort_the_stop() {
+    let mut cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut process = backup.follow(&cluster.endpoints(), &[]).await;
+    // The last poll waits for the member, so that both signals arrive before the end.
+    cluster.members[0].pause();
+    process.signal(Signal::TERM);
+    process.signal(Signal::INT);
+    cluster.members[0].resume();
+    assert_eq!(process.exit_code().await, Some(0), "{}", process.log());
+}
+
 #[tokio::test]
 async fn health_fails_until_a_point_can_be_restored() {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);

@@ -3,12 +3,10 @@
 use std::{num::NonZeroU32, time::Duration};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
+use quorate_platform::StopSignals;
 use tokio::time::{Instant, sleep_until};
 
-use crate::cmd::support::{
-    error::{CliError, Kind},
-    signals::Signals,
-};
+use crate::cmd::support::error::{CliError, Kind};
 
 /// Returns a bar that is drawn if standard error is a terminal, and erased when it is dropped.
 pub(crate) fn bar(title: &'static str, keys: Option<u64>) -> ProgressBar {
@@ -59,11 +57,11 @@ impl RateLimit {
 pub(crate) async fn until_signal<T>(
     work: impl Future<Output = Result<T, CliError>>,
 ) -> Result<T, CliError> {
-    let mut signals = Signals::listen()?;
+    let mut signals = StopSignals::listen()?;
     tokio::select! {
         biased;
         done = work => done,
-        () = signals.wait() => Err(CliError::new(Kind::Signal, "interrupted")),
+        _ = signals.wait() => Err(CliError::new(Kind::Signal, "interrupted")),
     }
 }
 

@@ -5,12 +5,10 @@ use std::process::ExitCode;
 use futures_util::future::LocalBoxFuture;
 use quorate_core::config::LogLevel;
 use quorate_logging::LogConfig;
+use quorate_platform::StopSignals;
 use quorate_serve::open_files;
 
-use crate::cmd::support::{
-    error::{CliError, Kind},
-    signals::Signals,
-};
+use crate::cmd::support::error::{CliError, Kind};
 
 /// Runs a proxy until it fails or a signal arrives.
 pub(crate) fn run(
@@ -26,10 +24,10 @@ pub(crate) fn run(
     open_files::raise_limit();
     let runtime = tokio::runtime::Runtime::new()?;
     let ended = runtime.block_on(async {
-        let mut signals = Signals::listen()?;
+        let mut signals = StopSignals::listen()?;
         tokio::select! {
             ended = proxy => ended.map_err(failed),
-            () = signals.wait() => Ok(()),
+            _ = signals.wait() => Ok(()),
         }
     });
     // A DNS lookup may still be waiting.
