@@ -66,6 +66,7 @@ mod little_memory;
 mod loads;
 mod manual;
 mod networks;
+mod other_users;
 mod programs;
 mod prometheus;
 mod terminal;

@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc};
 use quorate_server::{DEFRAGMENT_STEP_BYTES, Defragmentation};
 use quorate_storage::{
     backend::Durable,
-    data_dir::{DataDir, check_owner, is_used},
+    data_dir::{DataDir, check_may_replace, is_used},
 };
 
 use super::error::OfflineError;
@@ -22,7 +22,7 @@ pub fn defragment(data_dir: &Path) -> Result<(u64, u64), OfflineError> {
             path: data_dir.display().to_string(),
         });
     }
-    check_owner(data_dir)?;
+    check_may_replace(data_dir)?;
     let dir = Arc::new(DataDir::open(data_dir, None)?);
     // This refuses a directory whose identity is damaged.
     dir.identity()?;

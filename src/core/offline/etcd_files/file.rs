@@ -127,7 +127,8 @@ fn export_state(state: &Lmdb, path: &Path) -> Result<File, OfflineError> {
 }
 
 /// Creates something temporary. It is beside `path` if that folder can take `bytes` more, because
-/// the system's folder for temporary files may be small.
+/// the system's folder for temporary files may be small. In a container with a read-only root, only
+/// `/dev/shm` may be left.
 fn near<T>(path: &Path, bytes: u64, create: fn(PathBuf) -> io::Result<T>) -> io::Result<T> {
     let folder = path.canonicalize()?.with_file_name("");
     if disk_space::check_file(&folder, bytes).is_ok()
@@ -135,7 +136,13 @@ fn near<T>(path: &Path, bytes: u64, create: fn(PathBuf) -> io::Result<T>) -> io:
     {
         return Ok(created);
     }
-    create(tempfile::env::temp_dir())
+    create(tempfile::env::temp_dir()).or_else(|error| {
+        let memory = PathBuf::from("/dev/shm");
+        if disk_space::check_file(&memory, bytes).is_err() {
+            return Err(error);
+        }
+        create(memory).map_err(|_| error)
+    })
 }
 
 /// Opens a backup and checks its SHA-256, or opens the database of a member, which has none.
