@@ -232,10 +232,11 @@ impl cluster_server::Cluster for ClusterService {
             .get_bin(WAS_REMOVED)
             .and_then(|member| String::from_utf8(member.to_bytes().ok()?.into()).ok());
         let (credentials, request) = accept_request(&self.server, request)?;
-        credentials.require_user(&self.server).await?;
+        // This comes first, because a follower may not know yet that no login is needed any more.
         if request.linearizable {
             self.server.linearizable().await?;
         }
+        credentials.require_user(&self.server).await?;
         let mut response = Response::new(MemberListResponse {
             header: Some(self.server.header()),
             members: self.members(),

@@ -71,9 +71,11 @@ impl From<Hooks> for SharedHooks {
 const PEERS_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a stopping member serves its open requests, and those that are still on their way.
 const REQUESTS_GRACE: Duration = Duration::from_millis(400);
-/// That time if writes are in progress. It is etcd's default request timeout.
-const WRITES_GRACE: Duration = Duration::from_secs(7);
-const WRITES_CHECK_INTERVAL: Duration = Duration::from_millis(10);
+/// That time while work is in progress. It is etcd's default request timeout.
+const WORK_GRACE: Duration = Duration::from_secs(7);
+const WORK_CHECK_INTERVAL: Duration = Duration::from_millis(10);
+/// The services whose calls end by themselves, such as a large list, a backup or a defragmentation.
+const FINITE_SERVICES: [&str; 2] = ["etcdserverpb.KV/", "etcdserverpb.Maintenance/"];
 /// How long writing the rest of the audit log may take at the end.
 const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
 /// How long a stop waits for threads that still read the data, such as one that computes a hash.
@@ -317,7 +319,7 @@ fn shut_down(
     jobs.block_on(async {
         tokio::select! {
             () = serving.clients_ended() => {}
-            _ = timeout(WRITES_GRACE, grace_period(member.server())) => {}
+            _ = timeout(WORK_GRACE, grace_period(member.server())) => {}
         }
     });
     member.end_requests();
@@ -338,13 +340,21 @@ fn shut_down(
     ended
 }
 
-/// Waits for [`REQUESTS_GRACE`], and then until no write is in progress. A member that is cut off
-/// cannot finish its writes.
+/// Waits for [`REQUESTS_GRACE`], and then until no work is in progress. A member that is cut off
+/// cannot finish its reads and writes.
 async fn grace_period(server: &ServerHandle) {
     tokio::time::sleep(REQUESTS_GRACE).await;
-    while !server.admission.pending_requests.is_empty() && !server.node.status().is_cut_off {
-        tokio::time::sleep(WRITES_CHECK_INTERVAL).await;
+    while has_work(server) && !server.node.status().is_cut_off {
+        tokio::time::sleep(WORK_CHECK_INTERVAL).await;
     }
+}
+
+/// Whether there is a write, or an open call of [`FINITE_SERVICES`].
+fn has_work(server: &ServerHandle) -> bool {
+    let is_finite = |name: &str| FINITE_SERVICES.iter().any(|it| name.starts_with(it));
+    let mut methods = server.metrics.grpc.methods.iter();
+    !server.admission.pending_requests.is_empty()
+        || methods.any(|method| is_finite(&method.name) && method.has_open_calls())
 }
 
 /// Finds the URLs of the other members after a restart.

@@ -6,11 +6,13 @@
 //! | `permissions` | permissions in special cases, such as nested transactions |
 //! | `logins` | tokens, passwords, logins by command |
 //! | `guessing`, `floods` | many wrong passwords and many unauthorized requests |
+//! | `lagging` | a follower that lacks the last change |
 //! | `audit` | the audit log |
 
 mod audit;
 mod floods;
 mod guessing;
+mod lagging;
 mod logins;
 mod matrix;
 mod permissions;

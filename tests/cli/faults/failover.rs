@@ -21,6 +21,24 @@ async fn killed_leader_is_replaced_without_a_timeout() {
     assert_applied_once(&cluster, 0).await;
 }
 
+/// Regression: the change went to the stalled leader, and was lost. kubeadm joins with this call.
+#[tokio::test]
+async fn learner_is_added_although_the_leader_has_just_stalled() {
+    let mut cluster = Cluster::start(3, &["--strict-reconfig-check=false"]).await;
+    let leader = cluster.leader().await;
+    let mut follower = Clients::to(&cluster.members[(leader + 1) % 3].endpoint()).await;
+    put(&mut follower, "k", "v").await;
+
+    cluster.members[leader].pause();
+    let learner = MemberAddRequest {
+        peer_ur_ls: vec![format!("http://127.0.0.1:{}", free_ports(1)[0])],
+        is_learner: true,
+    };
+    let added = follower.cluster.member_add(learner).await.unwrap();
+
+    assert_eq!(added.into_inner().members.len(), 4);
+}
+
 /// The old leader receives its copies of the proposals after they were proposed again.
 #[tokio::test]
 async fn requests_survive_a_frozen_leader_and_are_applied_once() {

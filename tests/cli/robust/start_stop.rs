@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseKeepAliveRequest, WatchCreateRequest, WatchRequest,
+    LeaseGrantRequest, LeaseKeepAliveRequest, SnapshotRequest, WatchCreateRequest, WatchRequest,
     watch_request::RequestUnion,
 };
 use rustix::process::Signal;
@@ -175,6 +175,27 @@ async fn single_member_stops_despite_open_streams() {
         let mut c = cluster.clients().await;
         assert_eq!(range_all(&mut c).await.unwrap().count, round);
     }
+}
+
+/// Source: etcd 3.7.5, which gives open calls 7 s.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn backup_in_progress_delays_the_stop() {
+    let mut cluster = Cluster::single().await;
+    let mut c = cluster.clients().await;
+    for key in 0..16 {
+        put(&mut c, key.to_string(), vec![b'x'; 1 << 20]).await;
+    }
+    let backup = c.maintenance.snapshot(SnapshotRequest {}).await.unwrap();
+    let mut pieces = backup.into_inner();
+    pieces.message().await.unwrap();
+
+    let slow_reader = async {
+        // This is longer than the time that an open watch or lock gets.
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        while pieces.message().await.unwrap().is_some() {}
+    };
+    let (status, ()) = tokio::join!(cluster.members[0].terminate(), slow_reader);
+    assert!(stopped_by_signal(status), "{status}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -315,6 +315,13 @@ pub(crate) async fn change_members(
     server: &ServerHandle,
     change: MemberChange,
 ) -> Result<(), ChangeError> {
+    // A change that goes to a stalled leader is lost, and is never proposed again. A read follows
+    // the leadership, so it ends when a leader answers. For a member that is cut off, the proposal
+    // gives the error that clients expect.
+    match server.linearizable_or_refused(Some(Duration::ZERO)).await {
+        Ok(()) | Err(Unavailable::NoLeader) => {}
+        Err(unavailable) => return Err(unavailable.into()),
+    }
     server.propose_change(change).await??;
     Ok(())
 }

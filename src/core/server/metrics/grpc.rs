@@ -78,6 +78,12 @@ impl MethodMetrics {
         const UNKNOWN: usize = 2;
         self.handled.get(code).unwrap_or(&self.handled[UNKNOWN])
     }
+
+    /// Whether a call has begun and not ended.
+    pub fn has_open_calls(&self) -> bool {
+        let ended: u64 = self.handled.iter().map(IntCounter::get).sum();
+        self.started.get() > ended
+    }
 }
 
 /// The metrics of all methods.
