@@ -13,27 +13,30 @@
 use std::{future::pending, time::Duration};
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::{StreamExt, future::BoxFuture, stream};
 use quorate_proto::{
     etcdserverpb::{
-        Compare, PutRequest, RangeRequest,
+        Compare, PutRequest, RangeRequest, RangeResponse,
         compare::{CompareTarget, TargetUnion},
         range_request::{SortOrder, SortTarget},
         request_op::Request,
+        response_op::Response,
     },
     lease_in_lock_key,
-    mvccpb::event::EventType,
+    mvccpb::{Event, event::EventType},
 };
 use tokio::time::sleep;
+use tonic::Status;
 
 use crate::{
     call,
     client::Client,
+    connection::{Connection, require_leader},
     error::Error,
     keys::requests,
     lease::Lease,
     rpc_error::{self, LEASE_NOT_FOUND},
-    watcher::{Watcher, cancellation},
+    watcher::{self, Watch},
 };
 
 /// Pause before a step is repeated that the cluster has not answered.
@@ -169,78 +172,101 @@ impl<'a> Waiter<'a> {
     /// Returns a revision at which the key is the first of its queue. It outlasts any outage, so
     /// the caller must end it when the lease is lost.
     async fn join_and_wait(&self, value: Bytes) -> Result<i64, Error> {
-        let created = until_answered(|| self.join(value.clone())).await?;
+        let mut queue = until_answered(|| self.join(value.clone())).await?;
+        let created = queue.kvs.first().ok_or(Error::LeaseLost)?.create_revision;
         loop {
-            if let Some(revision) = until_answered(|| self.advance(created)).await? {
-                return Ok(revision);
+            let revision = queue.header.unwrap_or_default().revision;
+            match &queue.kvs[..] {
+                [own] if own.key == self.key => return Ok(revision),
+                [own, previous] if own.key == self.key => {
+                    self.wait_for_deletion(&previous.key, revision).await;
+                }
+                _ => return Err(Error::LeaseLost),
             }
+            queue = until_answered(|| requests::range(self.client, self.last_two(created))).await?;
         }
     }
 
-    /// Creates the key unless an earlier attempt has. Returns its create revision.
-    async fn join(&self, value: Bytes) -> Result<i64, Error> {
+    /// Creates the key unless an earlier attempt has. Returns it, and the key before it.
+    ///
+    /// Both happen at one revision. Scripts rely on that: a free lock is acquired at the create
+    /// revision of its key.
+    async fn join(&self, value: Bytes) -> Result<RangeResponse, Error> {
         let put = Request::RequestPut(PutRequest {
             key: self.key.clone(),
             value,
             lease: self.lease,
             ..PutRequest::default()
         });
-        let request = requests::conditional(vec![requests::modified_at(&self.key, 0)], vec![put]);
-        let reply = match call!(self.client, Idempotent, kv.txn(request)).await {
+        let operations = vec![put, Request::RequestRange(self.last_two(0))];
+        let request = requests::conditional(vec![requests::modified_at(&self.key, 0)], operations);
+        let mut reply = match call!(self.client, Idempotent, kv.txn(request)).await {
             Err(error) if error.to_string() == LEASE_NOT_FOUND => return Err(Error::LeaseLost),
             reply => reply?,
         };
-        if reply.succeeded {
-            return Ok(reply.header.unwrap_or_default().revision);
+        if let Some(Response::ResponseRange(queue)) =
+            reply.responses.pop().and_then(|it| it.response)
+        {
+            let header = reply.header;
+            return Ok(RangeResponse { header, ..queue });
         }
         let (own, _) = requests::get(self.client, &self.key, 0).await?;
-        Ok(own.ok_or(Error::LeaseLost)?.create_revision)
+        let created = own.ok_or(Error::LeaseLost)?.create_revision;
+        requests::range(self.client, self.last_two(created)).await
     }
 
-    /// Returns the store's revision if the key is the first. Otherwise it waits for the key before
-    /// it, and returns `None`.
-    async fn advance(&self, created: i64) -> Result<Option<i64>, Error> {
-        let own_and_previous = RangeRequest {
-            max_create_revision: created,
+    /// Reads the two newest keys that were created up to a revision, the newer one first. The
+    /// revision 0 is no limit.
+    fn last_two(&self, created_up_to: i64) -> RangeRequest {
+        RangeRequest {
+            max_create_revision: created_up_to,
             sort_target: SortTarget::Create.into(),
             sort_order: SortOrder::Descend.into(),
             limit: 2,
             keys_only: true,
             ..requests::with_prefix(&self.prefix, 0)
-        };
-        let reply = requests::range(self.client, own_and_previous).await?;
-        let revision = reply.header.unwrap_or_default().revision;
-        match &reply.kvs[..] {
-            [own] if own.key == self.key => Ok(Some(revision)),
-            [own, previous] if own.key == self.key => {
-                self.wait_for_deletion(&previous.key, revision).await?;
-                Ok(None)
-            }
-            _ => Err(Error::LeaseLost),
         }
     }
 
-    /// Waits until a key is deleted after `revision`. Also returns if the deletion might be missed,
-    /// because the history was compacted or the member has become unusable.
-    async fn wait_for_deletion(&self, key: &Bytes, revision: i64) -> Result<(), Error> {
+    /// Waits until a key is deleted after `revision`, or until the watch fails. The caller reads the
+    /// queue again in any case, which also reports a lasting refusal.
+    async fn wait_for_deletion(&self, key: &Bytes, revision: i64) {
         let connection = self.client.connection_without_deadline().await;
-        let mut watcher = Watcher::of_key(self.client, key, revision + 1);
-        loop {
-            let reply = tokio::select! {
-                (_, reply) = watcher.next() => reply,
-                // Without this check, a frozen member would be noticed only by missing pings.
-                _ = self.client.replace_if_unusable(&connection),
-                    if self.client.has_other_endpoints() => return Ok(()),
-            };
-            let mut kinds = reply.events.iter().map(|event| event.r#type());
-            if reply.compact_revision != 0 || kinds.any(|kind| kind == EventType::Delete) {
-                return Ok(());
-            }
-            if reply.canceled {
-                return Err(cancellation(&reply));
-            }
+        let watched = tokio::select! {
+            watched = watch_until_deleted(connection.clone(), key, revision) => watched,
+            // Without this check, a frozen member would be noticed only by missing pings.
+            status = connection.until_unusable(), if self.client.has_other_endpoints() => Err(status),
+        };
+        if let Err(status) = watched {
+            self.client.fail_over(&rpc_error::text(&status));
+            sleep(RETRY_PAUSE).await;
         }
     }
+}
+
+/// Watches a key on one connection until its first deletion after `revision`.
+async fn watch_until_deleted(
+    connection: Connection,
+    key: &Bytes,
+    revision: i64,
+) -> Result<(), Status> {
+    let create = watcher::create_request(&Watch {
+        start_revision: revision + 1,
+        ..Watch::key(key.clone())
+    });
+    let mut request = tonic::Request::new(stream::iter([create]).chain(stream::pending()));
+    require_leader(&mut request);
+    let mut replies = connection.watch().watch(request).await?.into_inner();
+    while let Some(reply) = replies.message().await? {
+        let mut kinds = reply.events.iter().map(Event::r#type);
+        if kinds.any(|kind| kind == EventType::Delete) {
+            return Ok(());
+        }
+        if reply.canceled || reply.compact_revision != 0 {
+            return Err(Status::aborted(watcher::reason(&reply)));
+        }
+    }
+    Err(Status::unavailable("the watch has ended"))
 }
 
 /// Repeats a step for as long as the cluster is unavailable.

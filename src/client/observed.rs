@@ -44,7 +44,7 @@ const BUSY_BYTES: usize = 16 * 1024;
 /// Even on a busy link, an answer is overdue after this time.
 const BUSY_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// When the link to a member was last busy. Clones share that time.
+/// When a connection was last busy. Clones share that time.
 #[derive(Clone, Debug, Default)]
 pub struct Traffic(Arc<Mutex<Option<Instant>>>);
 

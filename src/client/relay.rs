@@ -209,12 +209,14 @@ impl Member {
         let settings = options
             .channel_settings(&connector, Windows::PROXY)
             .connect_timeout(options.dial_timeout);
+        // The data of watches does not count, because it cannot show that this connection works.
         let traffic = Traffic::default();
-        let channel = || observed::connect_lazily(&settings, connector.clone(), traffic.clone());
+        let channel = observed::connect_lazily(&settings, connector.clone(), traffic.clone());
+        let watch_channel = |_| settings.connect_with_connector_lazy(connector.clone());
         Ok(Arc::new(Self {
             url: address(endpoint, options.tls_by_default)?,
-            connection: client.connection_over(channel(), traffic.clone()),
-            watch_channels: (0..WATCH_CONNECTIONS).map(|_| channel()).collect(),
+            connection: client.connection_over(channel, traffic),
+            watch_channels: (0..WATCH_CONNECTIONS).map(watch_channel).collect(),
             watches_opened: AtomicUsize::new(0),
             connector,
         }))

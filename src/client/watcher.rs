@@ -27,8 +27,10 @@ use crate::{
     rpc_error::{self, REQUIRED_COMPACTED, REQUIRED_FUTURE},
 };
 
-/// Pause before a broken stream is replaced.
+/// Pause before a broken stream is replaced. It doubles with each failure in a row, so that a member
+/// without a leader is not flooded with connections.
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
+const RETRY_PAUSE_MAX: Duration = Duration::from_millis(500);
 /// Time without a connection after which the user is notified.
 const WARN_AFTER: Duration = Duration::from_secs(1);
 /// Capacity of the stream's channel, in addition to one creation for each watch. Further requests
@@ -115,6 +117,8 @@ pub struct Watcher {
     warned: bool,
     /// Logins since the server has last confirmed all watches.
     logins: u32,
+    /// The pause after the next failure.
+    retry_pause: Duration,
     /// After this time without a reply, a progress notification is requested.
     pub progress_after: Option<Duration>,
 }
@@ -145,6 +149,7 @@ impl Watcher {
             unsent: VecDeque::new(),
             warned: false,
             logins: 0,
+            retry_pause: RETRY_PAUSE,
             progress_after: None,
         }
     }
@@ -333,6 +338,7 @@ impl Watcher {
             }
             if stream.pending.is_empty() {
                 self.logins = 0;
+                self.retry_pause = RETRY_PAUSE;
             }
             let entry = &mut self.entries[at];
             entry.server_id = Some(reply.watch_id);
@@ -417,7 +423,9 @@ impl Watcher {
     async fn reconnect(&mut self, reason: &str) {
         self.drop_stream();
         self.client.fail_over(reason);
-        sleep(RETRY_PAUSE).await;
+        let pause = self.retry_pause;
+        self.retry_pause = (2 * pause).min(RETRY_PAUSE_MAX);
+        sleep(pause).await;
     }
 }
 
@@ -440,7 +448,7 @@ fn cancel_request(watch_id: i64) -> WatchRequest {
     }
 }
 
-fn create_request(watch: &Watch) -> WatchRequest {
+pub(crate) fn create_request(watch: &Watch) -> WatchRequest {
     let request = WatchCreateRequest {
         key: watch.key.clone(),
         range_end: watch.range_end.clone(),

@@ -125,7 +125,7 @@ impl Client {
     }
 
     /// Waits until the member of a connection is unusable, and returns a new connection.
-    pub(crate) async fn replace_if_unusable(&self, connection: &Connection) -> Connection {
+    pub(super) async fn replace_if_unusable(&self, connection: &Connection) -> Connection {
         self.fail_over(connection.until_unusable().await.message());
         self.connection_without_deadline().await
     }

@@ -9,7 +9,8 @@ use tokio::{io::AsyncReadExt, net::TcpListener, process::Command, time::timeout}
 use crate::common::{
     Cluster, DEADLINE, Member, SHORT_TTL_SECS,
     command::{Running, etcdctl, output, quorate, stdout},
-    wait_until,
+    http::metric,
+    put, wait_until,
 };
 
 /// Runs a command until it exits. Returns exit code, standard output and standard error.
@@ -145,6 +146,24 @@ async fn command_receives_lock_key_and_revision() {
         "{key}"
     );
     assert_eq!((revision, ours), ("2", ""));
+}
+
+/// Scripts guard their writes with `create(KEY) = REV`. Source: etcdctl 3.7.5.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn free_lock_is_acquired_at_the_create_revision_of_its_key() {
+    let cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    let other_writes = tokio::spawn(async move {
+        loop {
+            put(&mut clients, "other", "").await;
+        }
+    });
+    let script = "test $ETCD_LOCK_REV = $QUORATE_LOCK_REVISION";
+    let args = ["lock", "--fenced", "a", "--", "sh", "-c", script];
+    for _ in 0..10 {
+        stdout(&mut quorate(&cluster.endpoints(), &args)).await;
+    }
+    other_writes.abort();
 }
 
 #[tokio::test]
@@ -338,6 +357,29 @@ async fn waiter_keeps_its_place_when_its_member_fails() {
         };
         assert_eq!(first, "early");
     }
+}
+
+/// Regression: the waiter kept checking the member at which it had begun.
+#[tokio::test]
+async fn waiter_leaves_a_frozen_member_after_an_earlier_failover() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    let endpoints = cluster.endpoints();
+    let args = ["lock", "a", "--ttl=600", "--keepalive-time=0"];
+    let mut holder = Running::start(&mut etcdctl(&endpoints[2..], &args));
+    holder.lines(2).await;
+    let mut waiter = Running::start(&mut etcdctl(&endpoints[..2], &args));
+    wait_for_keys(&endpoints, "a/", 2).await;
+    cluster.members[0].kill();
+    wait_until("the waiter has moved", async || {
+        metric(&endpoints[1], "etcd_debugging_mvcc_watcher_total").await > 0.0
+    })
+    .await;
+    cluster.members[0].restart().await;
+
+    cluster.members[1].pause();
+    finish_with_signal(holder, Signal::INT).await;
+
+    waiter.lines(2).await;
 }
 
 /// Its reads of the queue time out meanwhile.
