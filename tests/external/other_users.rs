@@ -47,6 +47,8 @@ async fn defragmentation_by_root_leaves_all_files_to_their_owner() {
     let (mut cluster, _) = stopped_member().await;
     let mut defrag = defrag(&cluster);
     give_to_owner(&cluster);
+    // The command must create this file too.
+    fs::remove_file(cluster.members[0].data_dir.join("member/LOCK")).unwrap();
 
     succeeds(&mut defrag);
 
@@ -75,11 +77,12 @@ async fn defragmentation_in_a_shared_volume_keeps_the_access_of_the_group() {
 
     let folder = state_file.parent().unwrap();
     run("chmod".as_ref(), &["g+s", text(folder)]);
-    succeeds(&mut defrag);
-
-    let file = state_file.metadata().unwrap();
-    let access = (file.uid(), file.gid(), file.mode() & 0o777);
-    assert_eq!(access, (OTHER, OWNER, 0o660));
+    for _ in 0..2 {
+        succeeds(&mut defrag);
+        let file = state_file.metadata().unwrap();
+        let access = (file.uid(), file.gid(), file.mode() & 0o777);
+        assert_eq!(access, (OTHER, OWNER, 0o660));
+    }
 }
 
 #[tokio::test]

@@ -1,14 +1,17 @@
 //! A log file, and its rotation. The names and modes are those of lumberjack 2, which etcd 3.7 uses.
 
 use std::{
-    fs::{self, File, OpenOptions},
+    fs::{self, File, Metadata, OpenOptions},
     io::{self, Write},
-    os::unix::fs::{OpenOptionsExt, PermissionsExt},
+    os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
     thread::{self, JoinHandle},
 };
 
-use super::{config::Rotation, old_files::OldFiles};
+use super::{
+    config::Rotation,
+    old_files::{OldFiles, create_like},
+};
 
 /// The mode of the first file of a log that is rotated.
 const PRIVATE: u32 = 0o600;
@@ -35,8 +38,8 @@ impl LogFile {
             path: path.to_owned(),
             len_bytes: file.metadata()?.len(),
             file,
+            upkeep: old_files.clone().map(start_upkeep).transpose()?,
             old_files,
-            upkeep: None,
         })
     }
 
@@ -60,15 +63,9 @@ impl LogFile {
     /// one.
     fn rotate(&mut self, old_files: OldFiles) -> io::Result<()> {
         self.wait_for_upkeep();
-        self.file = replace(&self.path, &old_files)?;
+        self.file = replace(&self.path, &self.file.metadata()?, &old_files)?;
         self.len_bytes = 0;
-        let upkeep = move || {
-            if let Err(error) = old_files.tidy() {
-                tracing::warn!(%error, "cannot remove or compress old log files");
-            }
-        };
-        let thread = thread::Builder::new().name("log-upkeep".to_owned());
-        self.upkeep = Some(thread.spawn(upkeep)?);
+        self.upkeep = Some(start_upkeep(old_files)?);
         Ok(())
     }
 
@@ -78,6 +75,15 @@ impl LogFile {
             let _ = upkeep.join();
         }
     }
+}
+
+fn start_upkeep(old_files: OldFiles) -> io::Result<JoinHandle<()>> {
+    let thread = thread::Builder::new().name("log-upkeep".to_owned());
+    thread.spawn(move || {
+        if let Err(error) = old_files.tidy() {
+            tracing::warn!(%error, "cannot remove or compress old log files");
+        }
+    })
 }
 
 fn appending() -> OpenOptions {
@@ -91,22 +97,23 @@ fn open_rotated(path: &Path, old_files: &OldFiles) -> io::Result<File> {
     fs::create_dir_all(old_files.folder())?;
     match appending().mode(PRIVATE).open(path) {
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied && path.is_file() => {
-            replace(path, old_files)
+            replace(path, &path.metadata()?, old_files)
         }
         opened => opened,
     }
 }
 
-/// Makes a file an old one, and creates a new one with the same mode.
-fn replace(path: &Path, old_files: &OldFiles) -> io::Result<File> {
-    let mode = path.metadata()?.permissions().mode();
-    fs::rename(path, old_files.next_path())?;
-    appending().mode(mode).open(path)
+/// Makes a file an old one, unless another program has taken it away. Creates a new one like `model`.
+fn replace(path: &Path, model: &Metadata, old_files: &OldFiles) -> io::Result<File> {
+    match fs::rename(path, old_files.next_path()) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => create_like(path, model),
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::{fs::Permissions, io::Read};
+    use std::{fs::Permissions, io::Read, os::unix::fs::PermissionsExt};
 
     use flate2::read::GzDecoder;
 
@@ -237,6 +244,17 @@ mod tests {
         };
         let texts: Vec<_> = names.iter().map(unpack).collect();
         assert_eq!(texts, ["whole\n", "123456789\n"]);
+    }
+
+    #[test]
+    fn deleted_file_is_created_again_when_it_is_full() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("q.log");
+        let mut file = LogFile::open(&path, Some(rotation(0))).unwrap();
+        file.write(b"123456789\n").unwrap();
+        fs::remove_file(&path).unwrap();
+        file.write(b"1\n").unwrap();
+        assert_eq!(fs::read(&path).unwrap(), b"1\n");
     }
 
     #[test]

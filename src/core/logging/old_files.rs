@@ -2,9 +2,9 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
+    fs::{self, File, Metadata},
     io,
-    os::unix::fs::{OpenOptionsExt, PermissionsExt},
+    os::unix::fs::{MetadataExt, OpenOptionsExt, fchown},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -135,15 +135,26 @@ impl OldFiles {
     }
 }
 
-/// Replaces a file by a compressed one with the same mode.
+/// Creates a new file to append to, with the mode of `model`, and with its owner if that is allowed.
+/// The programs that ship logs depend on both.
+pub(crate) fn create_like(path: &Path, model: &Metadata) -> io::Result<File> {
+    let mut options = File::options();
+    options.append(true).create_new(true).mode(model.mode());
+    let file = options.open(path)?;
+    // Only root can give a file away. Another user may still be able to keep the group.
+    let _ = fchown(&file, None, Some(model.gid()));
+    let _ = fchown(&file, Some(model.uid()), None);
+    Ok(file)
+}
+
+/// Replaces a file by a compressed one.
 fn compress(path: &Path) -> io::Result<()> {
     let mut plain = File::open(path)?;
-    let compressed = File::options()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(plain.metadata()?.permissions().mode())
-        .open(path.with_added_extension(GZIP))?;
+    let target = path.with_added_extension(GZIP);
+    if target.is_file() {
+        fs::remove_file(&target)?;
+    }
+    let compressed = create_like(&target, &plain.metadata()?)?;
     let mut encoder = GzEncoder::new(compressed, Compression::fast());
     io::copy(&mut plain, &mut encoder)?;
     encoder.finish()?.sync_all()?;

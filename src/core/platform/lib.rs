@@ -1,4 +1,5 @@
 //! The system calls that differ between Linux and macOS. All other crates are the same on both.
+//! The handling of signals is here too.
 //!
 //! `linux/` and `macos/` have the same items, and `tests.rs` runs on both.
 //!

@@ -74,8 +74,6 @@ const REQUESTS_GRACE: Duration = Duration::from_millis(400);
 /// That time while work is in progress. It is etcd's default request timeout.
 const WORK_GRACE: Duration = Duration::from_secs(7);
 const WORK_CHECK_INTERVAL: Duration = Duration::from_millis(10);
-/// The services whose calls end by themselves, such as a large list, a backup or a defragmentation.
-const FINITE_SERVICES: [&str; 2] = ["etcdserverpb.KV/", "etcdserverpb.Maintenance/"];
 /// How long writing the rest of the audit log may take at the end.
 const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
 /// How long a stop waits for threads that still read the data, such as one that computes a hash.
@@ -340,21 +338,25 @@ fn shut_down(
     ended
 }
 
-/// Waits for [`REQUESTS_GRACE`], and then until no work is in progress. A member that is cut off
-/// cannot finish its reads and writes.
+/// Waits for [`REQUESTS_GRACE`], and then until no work is in progress.
 async fn grace_period(server: &ServerHandle) {
     tokio::time::sleep(REQUESTS_GRACE).await;
-    while has_work(server) && !server.node.status().is_cut_off {
+    while has_work(server) {
         tokio::time::sleep(WORK_CHECK_INTERVAL).await;
     }
 }
 
-/// Whether there is a write, or an open call of [`FINITE_SERVICES`].
+/// Whether a call is open that will end by itself, unlike a watch or a wait for a lock. A member that
+/// is cut off cannot finish reads and writes, but it can finish a backup or a defragmentation.
 fn has_work(server: &ServerHandle) -> bool {
-    let is_finite = |name: &str| FINITE_SERVICES.iter().any(|it| name.starts_with(it));
-    let mut methods = server.metrics.grpc.methods.iter();
-    !server.admission.pending_requests.is_empty()
-        || methods.any(|method| is_finite(&method.name) && method.has_open_calls())
+    let has_calls_of = |service: &str| {
+        let mut methods = server.metrics.grpc.methods.iter();
+        methods.any(|method| method.name.starts_with(service) && method.has_open_calls())
+    };
+    let reads_or_writes =
+        !server.admission.pending_requests.is_empty() || has_calls_of("etcdserverpb.KV/");
+    (reads_or_writes && !server.node.status().is_cut_off)
+        || has_calls_of("etcdserverpb.Maintenance/")
 }
 
 /// Finds the URLs of the other members after a restart.

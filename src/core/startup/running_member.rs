@@ -344,10 +344,11 @@ impl RunningMember {
         (&self.inbound, self.ids)
     }
 
-    /// Ends watch streams and hands leadership over. Active requests continue, except after a
+    /// Ends watch streams and the expiry of leases, and hands leadership over. Active requests continue, except after a
     /// fault.
     pub(crate) fn begin_stop(&self) {
         self.watch.stop();
+        self.server.leases.stop_expiry();
         if self.is_healthy() {
             self.server.node.hand_over();
         } else {

@@ -74,27 +74,26 @@ pub(super) fn warn_of_differences(settings: &Settings, warnings: &mut Vec<String
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "lowercase")]
 struct RotationJson {
-    maxsize: u64,
-    maxage: u64,
-    maxbackups: usize,
-    localtime: bool,
-    compress: bool,
+    maxsize: Option<u64>,
+    maxage: Option<i64>,
+    maxbackups: Option<i64>,
+    localtime: Option<bool>,
+    compress: Option<bool>,
 }
 
 /// Parses `--log-rotation-config-json`. As in Go, the case of its names does not matter.
 pub(super) fn rotation(json: &str) -> Result<Rotation, ConfigError> {
     let json: RotationJson = serde_json::from_str(&json.to_lowercase())
         .map_err(|error| ConfigError::RotationJson(error.to_string()))?;
-    let megabytes = if json.maxsize == 0 {
-        ROTATION_MEGABYTES_DEFAULT
-    } else {
-        json.maxsize
-    };
+    let megabytes = json.maxsize.filter(|size| *size > 0);
+    let megabytes = megabytes.unwrap_or(ROTATION_MEGABYTES_DEFAULT);
+    // A negative number means no limit, like 0.
+    let limit = |number: Option<i64>| number.unwrap_or(0).max(0).unsigned_abs();
     Ok(Rotation {
         file_bytes_max: megabytes.saturating_mul(1024 * 1024),
-        age_days_max: json.maxage,
-        backups_max: json.maxbackups,
-        local_time: json.localtime,
-        compress: json.compress,
+        age_days_max: limit(json.maxage),
+        backups_max: limit(json.maxbackups) as usize,
+        local_time: json.localtime.unwrap_or(false),
+        compress: json.compress.unwrap_or(false),
     })
 }

@@ -126,13 +126,6 @@ fn flags_that_cannot_affect_data_are_never_refused() {
         journal,
         ["--log-outputs=systemd/journal writes to stderr, which systemd forwards to the journal"]
     );
-    let compress = plan_of(&[
-        "--enable-log-rotation",
-        r#"--log-rotation-config-json={"compress":true}"#,
-    ])
-    .unwrap()
-    .warnings;
-    assert_eq!(compress.len(), 1, "{compress:?}");
 }
 
 #[test]
@@ -299,7 +292,7 @@ fn rotation_needs_exactly_one_file() {
         logs(&[rotate, "--log-outputs=/a,/b"]),
         Err(ConfigError::RotationNeedsOneFile)
     );
-    let json = r#"--log-rotation-config-json={"maxsize":1,"MaxBackups":2,"compress":true}"#;
+    let json = r#"--log-rotation-config-json={"maxsize":1,"MaxBackups":2,"compress":true,"maxage":-1,"localtime":null}"#;
     let config = logs(&[rotate, "--log-outputs=/a,stderr", json]).unwrap();
     let rotation = Rotation {
         file_bytes_max: 1024 * 1024,

@@ -7,13 +7,13 @@ use std::{
 };
 
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseKeepAliveRequest, SnapshotRequest, WatchCreateRequest, WatchRequest,
-    watch_request::RequestUnion,
+    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest, SnapshotRequest,
+    SnapshotResponse, WatchCreateRequest, WatchRequest, watch_request::RequestUnion,
 };
 use rustix::process::Signal;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::Code;
+use tonic::{Code, Streaming};
 
 use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, put, range_all, wait_for};
 
@@ -105,8 +105,8 @@ async fn port_in_use_is_reported() {
 
 /// Streams that clients leave open.
 struct OpenStreams {
-    _watch: tonic::Streaming<quorate_proto::etcdserverpb::WatchResponse>,
-    _lease: tonic::Streaming<quorate_proto::etcdserverpb::LeaseKeepAliveResponse>,
+    _watch: Streaming<quorate_proto::etcdserverpb::WatchResponse>,
+    _lease: Streaming<quorate_proto::etcdserverpb::LeaseKeepAliveResponse>,
     _senders: (
         mpsc::Sender<WatchRequest>,
         mpsc::Sender<LeaseKeepAliveRequest>,
@@ -177,17 +177,25 @@ async fn single_member_stops_despite_open_streams() {
     }
 }
 
-/// Source: etcd 3.7.5, which gives open calls 7 s.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn backup_in_progress_delays_the_stop() {
-    let mut cluster = Cluster::single().await;
-    let mut c = cluster.clients().await;
+/// Begins a backup that is too large for the buffers between the server and its client.
+async fn open_backup(c: &mut Clients) -> Streaming<SnapshotResponse> {
     for key in 0..16 {
-        put(&mut c, key.to_string(), vec![b'x'; 1 << 20]).await;
+        put(c, key.to_string(), vec![b'x'; 1 << 20]).await;
     }
     let backup = c.maintenance.snapshot(SnapshotRequest {}).await.unwrap();
     let mut pieces = backup.into_inner();
     pieces.message().await.unwrap();
+    pieces
+}
+
+/// Source: etcd 3.7.5, which gives open calls 7 s.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn backup_in_progress_delays_the_stop_even_without_a_quorum() {
+    let mut cluster = Cluster::start(2, &[]).await;
+    let mut c = Clients::to(&cluster.members[0].endpoint()).await;
+    let mut pieces = open_backup(&mut c).await;
+    cluster.members[1].kill();
+    assert!(range_all(&mut c).await.is_err());
 
     let slow_reader = async {
         // This is longer than the time that an open watch or lock gets.
@@ -196,6 +204,23 @@ async fn backup_in_progress_delays_the_stop() {
     };
     let (status, ()) = tokio::join!(cluster.members[0].terminate(), slow_reader);
     assert!(stopped_by_signal(status), "{status}");
+}
+
+/// Its client could not connect to renew it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lease_does_not_expire_during_a_long_stop() {
+    let mut cluster = Cluster::single().await;
+    let mut c = cluster.clients().await;
+    let _unread = open_backup(&mut c).await;
+    let grant = LeaseGrantRequest { id: 1, ttl: 6 };
+    c.lease.lease_grant(grant).await.unwrap();
+
+    cluster.members[0].terminate().await;
+    cluster.members[0].restart().await;
+
+    let mut c = cluster.clients().await;
+    let listed = c.lease.lease_leases(LeaseLeasesRequest {}).await.unwrap();
+    assert_eq!(listed.into_inner().leases.len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

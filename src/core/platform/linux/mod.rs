@@ -16,6 +16,7 @@ use std::{
 pub use memory::{keep_memory_small, memory_bytes, trim_c_heap};
 pub use process::{
     lower_thread_priority, open_files_max, own_program, process_facts, process_usage,
+    switch_thread_user,
 };
 pub use resident::resident_memory;
 use rustix::fs::{Advice, FallocateFlags, MemfdFlags, fadvise, fallocate, memfd_create};

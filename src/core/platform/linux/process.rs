@@ -4,7 +4,8 @@ use std::{env, fs, io, path::PathBuf, time::Duration};
 
 use rustix::{
     param::{clock_ticks_per_second, page_size},
-    process::{Resource, getrlimit, nice},
+    process::{Gid, Resource, Uid, getrlimit, nice},
+    thread::{set_thread_gid, set_thread_groups, set_thread_uid},
 };
 
 use crate::{ProcessFacts, ProcessUsage};
@@ -30,6 +31,18 @@ pub fn open_files_max() -> Option<u64> {
 /// If the system forbids the change, as it does for a negative `niceness` without privileges.
 pub fn lower_thread_priority(niceness: i32) -> io::Result<()> {
     nice(niceness)?;
+    Ok(())
+}
+
+/// Lets the calling thread run as another user, with one group and without privileges. That cannot
+/// be undone. Other threads do not change.
+///
+/// # Errors
+/// If the process lacks the privileges of root.
+pub fn switch_thread_user(user: u32, group: u32) -> io::Result<()> {
+    set_thread_groups(&[])?;
+    set_thread_gid(Gid::from_raw(group))?;
+    set_thread_uid(Uid::from_raw(user))?;
     Ok(())
 }
 

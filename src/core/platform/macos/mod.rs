@@ -13,6 +13,7 @@ use std::{
 
 pub use process::{
     lower_thread_priority, memory_bytes, open_files_max, own_program, process_facts, process_usage,
+    switch_thread_user,
 };
 pub use timer::Timer;
 

@@ -40,6 +40,14 @@ pub fn lower_thread_priority(_niceness: i32) -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
+/// Fails, because all threads of a process share their user.
+///
+/// # Errors
+/// Always [`io::ErrorKind::Unsupported`].
+pub fn switch_thread_user(_user: u32, _group: u32) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
 /// Returns the facts about this process.
 ///
 /// # Errors

@@ -1,9 +1,9 @@
 //! Lists, writes and removes files, with errors that name them.
 
 use std::{
-    fs::{self, File, OpenOptions, Permissions},
+    fs::{self, File, OpenOptions},
     io::{self, Write},
-    os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown},
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::{Path, PathBuf},
 };
 
@@ -70,25 +70,11 @@ pub(super) fn replace_file(dir: &Path, name: &str, bytes: &[u8]) -> Result<()> {
     let created = private_file().truncate(true).open(&temporary);
     let written = created.and_then(|mut file| {
         file.write_all(bytes)?;
-        keep_access(&file, &dir.join(name));
         file.sync_all()
     });
     written.map_err(io_error(&temporary))?;
     fs::rename(&temporary, dir.join(name)).map_err(io_error(&temporary))?;
     sync_dir(dir)
-}
-
-/// Tries to let the owner of the file at `old` use the new file that will replace it.
-///
-/// Root gives the new file to that owner. Another user can only copy the mode, which helps if both
-/// share the group of the folder. Errors are ignored, because a member may run as that other user.
-pub(super) fn keep_access(new: &File, old: &Path) {
-    if let (Ok(created), Ok(old)) = (new.metadata(), old.metadata())
-        && created.uid() != old.uid()
-    {
-        let _ = new.set_permissions(Permissions::from_mode(old.mode() & 0o660));
-        let _ = fchown(new, Some(old.uid()), Some(old.gid()));
-    }
 }
 
 /// Creates a directory and its parents, accessible only for the owner, and makes them durable.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     error::{DataDirError, Result},
     files::{read_file, replace_file},
-    paths::{IDENTITY, UNFINISHED, log_files, member_dir, state_dir, state_file},
+    paths::{IDENTITY, UNFINISHED, log_files, member_dir},
 };
 
 /// Version of the files in a data directory. Raise it whenever their meaning changes, and keep
@@ -141,7 +141,11 @@ pub fn is_unfinished(root: &Path) -> bool {
 /// [`DataDirError::OtherOwner`] if new files would have another owner than the identity file.
 pub fn check_owner(root: &Path) -> Result<()> {
     let member = member_dir(root);
-    let Ok(owner) = member.join(IDENTITY).metadata().map(|file| file.uid()) else {
+    let Ok(owner) = member
+        .join(IDENTITY)
+        .symlink_metadata()
+        .map(|file| file.uid())
+    else {
         return Ok(());
     };
     // Some file systems show the same owner for all files, whichever user has created them.
@@ -153,24 +157,6 @@ pub fn check_owner(root: &Path) -> Result<()> {
         Ok(())
     } else {
         Err(DataDirError::OtherOwner(owner))
-    }
-}
-
-/// Like [`check_owner`], for a process that only replaces files. That is also safe for root, and for
-/// another user of a volume that a group shares, as with `fsGroup` in Kubernetes.
-///
-/// # Errors
-/// [`DataDirError::OtherOwner`] in all other cases.
-pub fn check_may_replace(root: &Path) -> Result<()> {
-    const INHERITS_GROUP: u32 = 0o2000;
-    const GROUP_WRITES: u32 = 0o060;
-    let has_mode = |path: &Path, bits| path.metadata().is_ok_and(|it| it.mode() & bits == bits);
-    let is_shared =
-        has_mode(&state_dir(root), INHERITS_GROUP) && has_mode(&state_file(root), GROUP_WRITES);
-    if rustix::process::geteuid().is_root() || is_shared {
-        Ok(())
-    } else {
-        check_owner(root)
     }
 }
 

@@ -12,13 +12,10 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use rustix::fs::{Mode, OFlags};
 
 use super::{
     error::{DataDirError, Result},
-    files::{
-        files_with_extension, io_error, keep_access, make_dir, private_file, remove_file, sync_dir,
-    },
+    files::{files_with_extension, io_error, make_dir, private_file, remove_file, sync_dir},
     identity::{
         LogOwner, StoredIdentity, check_layout, is_unfinished, is_used, raise_layout,
         read_identity, write_identity,
@@ -238,10 +235,6 @@ impl DataDir {
         raise_layout(&self.root)?;
         repeat_last_commit(path)?;
         let in_use = state_file(&self.root);
-        // Root must not be led to give another file away.
-        let new = rustix::fs::open(path, OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty());
-        let new = new.map_err(|errno| io_error(path)(errno.into()))?;
-        keep_access(&new.into(), &in_use);
         fs::rename(path, &in_use).map_err(io_error(path))?;
         sync_dir(&self.states())?;
         self.note_removal(&in_use);

@@ -44,10 +44,7 @@ use std::path::Path;
 pub use self::{
     directories::read_directories,
     error::DataDirError,
-    identity::{
-        LogOwner, StoredIdentity, check_layout, check_may_replace, check_owner, is_unfinished,
-        is_used,
-    },
+    identity::{LogOwner, StoredIdentity, check_layout, check_owner, is_unfinished, is_used},
     locked::DataDir,
     witness::{is_of_witness, read_witness},
 };

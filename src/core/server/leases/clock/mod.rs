@@ -4,7 +4,10 @@
 
 use std::{
     collections::BTreeSet,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::{Duration, Instant},
 };
 
@@ -59,6 +62,8 @@ pub struct LeaseClock {
     /// What a new leader adds to the TTL of each lease.
     grace: Duration,
     revoked: Notify,
+    /// See [`Self::stop_expiry`].
+    is_stopping: AtomicBool,
     pub(super) known: Mutex<KnownLeases>,
     pub(super) unapplied: Mutex<Unapplied>,
     /// A permit for each call that waits for the lessor on a blocking thread.
@@ -93,6 +98,7 @@ impl LeaseClock {
             origin: now,
             grace: election_timeout * GRACE_ELECTIONS,
             revoked: Notify::new(),
+            is_stopping: AtomicBool::new(false),
             known: Mutex::new(known),
             unapplied: Mutex::default(),
             waiting: Arc::new(Semaphore::new(WAITING_THREADS_MAX)),
@@ -266,9 +272,17 @@ impl LeaseClock {
     pub fn due(&self, limit: usize, retry: Duration, now: Instant) -> Vec<i64> {
         let at = self.since_origin(now);
         match self.leading() {
-            Some(mut inner) => inner.deadlines.due(at, at + retry, limit),
-            None => Vec::new(),
+            Some(mut inner) if !self.is_stopping.load(Relaxed) => {
+                inner.deadlines.due(at, at + retry, limit)
+            }
+            _ => Vec::new(),
         }
+    }
+
+    /// Lets no further lease expire here. A member that stops accepts no connections, so clients
+    /// may be unable to renew their leases.
+    pub fn stop_expiry(&self) {
+        self.is_stopping.store(true, Relaxed);
     }
 
     /// Returns whether this member leads, and a lease may expire by this time.
