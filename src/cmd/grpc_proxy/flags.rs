@@ -269,6 +269,10 @@ impl Flags {
             .listen_addr
             .rsplit_once(':')
             .map(|(host, _)| host.trim_matches(['[', ']']).to_owned());
+        let suites = self
+            .listen_cipher_suites
+            .iter()
+            .filter(|name| !name.is_empty());
         let settings = TlsSettings {
             identity: identity(
                 &self.cert_file,
@@ -285,7 +289,7 @@ impl Flags {
             protocols: Protocols {
                 min: tls_version(&self.tls_min_version)?.unwrap_or_default(),
                 max: tls_version(&self.tls_max_version)?,
-                cipher_suites: self.listen_cipher_suites.clone(),
+                cipher_suites: suites.cloned().collect(),
             },
             ..TlsSettings::default()
         };

@@ -41,7 +41,14 @@ async fn serve(flags: Flags) -> anyhow::Result<()> {
     flags.check()?;
     let tls = flags.server_tls()?;
     let listener = Listener::bind(&flags.endpoints.listen_addr).await?;
-    let metrics = match flags.metrics_addr.split_once("://") {
+    // As in etcd, a path in the URL is ignored.
+    let metrics_url = flags.metrics_addr.split_once("://").map(|(scheme, rest)| {
+        (
+            scheme,
+            rest.split_once('/').map_or(rest, |(address, _)| address),
+        )
+    });
+    let metrics = match metrics_url {
         Some(("http", address)) => Some(Binding {
             listener: Listener::bind(address).await?,
             tls: None,

@@ -111,14 +111,25 @@ pub fn h2_server(streams_max: u32) -> h2::server::Builder {
     builder
 }
 
+/// Returns the time between a server's pings to a silent client: at least a second, as in gRPC for Go.
+/// Zero turns pings off.
+pub fn ping_interval(wanted: Duration) -> Duration {
+    if wanted.is_zero() {
+        wanted
+    } else {
+        wanted.max(Duration::from_secs(1))
+    }
+}
+
 /// Returns the same settings for the gRPC proxy. As in etcd, a zero interval or timeout turns pings
 /// off.
 pub fn http2_server<E>(
     executor: E,
     streams_max: Option<u32>,
-    ping_interval: Duration,
+    wanted_interval: Duration,
     ping_timeout: Duration,
 ) -> http2::Builder<E> {
+    let ping_interval = ping_interval(wanted_interval);
     let mut builder = http2::Builder::new(executor);
     builder
         .timer(TokioTimer::new())

@@ -420,6 +420,7 @@ pub fn initial_cluster(text: &str) -> Result<Vec<InitialMember>, ConfigError> {
         .filter(|part| !part.is_empty())
     {
         let (name, url) = part.split_once('=').unwrap_or((part, ""));
+        let url = url.trim_start();
         if url.is_empty() {
             return Err(ConfigError::InitialMember(part.to_owned()));
         }

@@ -67,10 +67,11 @@ fn jwt<'a>(
     let mut ttl = None;
     for option in options {
         let wrong = || UserFlagError::Option(option.to_owned());
-        let (name, value) = option
-            .split_once('=')
-            .filter(|(_, value)| !value.is_empty())
-            .ok_or_else(wrong)?;
+        let (name, value) = option.split_once('=').ok_or_else(wrong)?;
+        // A template leaves an option empty that has no value. etcd takes that for its absence.
+        if value.is_empty() {
+            continue;
+        }
         let slot = match name {
             "sign-method" => &mut sign_method,
             "pub-key" => &mut public_key,
@@ -129,7 +130,8 @@ mod tests {
             (jwt.public_key.unwrap(), jwt.private_key.unwrap()),
             ("a.pem".into(), "b.pem".into())
         );
-        let TokenConfig::Jwt(jwt) = read("jwt,priv-key=a,sign-method=HS256").unwrap() else {
+        let TokenConfig::Jwt(jwt) = read("jwt,priv-key=a,pub-key=,sign-method=HS256,ttl=").unwrap()
+        else {
             panic!("no signed token")
         };
         assert_eq!(jwt.ttl, JWT_TTL);

@@ -242,7 +242,7 @@ flags! {
             file_key("client-transport-security.client-cert-auth");
         CLIENT_CRL_FILE: OptionalPath = "",
             "Refuse the clients' certificates that this list revokes",
-            not_in_file();
+            file_key("clienttlsinfo.crlfile");
         // In etcd, this setting exists only in the configuration file.
         CLIENT_CERT_ALLOWED_CN: List = "",
             "Allow only these common names in clients' certificates",
@@ -288,7 +288,7 @@ flags! {
             file_key("peer-transport-security.skip-client-san-verification");
         PEER_CRL_FILE: OptionalPath = "",
             "Refuse the members' certificates that this list revokes",
-            not_in_file();
+            file_key("peertlsinfo.crlfile");
         SELF_SIGNED_CERT_VALIDITY: u64 = "1",
             "Set the years that a self-signed certificate is valid";
         CIPHER_SUITES: List = "", "Allow only these TLS cipher suites";

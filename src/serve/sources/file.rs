@@ -126,6 +126,14 @@ fn read_section(
 fn convert(flag: &Flag, node: &Node) -> Result<Option<Value>, String> {
     let text = match (flag.syntax, node) {
         (_, Node::Null) => return Ok(None),
+        // An item may have a comma, like the name "Acme, Inc" in a certificate.
+        (Syntax::List, Node::List(items)) if items.iter().any(has_comma) => {
+            let items = items.iter().map(|item| scalar(item).map(str::to_owned));
+            let items = items.collect::<Option<_>>();
+            return Ok(Some(Value::List(
+                items.ok_or("expected a list of single values")?,
+            )));
+        }
         (Syntax::Urls | Syntax::List, Node::List(items)) => items
             .iter()
             .map(scalar)
@@ -173,6 +181,10 @@ fn number(text: &str) -> Option<String> {
     Some(text.parse::<f64>().ok()?.to_string())
 }
 
+fn has_comma(node: &Node) -> bool {
+    scalar(node).is_some_and(|text| text.contains(','))
+}
+
 fn scalar(node: &Node) -> Option<&str> {
     match node {
         Node::Scalar(text) => Some(text),
@@ -199,7 +211,9 @@ socket-options:
   reuse-port: true
 client-transport-security:
   cert-file: /c
-  allowed-cn: [alice, bob]
+  allowed-cn: [alice, 'Acme, Inc']
+ClientTLSInfo:
+  CRLFile: /revoked
 grpc-keepalive-interval: 5000000000
 grpc-keepalive-timeout: 7s
 auto-compaction-retention: 5
@@ -219,7 +233,11 @@ feature-gates: {LeaseCheckpoint: true}
         assert_eq!(settings.get(flags::CERT_FILE), Some("/c".into()));
         assert_eq!(
             settings.get(flags::CLIENT_CERT_ALLOWED_CN),
-            ["alice", "bob"]
+            ["alice", "Acme, Inc"]
+        );
+        assert_eq!(
+            settings.get(flags::CLIENT_CRL_FILE),
+            Some("/revoked".into())
         );
         assert_eq!(
             settings.get(flags::GRPC_KEEPALIVE_INTERVAL),

@@ -7,7 +7,9 @@ use tokio::process::Command;
 use crate::common::{
     Cluster, auth,
     command::{Running, etcdctl, output, quorate, stdout},
-    free_ports, wait_until,
+    free_ports,
+    http::metric,
+    wait_until,
 };
 
 #[tokio::test]
@@ -23,6 +25,17 @@ async fn dead_endpoint_is_skipped() {
         stdout(&mut etcdctl(&endpoints, &["get", "k"])).await,
         "k\nv\n"
     );
+}
+
+/// Source: etcdctl 3.7.5 works with each of these lists.
+#[tokio::test]
+async fn list_of_endpoints_may_be_untidy() {
+    let cluster = Cluster::single().await;
+    for form in ["@,", ",@", "@, @", "@\r", "@\n", "\"@\""] {
+        let list = [form.replace('@', &cluster.endpoints()[0])];
+        stdout(&mut etcdctl(&list, &["put", "k", "v"])).await;
+        stdout(&mut quorate(&list, &["put", "k", "v"])).await;
+    }
 }
 
 /// A container's script starts a server, and adds users at once.
@@ -84,6 +97,31 @@ async fn write_without_a_timeout_in_etcdctl_waits_for_a_quorum() {
     cluster.members[1].restart().await;
     let created = vec!["Role r created".to_owned()];
     assert_eq!(waiting.finish().await, (created, Some(0)));
+}
+
+/// Regression: it connected 35 times a second.
+#[tokio::test]
+async fn watch_does_not_flood_a_member_without_a_leader() {
+    let mut cluster = Cluster::start(2, &[]).await;
+    let endpoints = [cluster.members[0].endpoint()];
+    cluster.members[1].kill();
+    let began = Instant::now();
+    let _watch = Running::start(&mut etcdctl(&endpoints, &["watch", "k"]));
+    let read = ["get", "k", "--command-timeout=8s"];
+    assert!(
+        !output(&mut etcdctl(&endpoints, &read))
+            .await
+            .status
+            .success()
+    );
+
+    let labels = r#"grpc_method="Watch",grpc_service="etcdserverpb.Watch",grpc_type="bidi_stream""#;
+    let name = format!("grpc_server_started_total{{{labels}}}");
+    let calls = metric(&endpoints[0], &name).await;
+    assert!(
+        calls < 10.0 + 2.0 * began.elapsed().as_secs_f64(),
+        "{calls}"
+    );
 }
 
 /// Source: etcdctl 3.7.5, which creates no client then.

@@ -12,6 +12,7 @@ use tonic::{Status, client::Grpc};
 
 use crate::common::{
     Clients, Cluster, LONG_ELECTION_TIMEOUT, ServerCommand,
+    command::{etcdctl, stdout},
     faults::network::Network,
     http::{self, get},
     proxy::{self, Proxy},
@@ -19,6 +20,21 @@ use crate::common::{
     storage::{NO_SPACE, delete_op, put_batch, put_op, run, txn},
     wait_until,
 };
+
+/// Source: etcd 3.7.5. A configuration file has durations in nanoseconds, which many take for seconds.
+#[tokio::test]
+async fn no_limit_of_streams_and_tiny_times_for_pings_harm_no_call() {
+    let flags = [
+        "--max-concurrent-streams=0",
+        "--grpc-keepalive-interval=7200ns",
+        "--grpc-keepalive-timeout=20ns",
+    ];
+    let cluster = Cluster::start(1, &flags).await;
+    let endpoints = cluster.endpoints();
+    for _ in 0..20 {
+        stdout(&mut etcdctl(&endpoints, &["get", "k"])).await;
+    }
+}
 
 /// Regression: no link took an entry above 62 MiB, so nothing was committed behind it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,6 +1,6 @@
 //! The flags of every client command, and the `ETCDCTL_` variables that replace flags not given.
 
-use std::{ffi::OsString, path::PathBuf, time::Duration};
+use std::{convert::Infallible, ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{Arg, ArgAction, Args, Command};
 use quorate_client::gotext::{flag_int, parse_bool, parse_duration};
@@ -22,6 +22,13 @@ const REQUEST_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// Receive limit in bytes if the flag is 0. Source: etcd 3.7, `client/v3/options.go`.
 const RESPONSE_BYTES_MAX: usize = i32::MAX as usize;
 
+/// Removes the spaces, line breaks and quotes that templates and files of variables leave around an
+/// endpoint. etcd's programs work in spite of them.
+#[expect(clippy::unnecessary_wraps, reason = "clap needs a result")]
+pub(crate) fn bare_endpoint(text: &str) -> Result<String, Infallible> {
+    Ok(text.trim().trim_matches('"').to_owned())
+}
+
 /// Flags of every client command.
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = HEADING)]
@@ -33,6 +40,7 @@ pub(crate) struct Global {
         value_name = "LIST",
         action = ArgAction::Append,
         value_delimiter = ',',
+        value_parser = bare_endpoint,
         default_value = "127.0.0.1:2379",
     )]
     pub endpoints: Vec<String>,

@@ -7,6 +7,8 @@ use quorate_core::config::SrvDiscovery;
 use quorate_proxy::endpoints::{self, MemberAddress, Trust};
 use quorate_serve::name_server::name_server;
 
+use crate::cmd::support::args::global::bare_endpoint;
+
 #[derive(Debug, clap::Args)]
 pub(crate) struct EndpointFlags {
     /// Address to listen on
@@ -18,6 +20,7 @@ pub(crate) struct EndpointFlags {
         long,
         value_name = "LIST",
         value_delimiter = ',',
+        value_parser = bare_endpoint,
         default_value = "127.0.0.1:2379"
     )]
     endpoints: Vec<String>,

@@ -6,6 +6,7 @@ use futures_util::FutureExt;
 use quorate_config::ServerConfig;
 use quorate_net::{
     accept::{ConnectionTask, RejectionLog, Slots},
+    http_limits::ping_interval,
     tls::accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
 };
 use quorate_peer::AcceptLimits;
@@ -93,8 +94,12 @@ impl ConnectionLimits {
             slots: Arc::new(Slots::new(slots).closing_idle(SLOT_INTERVAL, close_idlest)),
             threads: Arc::default(),
             requests_ended: None,
-            streams_max: config.max_concurrent_streams.min(STREAMS_MAX),
-            ping_interval: config.grpc_keepalive_interval,
+            streams_max: match config.max_concurrent_streams {
+                // As in etcd, this means no limit.
+                0 => STREAMS_MAX,
+                limit => limit.min(STREAMS_MAX),
+            },
+            ping_interval: ping_interval(config.grpc_keepalive_interval),
             ping_timeout: config.grpc_keepalive_timeout,
             decompression,
             rejections: Arc::default(),
