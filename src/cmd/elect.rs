@@ -4,14 +4,13 @@ use std::{ffi::OsString, time::Duration};
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use quorate_client::{Connection, Error as RpcError, Lease, Retry, keys::requests, rpc_error};
+use quorate_client::{Error as RpcError, Lease, Watch, Watcher, keys::requests, rpc_error};
 use quorate_platform::StopSignals;
 use quorate_proto::{
-    etcdserverpb::{RangeRequest, RangeResponse},
-    v3electionpb::{LeaderRequest, LeaderResponse},
+    etcdserverpb::{RangeResponse, ResponseHeader},
+    mvccpb::{Event, KeyValue, event::EventType},
 };
 use tokio::time::sleep;
-use tonic::Status;
 
 use super::support::{
     context::{Context, Session},
@@ -22,7 +21,7 @@ use super::support::{
 
 /// Error text for an expired lease. Source: etcd 3.7, `etcdctl/ctlv3/command/elect_command.go`.
 const SESSION_EXPIRED: &str = "elect: session expired";
-/// Pause after a broken stream, the same as between attempts to renew a lease.
+/// Pause before the candidates are read again, the same as between attempts to renew a lease.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Campaign in an election, or observe its leader
@@ -102,66 +101,80 @@ async fn observe(context: &Context, name: Bytes) -> Result<(), CliError> {
     }
 }
 
-/// Prints leaders until the server refuses that. A lost stream is replaced, without printing the same
-/// leader again.
+/// Prints leaders until the server refuses that. It outlasts outages, and never prints the same
+/// proposal twice.
+///
+/// It reads the keys itself, because etcd's gRPC proxy does not add its namespace to `Observe`.
 async fn print_leaders(session: &Session, name: Bytes) -> Result<(), CliError> {
     // Only the first connection has a time limit.
     session.client.connection(session.client.deadline()).await?;
+    let prefix = [&name, &b"/"[..]].concat().into();
     let mut printed = None;
     loop {
-        let request = LeaderRequest { name: name.clone() };
-        let rpc =
-            async |connection: Connection, request| connection.election().observe(request).await;
-        let call = session
-            .client
-            .call_until(None, Retry::Idempotent, request, rpc);
-        let failure = match call.await {
-            Ok(mut leaders) => loop {
-                match leaders.message().await {
-                    Ok(Some(leader)) => print(session, leader, &mut printed)?,
-                    Ok(None) => break refusal_to_read(session, &name).await,
-                    Err(status) => break Some(status),
-                }
-            },
-            Err(RpcError::Status(status)) => Some(*status),
-            Err(RpcError::Deadline { .. }) => None,
+        match requests::range(&session.client, requests::with_prefix(&prefix, 0)).await {
+            Ok(queue) => follow(session, &prefix, queue, &mut printed).await?,
+            Err(RpcError::Deadline { .. }) => {}
+            Err(RpcError::Status(status))
+                if rpc_error::is_unavailable(&status) || rpc_error::is_timeout(&status) => {}
+            Err(RpcError::Status(_)) => {
+                return Err(CliError::new(Kind::General, "elect: observer lost"));
+            }
             Err(error) => return Err(error.into()),
-        };
-        if failure.is_some_and(|status| !rpc_error::is_unavailable(&status)) {
-            return Err(CliError::new(Kind::General, "elect: observer lost"));
         }
-        session.client.fail_over("the observation has ended");
         sleep(RETRY_PAUSE).await;
     }
 }
 
-/// Returns the server's error if the keys of the election cannot be read. etcd ends an observation
-/// without an error, both for a missing permission and for a lost quorum.
-async fn refusal_to_read(session: &Session, name: &Bytes) -> Option<Status> {
-    let prefix = [name, &b"/"[..]].concat().into();
-    let request = RangeRequest {
-        count_only: true,
-        ..requests::with_prefix(&prefix, 0)
-    };
-    let error = requests::range(&session.client, request).await.err()?;
-    error.status().cloned()
-}
-
-/// Prints a leader, unless it was printed last. `printed` is the revision of that leader's value.
-fn print(
+/// Prints the leader of `queue`, and that after each change, until the server cancels the watch.
+async fn follow(
     session: &Session,
-    leader: LeaderResponse,
+    prefix: &Bytes,
+    queue: RangeResponse,
     printed: &mut Option<i64>,
 ) -> Result<(), CliError> {
-    let LeaderResponse { header, kv } = leader;
-    let revision = kv.as_ref().map(|kv| kv.mod_revision);
-    if revision == *printed {
+    let mut candidates = queue.kvs;
+    print_leader(session, queue.header, &candidates, printed)?;
+    let mut watcher = Watcher::new(&session.client);
+    watcher.add(Watch {
+        start_revision: queue.header.unwrap_or_default().revision + 1,
+        ..Watch::prefix(prefix.clone())
+    });
+    let revision = |event: &Event| event.kv.as_ref().map(|kv| kv.mod_revision);
+    loop {
+        let (_, reply) = watcher.next().await;
+        if reply.canceled {
+            return Ok(());
+        }
+        for events in reply.events.chunk_by(|a, b| revision(a) == revision(b)) {
+            for event in events {
+                let kv = event.kv.clone().unwrap_or_default();
+                candidates.retain(|candidate| candidate.key != kv.key);
+                if event.r#type() == EventType::Put {
+                    candidates.push(kv);
+                }
+            }
+            print_leader(session, reply.header, &candidates, printed)?;
+        }
+    }
+}
+
+/// Prints the oldest candidate, unless it was printed last. `printed` is the revision of that
+/// leader's value.
+fn print_leader(
+    session: &Session,
+    header: Option<ResponseHeader>,
+    candidates: &[KeyValue],
+    printed: &mut Option<i64>,
+) -> Result<(), CliError> {
+    let Some(leader) = candidates.iter().min_by_key(|kv| kv.create_revision) else {
+        return Ok(());
+    };
+    if printed.replace(leader.mod_revision) == Some(leader.mod_revision) {
         return Ok(());
     }
-    *printed = revision;
     let reply = RangeResponse {
         header,
-        kvs: kv.into_iter().collect(),
+        kvs: vec![leader.clone()],
         ..RangeResponse::default()
     };
     session.output.print(Reply::Get {

@@ -209,3 +209,21 @@ async fn real_proxy_tells_its_clients_when_the_shared_watch_loses_its_permission
     // This is the exit code of a watch that the server has canceled.
     assert_eq!(watcher.finish().await, (Vec::new(), Some(5)));
 }
+
+/// The proxy adds its namespace to reads and watches, but not to `Observe`.
+#[tokio::test]
+async fn leader_is_observed_through_a_real_proxy_with_a_namespace() {
+    let real = real_programs().await;
+    let cluster = Cluster::single().await;
+    let member = cluster.endpoints();
+    let start = ["etcd", "grpc-proxy", "start", "--endpoints", &member[0]];
+    let proxy = Proxy::start(real(&start).arg("--namespace=n/")).await;
+    let through_proxy = [proxy.address.clone()];
+    stdout(&mut etcdctl(&member, &["put", "e/1", "outside"])).await;
+
+    let mut candidate = Running::start(&mut etcdctl(&through_proxy, &["elect", "e", "inside"]));
+    let leader = candidate.lines(2).await;
+    let mut observer = Running::start(&mut etcdctl(&through_proxy, &["elect", "-l", "e"]));
+
+    assert_eq!(observer.lines(2).await, leader);
+}
