@@ -3,10 +3,13 @@
 use std::{
     fs::{self, File, Metadata, OpenOptions},
     io::{self, Write},
+    iter,
     os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
     thread::{self, JoinHandle},
 };
+
+use crossbeam_channel::{Sender, bounded};
 
 use super::{
     config::Rotation,
@@ -21,9 +24,16 @@ pub(crate) struct LogFile {
     path: PathBuf,
     file: File,
     len_bytes: u64,
-    old_files: Option<OldFiles>,
-    /// The thread that removes and compresses old files, so that lines need not wait for that.
-    upkeep: Option<JoinHandle<()>>,
+    /// `None` if it is not rotated.
+    upkeep: Option<Upkeep>,
+}
+
+/// The thread that removes and compresses old files, so that lines need not wait for that.
+struct Upkeep {
+    old_files: OldFiles,
+    /// Starts another pass. The thread ends when this is dropped.
+    wake: Sender<()>,
+    thread: JoinHandle<()>,
 }
 
 impl LogFile {
@@ -38,52 +48,67 @@ impl LogFile {
             path: path.to_owned(),
             len_bytes: file.metadata()?.len(),
             file,
-            upkeep: old_files.clone().map(start_upkeep).transpose()?,
-            old_files,
+            upkeep: old_files.map(Upkeep::start).transpose()?,
         })
     }
 
     /// Appends a line, after it has rotated a file that would become too long.
     pub(crate) fn write(&mut self, line: &[u8]) -> io::Result<()> {
         let len = line.len() as u64;
-        let is_full = |old_files: &&OldFiles| {
-            self.len_bytes > 0 && self.len_bytes + len > old_files.rotation.file_bytes_max
-        };
         // If rotation fails, the full file keeps growing: a long log is better than none.
-        let rotated = match self.old_files.as_ref().filter(is_full).cloned() {
-            Some(old_files) => self.rotate(old_files),
-            None => Ok(()),
-        };
+        let rotated = self.rotate_if_full(len);
         self.file.write_all(line)?;
         self.len_bytes += len;
         rotated
     }
 
-    /// Renames the full file and opens a new one. If that fails, lines are still written to the old
-    /// one.
-    fn rotate(&mut self, old_files: OldFiles) -> io::Result<()> {
-        self.wait_for_upkeep();
-        self.file = replace(&self.path, &self.file.metadata()?, &old_files)?;
-        self.len_bytes = 0;
-        self.upkeep = Some(start_upkeep(old_files)?);
+    /// Renames the file and opens a new one, unless it has room for `more_bytes`.
+    fn rotate_if_full(&mut self, more_bytes: u64) -> io::Result<()> {
+        if let Some(Upkeep {
+            old_files, wake, ..
+        }) = &self.upkeep
+            && self.len_bytes > 0
+            && self.len_bytes + more_bytes > old_files.rotation.file_bytes_max
+        {
+            self.file = replace(&self.path, &self.file.metadata()?, old_files)?;
+            self.len_bytes = 0;
+            // This fails if another pass is waiting already.
+            let _ = wake.try_send(());
+        }
         Ok(())
     }
+}
 
-    fn wait_for_upkeep(&mut self) {
-        if let Some(upkeep) = self.upkeep.take() {
+impl Drop for LogFile {
+    /// Waits for the upkeep.
+    fn drop(&mut self) {
+        if let Some(Upkeep { wake, thread, .. }) = self.upkeep.take() {
+            drop(wake);
             // A panic has been reported already.
-            let _ = upkeep.join();
+            let _ = thread.join();
         }
     }
 }
 
-fn start_upkeep(old_files: OldFiles) -> io::Result<JoinHandle<()>> {
-    let thread = thread::Builder::new().name("log-upkeep".to_owned());
-    thread.spawn(move || {
-        if let Err(error) = old_files.tidy() {
-            tracing::warn!(%error, "cannot remove or compress old log files");
-        }
-    })
+impl Upkeep {
+    /// Starts the thread. Its first pass tidies what an earlier run has left.
+    fn start(old_files: OldFiles) -> io::Result<Self> {
+        let (wake, passes) = bounded(1);
+        let files = old_files.clone();
+        let work = move || {
+            for () in iter::once(()).chain(passes) {
+                if let Err(error) = files.tidy() {
+                    tracing::warn!(%error, "cannot remove or compress old log files");
+                }
+            }
+        };
+        let thread = thread::Builder::new().name("log-upkeep".to_owned());
+        Ok(Self {
+            old_files,
+            wake,
+            thread: thread.spawn(work)?,
+        })
+    }
 }
 
 fn appending() -> OpenOptions {
@@ -181,7 +206,7 @@ mod tests {
         let mut file = LogFile::open(&dir.path().join("q.log"), Some(by_age)).unwrap();
         file.write(b"123456789\n").unwrap();
         file.write(b"1\n").unwrap();
-        file.wait_for_upkeep();
+        drop(file);
         let names = names(dir.path());
         assert!(!names.contains(&old) && names.contains(&new), "{names:?}");
     }
@@ -199,7 +224,7 @@ mod tests {
         let mut file = LogFile::open(&dir.path().join("q.log"), Some(rotation(2))).unwrap();
         file.write(b"123456789\n").unwrap();
         file.write(b"1\n").unwrap();
-        file.wait_for_upkeep();
+        drop(file);
         let names = names(dir.path());
         assert_eq!(names.len(), 4, "{names:?}");
         assert!(names.contains(&"q-2021-01-01T00-00-00.000.log".to_owned()));
@@ -232,7 +257,7 @@ mod tests {
         let mut file = LogFile::open(&dir.path().join("q.log"), Some(compressing)).unwrap();
         file.write(b"123456789\n").unwrap();
         file.write(b"1\n").unwrap();
-        file.wait_for_upkeep();
+        drop(file);
 
         let mut names = names(dir.path());
         assert_eq!(names.pop().unwrap(), "q.log");
