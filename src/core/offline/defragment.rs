@@ -1,6 +1,13 @@
 //! Defragments the data directory of a member that does not run.
 
-use std::{fs, os::unix::fs::MetadataExt, panic::resume_unwind, path::Path, sync::Arc, thread};
+use std::{
+    fs::{self, File},
+    os::unix::fs::MetadataExt,
+    panic::resume_unwind,
+    path::Path,
+    sync::Arc,
+    thread,
+};
 
 use quorate_platform::switch_thread_user;
 use quorate_server::{DEFRAGMENT_STEP_BYTES, Defragmentation};
@@ -48,7 +55,9 @@ fn rewrite_for(owner: u32, data_dir: &Path) -> Result<(u64, u64), OfflineError> 
     let is_shared =
         folder.mode() & INHERITS_GROUP != 0 && file.mode() & GROUP_WRITES == GROUP_WRITES;
     let may_write = if rustix::process::geteuid().is_root() {
-        switch_thread_user(owner, file.gid()).is_ok()
+        // The owner may have no access from here, as to the volume of a container on its host.
+        let opens = || File::options().write(true).open(&path).is_ok();
+        switch_thread_user(owner, file.gid()).is_ok() && opens()
     } else {
         is_shared
     };
