@@ -13,6 +13,8 @@ use crate::{address::address, error::Error};
 /// Least time between keep-alive pings, as in Go's gRPC clients. etcd closes connections that ping
 /// more often.
 const KEEPALIVE_TIME_MIN: Duration = Duration::from_secs(10);
+/// What a keep-alive timeout of zero means, as in Go's gRPC clients.
+const KEEPALIVE_TIMEOUT_IF_ZERO: Duration = Duration::from_secs(20);
 
 /// The settings of a [`Client`](crate::Client). Start with [`Options::new`], and change the fields.
 #[derive(Clone, Debug)]
@@ -32,7 +34,7 @@ pub struct Options {
     pub request_timeout: Duration,
     /// Time between keep-alive pings on a busy connection: at least 10 s. Zero turns them off.
     pub keepalive_time: Duration,
-    /// Time to wait for the answer to a ping: 6 s by default.
+    /// Time to wait for the answer to a ping: 6 s by default. Zero means 20 s.
     pub keepalive_timeout: Duration,
     /// Whether pings are also sent while no call is open.
     pub keepalive_while_idle: bool,
@@ -137,9 +139,13 @@ impl Options {
         if self.keepalive_time.is_zero() {
             return settings;
         }
+        let timeout = match self.keepalive_timeout {
+            Duration::ZERO => KEEPALIVE_TIMEOUT_IF_ZERO,
+            timeout => timeout,
+        };
         settings
             .http2_keep_alive_interval(self.keepalive_time.max(KEEPALIVE_TIME_MIN))
-            .keep_alive_timeout(self.keepalive_timeout)
+            .keep_alive_timeout(timeout)
             .keep_alive_while_idle(self.keepalive_while_idle)
     }
 }

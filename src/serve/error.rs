@@ -144,7 +144,7 @@ pub enum TlsFlagError {
         cn: &'static str,
         hostname: &'static str,
     },
-    #[error("--self-signed-cert-validity must be from 1 to {YEARS_MAX}")]
+    #[error("--self-signed-cert-validity must be at least 1")]
     Validity,
     #[error(transparent)]
     Protocols(#[from] TlsError),
@@ -164,6 +164,3 @@ pub enum UserFlagError {
     #[error("--auth-token: ttl={0} must be a positive duration, such as 10m")]
     Ttl(String),
 }
-
-/// Longest validity of a generated certificate. Dates after the year 9999 cannot be encoded.
-pub(super) const YEARS_MAX: u64 = 1000;

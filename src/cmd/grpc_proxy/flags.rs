@@ -15,9 +15,6 @@ use crate::cmd::support::{
     proxy::endpoints::{EndpointFlags, file},
 };
 
-/// Time for a member to answer a ping, if the flag is 0.
-const PING_TIMEOUT: Duration = Duration::from_secs(20);
-
 #[derive(Debug, clap::Args)]
 pub(crate) struct Flags {
     #[command(flatten)]
@@ -68,11 +65,11 @@ pub(crate) struct Flags {
 
     /// Largest request to forward
     #[arg(long, value_name = "BYTES", default_value = "1572864")]
-    pub max_send_bytes: usize,
+    pub max_send_bytes: i64,
 
     /// Largest response to forward
     #[arg(long, value_name = "BYTES", default_value = "2147483647")]
-    pub max_recv_bytes: usize,
+    pub max_recv_bytes: i64,
 
     /// Most calls at a time on one client connection
     #[arg(long, value_name = "COUNT", default_value = "4294967295")]
@@ -240,19 +237,16 @@ impl Flags {
             tls_by_default: self.dials_with_tls(),
             dial_timeout: DIAL_TIMEOUT,
             keepalive_time: self.dial_keepalive_time,
-            keepalive_timeout: PING_TIMEOUT,
+            keepalive_timeout: self.dial_keepalive_timeout,
             keepalive_while_idle: self.permit_without_stream,
             ..Options::new(endpoints)
         };
-        // A flag of 0 leaves the default.
-        if !self.dial_keepalive_timeout.is_zero() {
-            options.keepalive_timeout = self.dial_keepalive_timeout;
+        // A flag of 0 or less leaves the default.
+        if let Ok(bytes @ 1..) = usize::try_from(self.max_send_bytes) {
+            options.request_bytes_max = bytes;
         }
-        if self.max_send_bytes > 0 {
-            options.request_bytes_max = self.max_send_bytes;
-        }
-        if self.max_recv_bytes > 0 {
-            options.response_bytes_max = self.max_recv_bytes;
+        if let Ok(bytes @ 1..) = usize::try_from(self.max_recv_bytes) {
+            options.response_bytes_max = bytes;
         }
 
         let learns_endpoints = !self.endpoints_auto_sync_interval.is_zero();

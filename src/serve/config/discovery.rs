@@ -1,8 +1,6 @@
 //! The flags by which a new member finds the others: a list of members, DNS or a discovery service.
 //! Only one of these may be used.
 
-use std::time::Duration;
-
 use quorate_client::address;
 use quorate_core::{
     config::{ClusterSource, ServiceDiscovery, SrvDiscovery, UserPassword},
@@ -12,7 +10,7 @@ use quorate_core::{
 use crate::{
     config::tls,
     error::DiscoveryFlagError,
-    flags::{self, Flag, TypedFlag},
+    flags::{self, Flag},
     name_server::name_server,
     settings::Settings,
 };
@@ -82,10 +80,12 @@ fn service(
     if !registry::is_token(&token) {
         return Err(DiscoveryFlagError::Token(token));
     }
-    let positive = |flag: &TypedFlag<Duration>| match settings.get(flag) {
-        Duration::ZERO => Err(DiscoveryFlagError::NotPositive(flag.name)),
-        limit => Ok(limit),
-    };
+    let request_timeout = settings.get(flags::DISCOVERY_REQUEST_TIMEOUT);
+    if request_timeout.is_zero() {
+        return Err(DiscoveryFlagError::NotPositive(
+            flags::DISCOVERY_REQUEST_TIMEOUT.name,
+        ));
+    }
     let by_default = tls::discovery_by_default(settings);
     Ok(ServiceDiscovery {
         token,
@@ -94,10 +94,10 @@ fn service(
             .map(|endpoint| endpoint_url(endpoint, by_default))
             .collect::<Result<_, _>>()?,
         tls: tls::discovery(settings)?,
-        dial_timeout: positive(flags::DISCOVERY_DIAL_TIMEOUT)?,
-        request_timeout: positive(flags::DISCOVERY_REQUEST_TIMEOUT)?,
-        keepalive_time: positive(flags::DISCOVERY_KEEPALIVE_TIME)?,
-        keepalive_timeout: positive(flags::DISCOVERY_KEEPALIVE_TIMEOUT)?,
+        dial_timeout: settings.get(flags::DISCOVERY_DIAL_TIMEOUT),
+        request_timeout,
+        keepalive_time: settings.get(flags::DISCOVERY_KEEPALIVE_TIME),
+        keepalive_timeout: settings.get(flags::DISCOVERY_KEEPALIVE_TIMEOUT),
         user: user(settings)?,
     })
 }
@@ -127,7 +127,7 @@ fn endpoint_url(endpoint: &str, by_default: bool) -> Result<String, DiscoveryFla
 
 #[cfg(test)]
 mod tests {
-    use std::ffi::OsString;
+    use std::{ffi::OsString, time::Duration};
 
     use super::*;
 
@@ -237,6 +237,18 @@ mod tests {
             refusal(&["--discovery-token=../t", "--discovery-endpoints=h:1"])
                 .contains("can't be a part of a key")
         );
+    }
+
+    #[test]
+    fn only_the_request_timeout_must_be_positive() {
+        let with_zero = |name: &str| {
+            let zero = format!("--discovery-{name}=0");
+            source(&["--discovery-endpoints=h:1", "--discovery-token=t", &zero])
+        };
+        for name in ["dial-timeout", "keepalive-time", "keepalive-timeout"] {
+            with_zero(name).unwrap();
+        }
+        with_zero("request-timeout").unwrap_err();
     }
 
     #[test]

@@ -74,7 +74,7 @@ pub(super) fn warn_of_differences(settings: &Settings, warnings: &mut Vec<String
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "lowercase")]
 struct RotationJson {
-    maxsize: Option<u64>,
+    maxsize: Option<i64>,
     maxage: Option<i64>,
     maxbackups: Option<i64>,
     localtime: Option<bool>,
@@ -86,7 +86,7 @@ pub(super) fn rotation(json: &str) -> Result<Rotation, ConfigError> {
     let json: RotationJson = serde_json::from_str(&json.to_lowercase())
         .map_err(|error| ConfigError::RotationJson(error.to_string()))?;
     let megabytes = json.maxsize.filter(|size| *size > 0);
-    let megabytes = megabytes.unwrap_or(ROTATION_MEGABYTES_DEFAULT);
+    let megabytes = megabytes.map_or(ROTATION_MEGABYTES_DEFAULT, i64::unsigned_abs);
     // A negative number means no limit, like 0.
     let limit = |number: Option<i64>| number.unwrap_or(0).max(0).unsigned_abs();
     Ok(Rotation {

@@ -182,7 +182,10 @@ fn config_without_tls(
         fixed_request_timeout: None,
         max_concurrent_streams: settings.get(flags::MAX_CONCURRENT_STREAMS),
         quota_backend_bytes: space_quota(settings, warnings),
-        snapshot_catchup_entries: settings.get(flags::SNAPSHOT_CATCHUP_ENTRIES),
+        snapshot_catchup_entries: match settings.get(flags::SNAPSHOT_CATCHUP_ENTRIES) {
+            0 => defaults.snapshot_catchup_entries,
+            entries => entries,
+        },
         watch_progress_notify_interval: match settings.get(flags::WATCH_PROGRESS_NOTIFY_INTERVAL) {
             Duration::ZERO => defaults.watch_progress_notify_interval,
             interval => interval.max(PROGRESS_INTERVAL_MIN),

@@ -234,13 +234,15 @@ fn retention_is_hours_a_duration_or_revisions() {
 }
 
 #[test]
-fn zero_duration_means_default() {
+fn zero_means_default() {
     let server = plan_of(&[
+        "--snapshot-catchup-entries=0",
         "--warning-unary-request-duration=0",
         "--watch-progress-notify-interval=1ms",
     ])
     .unwrap()
     .server;
+    assert_eq!(server.snapshot_catchup_entries, 5000);
     assert_eq!(
         server.warning_unary_request_duration,
         Duration::from_millis(300)
@@ -314,6 +316,11 @@ fn rotation_needs_exactly_one_file() {
         logs(&["--log-outputs=file:///a"]).unwrap().outputs,
         [LogOutput::File("/a".into())]
     );
+}
+
+#[test]
+fn negative_size_of_a_log_means_the_default() {
+    assert_eq!(rotation(r#"{"maxsize":-1}"#), rotation("{}"));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use quorate_net::tls::{
 };
 
 use crate::{
-    error::{TlsFlagError, YEARS_MAX},
+    error::TlsFlagError,
     flags::{self, List, OptionalPath, TypedFlag},
     settings::Settings,
     urls,
@@ -225,10 +225,10 @@ fn auto(
         return Ok(None);
     }
     let years = settings.get(flags::SELF_SIGNED_CERT_VALIDITY);
-    if !(1..=YEARS_MAX).contains(&years) {
+    if years == 0 {
         return Err(TlsFlagError::Validity);
     }
-    let validity_years = years as u32;
+    let validity_years = u32::try_from(years).unwrap_or(u32::MAX);
     let mut hosts = vec!["localhost".to_owned()];
     hosts.extend(listening.iter().filter_map(|url| match &url.address {
         ListenAddress::Tcp(address) => Some(address.ip().to_string()),
@@ -432,7 +432,7 @@ mod tests {
             ),
             (
                 &["--auto-tls", "--self-signed-cert-validity=0"],
-                "--self-signed-cert-validity must be from 1",
+                "--self-signed-cert-validity must be at least 1",
             ),
             (
                 &["--cipher-suites=NONE"],

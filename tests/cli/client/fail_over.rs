@@ -31,11 +31,14 @@ async fn dead_endpoint_is_skipped() {
 #[tokio::test]
 async fn list_of_endpoints_may_be_untidy() {
     let cluster = Cluster::single().await;
-    for form in ["@,", ",@", "@, @", "@\r", "@\n", "\"@\""] {
+    for form in ["@,", ",@", "@, @", "@\r", "@\n@", "\"@\""] {
         let list = [form.replace('@', &cluster.endpoints()[0])];
         stdout(&mut etcdctl(&list, &["put", "k", "v"])).await;
         stdout(&mut quorate(&list, &["put", "k", "v"])).await;
     }
+    let with_gap = [cluster.endpoints().remove(0), String::new()];
+    let health = output(&mut etcdctl(&with_gap, &["endpoint", "health"])).await;
+    assert_eq!(health.status.code(), Some(1));
 }
 
 /// A container's script starts a server, and adds users at once.

@@ -23,10 +23,11 @@ const REQUEST_BYTES_MAX: usize = 2 * 1024 * 1024;
 const RESPONSE_BYTES_MAX: usize = i32::MAX as usize;
 
 /// Removes the spaces, line breaks and quotes that templates and files of variables leave around an
-/// endpoint. etcd's programs work in spite of them.
+/// endpoint. etcd's programs work in spite of them, and also read only the first line.
 #[expect(clippy::unnecessary_wraps, reason = "clap needs a result")]
 pub(crate) fn bare_endpoint(text: &str) -> Result<String, Infallible> {
-    Ok(text.trim().trim_matches('"').to_owned())
+    let first_line = text.trim().lines().next().unwrap_or_default();
+    Ok(first_line.trim_matches('"').to_owned())
 }
 
 /// Flags of every client command.

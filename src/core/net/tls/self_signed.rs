@@ -29,6 +29,8 @@ const KEY_NAME: &str = "key.pem";
 /// How far the certificate is valid in the past, for clients whose clock is slow.
 pub(super) const BACKDATED: Duration = Duration::hours(1);
 const DAYS_PER_YEAR: i64 = 365;
+/// Longest validity. Dates after the year 9999 cannot be encoded.
+const YEARS_MAX: u32 = 1000;
 
 impl AutoTls {
     /// Returns the paths of the generated certificate and its key.
@@ -97,7 +99,8 @@ fn create(auto: &AutoTls, files: &IdentityFiles, now: i64) -> Result<(), TlsErro
     let begin = OffsetDateTime::from_unix_timestamp(now)
         .map_err(|error| TlsError::Making(error.to_string()))?;
     params.not_before = begin - BACKDATED;
-    params.not_after = begin + Duration::days(DAYS_PER_YEAR * i64::from(auto.validity_years));
+    let years = auto.validity_years.min(YEARS_MAX);
+    params.not_after = begin + Duration::days(DAYS_PER_YEAR * i64::from(years));
     let key = KeyPair::generate().map_err(making)?;
     let certificate = params.self_signed(&key).map_err(making)?;
 

@@ -46,6 +46,7 @@ pub struct AutoTls {
     pub dir: PathBuf,
     /// Host names and addresses in the certificate.
     pub hosts: Vec<String>,
+    /// Values above 1,000 count as 1,000.
     pub validity_years: u32,
 }
 

@@ -163,6 +163,17 @@ async fn files_behind_symbolic_links_are_reloaded() {
 }
 
 #[test]
+fn self_signed_certificate_may_be_asked_for_any_number_of_years() {
+    let dir = tempfile::tempdir().unwrap();
+    let auto = AutoTls {
+        dir: dir.path().into(),
+        hosts: vec!["db.example".into()],
+        validity_years: 9999,
+    };
+    crate::tls::self_signed::load_or_create(&auto).unwrap();
+}
+
+#[test]
 fn self_signed_certificate_is_kept_and_renewed_before_it_expires() {
     let dir = tempfile::tempdir().unwrap();
     let auto = AutoTls {
