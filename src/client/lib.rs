@@ -27,7 +27,7 @@
 //! | reading and writing | [`Client::get`], [`Client::put`], [`Client::delete`], [`Client::txn`] |
 //! | large ranges | [`keys`] |
 //! | following changes | [`Client::watch`] |
-//! | leases, locks, elections | [`Client::lease`], [`Client::lock`], [`Client::campaign`] |
+//! | leases, locks, elections | [`Client::lease`], [`Client::lock`], [`Client::campaign`], [`Client::observe`] |
 //! | passing on the calls of other clients | [`relay`] |
 //! | any other method | [`call!`], with the messages in [`proto`] |
 //!

@@ -1,4 +1,4 @@
-//! Acquiring a lock or an election under a lease.
+//! Acquiring a lock or an election under a lease, and observing an election.
 //!
 //! A lock or election `NAME` is a queue of keys `NAME/LEASE`. The key that was created first is the
 //! holder. Source: etcd 3.7, `client/v3/concurrency`.
@@ -10,20 +10,20 @@
 //! Each step may be repeated at any member, so a waiter keeps its place when a member fails. The
 //! servers' Lock service cannot offer that, because it removes the key of a call that has ended.
 
-use std::{future::pending, time::Duration};
+use std::{future::pending, ops::ControlFlow, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, future::BoxFuture, stream};
 use quorate_proto::{
     etcdserverpb::{
-        Compare, PutRequest, RangeRequest, RangeResponse,
+        Compare, PutRequest, RangeRequest, RangeResponse, ResponseHeader,
         compare::{CompareTarget, TargetUnion},
         range_request::{SortOrder, SortTarget},
         request_op::Request,
         response_op::Response,
     },
     lease_in_lock_key,
-    mvccpb::{Event, event::EventType},
+    mvccpb::{Event, KeyValue, event::EventType},
 };
 use tokio::time::sleep;
 use tonic::Status;
@@ -31,7 +31,7 @@ use tonic::Status;
 use crate::{
     call,
     client::Client,
-    connection::{Connection, require_leader},
+    connection::require_leader,
     error::Error,
     keys::requests,
     lease::Lease,
@@ -113,6 +113,66 @@ impl Client {
     ) -> Result<Lock, Error> {
         acquire(self, name.into(), value.into(), ttl_secs, Box::pin(cancel)).await
     }
+
+    /// Calls `report` with the leader of an election, and again for each new leader or value,
+    /// until `report` breaks. It outlasts any outage, and does not repeat its last report afterwards.
+    ///
+    /// It reads the keys itself, because etcd's gRPC proxy does not add its namespace to `Observe`.
+    ///
+    /// # Errors
+    /// A refusal by the server.
+    pub async fn observe<T>(
+        &self,
+        name: impl Into<Bytes>,
+        mut report: impl FnMut(Option<ResponseHeader>, &KeyValue) -> ControlFlow<T>,
+    ) -> Result<T, Error> {
+        let prefix = Bytes::from([&name.into()[..], b"/"].concat());
+        let first = RangeRequest {
+            sort_target: SortTarget::Create.into(),
+            sort_order: SortOrder::Ascend.into(),
+            limit: 1,
+            ..requests::with_prefix(&prefix, 0)
+        };
+        let mut last = None;
+        let mut report_if_new = |header, leader: KeyValue| {
+            if last.as_ref() == Some(&leader) {
+                return ControlFlow::Continue(());
+            }
+            report(header, last.insert(leader))
+        };
+        loop {
+            let mut queue = until_answered(|| requests::range(self, first.clone())).await?;
+            let mut leader_key = None;
+            if let Some(leader) = queue.kvs.pop() {
+                leader_key = Some(leader.key.clone());
+                if let ControlFlow::Break(end) = report_if_new(queue.header, leader) {
+                    return Ok(end);
+                }
+            }
+            let watch = match &leader_key {
+                Some(key) => Watch::key(key.clone()),
+                None => Watch::prefix(prefix.clone()),
+            };
+            let mut end = None;
+            let is_last = |header, event: Event| {
+                let is_deletion = event.r#type() == EventType::Delete;
+                let kv = event.kv.unwrap_or_default();
+                // The first key in an empty queue becomes the leader.
+                if *leader_key.get_or_insert_with(|| kv.key.clone()) != kv.key {
+                    return false;
+                }
+                if !is_deletion {
+                    end = report_if_new(header, kv).break_value();
+                }
+                is_deletion || end.is_some()
+            };
+            let revision = queue.header.unwrap_or_default().revision;
+            watch_until(self, watch, revision, is_last).await;
+            if let Some(end) = end {
+                return Ok(end);
+            }
+        }
+    }
 }
 
 /// Waits in the queue `name` under a new lease. After a failure, it revokes the lease.
@@ -179,7 +239,9 @@ impl<'a> Waiter<'a> {
             match &queue.kvs[..] {
                 [own] if own.key == self.key => return Ok(revision),
                 [own, previous] if own.key == self.key => {
-                    self.wait_for_deletion(&previous.key, revision).await;
+                    let watch = Watch::key(previous.key.clone());
+                    let is_deletion = |_, event: Event| event.r#type() == EventType::Delete;
+                    watch_until(self.client, watch, revision, is_deletion).await;
                 }
                 _ => return Err(Error::LeaseLost),
             }
@@ -227,46 +289,51 @@ impl<'a> Waiter<'a> {
             ..requests::with_prefix(&self.prefix, 0)
         }
     }
-
-    /// Waits until a key is deleted after `revision`, or until the watch fails. The caller reads the
-    /// queue again in any case, which also reports a lasting refusal.
-    async fn wait_for_deletion(&self, key: &Bytes, revision: i64) {
-        let connection = self.client.connection_without_deadline().await;
-        let watched = tokio::select! {
-            watched = watch_until_deleted(connection.clone(), key, revision) => watched,
-            // Without this check, a frozen member would be noticed only by missing pings.
-            status = connection.until_unusable(), if self.client.has_other_endpoints() => Err(status),
-        };
-        if let Err(status) = watched {
-            self.client.fail_over(&rpc_error::text(&status));
-            sleep(RETRY_PAUSE).await;
-        }
-    }
 }
 
-/// Watches a key on one connection until its first deletion after `revision`.
-async fn watch_until_deleted(
-    connection: Connection,
-    key: &Bytes,
+/// Passes each event after `revision` to `is_last`, until that returns true or the watch fails.
+///
+/// The caller must read the queue again in any case. That reports a lasting refusal, and notices a
+/// store that was restored meanwhile.
+async fn watch_until(
+    client: &Client,
+    watch: Watch,
     revision: i64,
-) -> Result<(), Status> {
+    mut is_last: impl FnMut(Option<ResponseHeader>, Event) -> bool,
+) {
+    let connection = client.connection_without_deadline().await;
     let create = watcher::create_request(&Watch {
         start_revision: revision + 1,
-        ..Watch::key(key.clone())
+        ..watch
     });
-    let mut request = tonic::Request::new(stream::iter([create]).chain(stream::pending()));
-    require_leader(&mut request);
-    let mut replies = connection.watch().watch(request).await?.into_inner();
-    while let Some(reply) = replies.message().await? {
-        let mut kinds = reply.events.iter().map(Event::r#type);
-        if kinds.any(|kind| kind == EventType::Delete) {
-            return Ok(());
+    let mut watches = connection.clone().watch();
+    let watching = async {
+        let mut request = tonic::Request::new(stream::iter([create]).chain(stream::pending()));
+        require_leader(&mut request);
+        let mut replies = watches.watch(request).await?.into_inner();
+        while let Some(reply) = replies.message().await? {
+            if reply.canceled || reply.compact_revision != 0 {
+                return Err(Status::aborted(watcher::reason(&reply)));
+            }
+            if reply
+                .events
+                .into_iter()
+                .any(|event| is_last(reply.header, event))
+            {
+                return Ok(());
+            }
         }
-        if reply.canceled || reply.compact_revision != 0 {
-            return Err(Status::aborted(watcher::reason(&reply)));
-        }
+        Err(Status::unavailable("the watch has ended"))
+    };
+    let watched = tokio::select! {
+        watched = watching => watched,
+        // Without this check, a frozen member would be noticed only by missing pings.
+        status = connection.until_unusable(), if client.has_other_endpoints() => Err(status),
+    };
+    if let Err(status) = watched {
+        client.fail_over(&rpc_error::text(&status));
+        sleep(RETRY_PAUSE).await;
     }
-    Err(Status::unavailable("the watch has ended"))
 }
 
 /// Repeats a step for as long as the cluster is unavailable.

@@ -146,7 +146,7 @@ pub fn is_unavailable(status: &Status) -> bool {
 }
 
 /// Whether the client, the server or a proxy has stopped waiting.
-pub fn is_timeout(status: &Status) -> bool {
+pub(crate) fn is_timeout(status: &Status) -> bool {
     matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled)
 }
 

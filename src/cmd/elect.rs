@@ -1,16 +1,13 @@
 //! `elect`: campaigns for leadership and leads until a signal, or prints who leads.
 
-use std::{ffi::OsString, time::Duration};
+use std::{ffi::OsString, ops::ControlFlow};
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use quorate_client::{Error as RpcError, Lease, Watch, Watcher, keys::requests, rpc_error};
+use quorate_client::{Error as RpcError, Lease, keys::requests};
 use quorate_platform::StopSignals;
-use quorate_proto::{
-    etcdserverpb::{RangeResponse, ResponseHeader},
-    mvccpb::{Event, KeyValue, event::EventType},
-};
-use tokio::time::sleep;
+use quorate_proto::{etcdserverpb::RangeResponse, mvccpb::KeyValue};
+use tonic::Code;
 
 use super::support::{
     context::{Context, Session},
@@ -21,8 +18,6 @@ use super::support::{
 
 /// Error text for an expired lease. Source: etcd 3.7, `etcdctl/ctlv3/command/elect_command.go`.
 const SESSION_EXPIRED: &str = "elect: session expired";
-/// Pause before the candidates are read again, the same as between attempts to renew a lease.
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Campaign in an election, or observe its leader
 ///
@@ -101,84 +96,27 @@ async fn observe(context: &Context, name: Bytes) -> Result<(), CliError> {
     }
 }
 
-/// Prints leaders until the server refuses that. It outlasts outages, and never prints the same
-/// proposal twice.
-///
-/// It reads the keys itself, because etcd's gRPC proxy does not add its namespace to `Observe`.
+/// Prints leaders until the server refuses that.
 async fn print_leaders(session: &Session, name: Bytes) -> Result<(), CliError> {
     // Only the first connection has a time limit.
     session.client.connection(session.client.deadline()).await?;
-    let prefix = [&name, &b"/"[..]].concat().into();
-    let mut printed = None;
-    loop {
-        match requests::range(&session.client, requests::with_prefix(&prefix, 0)).await {
-            Ok(queue) => follow(session, &prefix, queue, &mut printed).await?,
-            Err(RpcError::Deadline { .. }) => {}
-            Err(RpcError::Status(status))
-                if rpc_error::is_unavailable(&status) || rpc_error::is_timeout(&status) => {}
-            Err(RpcError::Status(_)) => {
-                return Err(CliError::new(Kind::General, "elect: observer lost"));
-            }
-            Err(error) => return Err(error.into()),
-        }
-        sleep(RETRY_PAUSE).await;
-    }
-}
-
-/// Prints the leader of `queue`, and that after each change, until the server cancels the watch.
-async fn follow(
-    session: &Session,
-    prefix: &Bytes,
-    queue: RangeResponse,
-    printed: &mut Option<i64>,
-) -> Result<(), CliError> {
-    let mut candidates = queue.kvs;
-    print_leader(session, queue.header, &candidates, printed)?;
-    let mut watcher = Watcher::new(&session.client);
-    watcher.add(Watch {
-        start_revision: queue.header.unwrap_or_default().revision + 1,
-        ..Watch::prefix(prefix.clone())
-    });
-    let revision = |event: &Event| event.kv.as_ref().map(|kv| kv.mod_revision);
-    loop {
-        let (_, reply) = watcher.next().await;
-        if reply.canceled {
-            return Ok(());
-        }
-        for events in reply.events.chunk_by(|a, b| revision(a) == revision(b)) {
-            for event in events {
-                let kv = event.kv.clone().unwrap_or_default();
-                candidates.retain(|candidate| candidate.key != kv.key);
-                if event.r#type() == EventType::Put {
-                    candidates.push(kv);
-                }
-            }
-            print_leader(session, reply.header, &candidates, printed)?;
-        }
-    }
-}
-
-/// Prints the oldest candidate, unless it was printed last. `printed` is the revision of that
-/// leader's value.
-fn print_leader(
-    session: &Session,
-    header: Option<ResponseHeader>,
-    candidates: &[KeyValue],
-    printed: &mut Option<i64>,
-) -> Result<(), CliError> {
-    let Some(leader) = candidates.iter().min_by_key(|kv| kv.create_revision) else {
-        return Ok(());
+    let print = |header, leader: &KeyValue| {
+        let reply = RangeResponse {
+            header,
+            kvs: vec![leader.clone()],
+            ..RangeResponse::default()
+        };
+        let printed = session.output.print(Reply::Get {
+            reply: &reply,
+            values_only: false,
+        });
+        printed.map_or_else(ControlFlow::Break, ControlFlow::Continue)
     };
-    if printed.replace(leader.mod_revision) == Some(leader.mod_revision) {
-        return Ok(());
-    }
-    let reply = RangeResponse {
-        header,
-        kvs: vec![leader.clone()],
-        ..RangeResponse::default()
-    };
-    session.output.print(Reply::Get {
-        reply: &reply,
-        values_only: false,
+    Err(match session.client.observe(name, print).await {
+        Ok(output_error) => output_error,
+        Err(error) if error.code() == Code::PermissionDenied => {
+            CliError::new(Kind::General, "elect: observer lost")
+        }
+        Err(error) => error.into(),
     })
 }

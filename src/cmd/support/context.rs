@@ -43,6 +43,10 @@ impl Context {
     /// Creates the context. As `etcdctl`, it waits for unreachable servers and has no `--output` or
     /// `--decode`. As `quorate`, it fails at once unless it is given a time to wait.
     pub(crate) fn new(personality: Personality, mut global: Global, line: Line) -> Self {
+        // A list that a loop has built may begin or end with a comma. An empty list stays an error.
+        if global.endpoints.iter().any(|endpoint| !endpoint.is_empty()) {
+            global.endpoints.retain(|endpoint| !endpoint.is_empty());
+        }
         // etcdctl waits for the dial timeout only when it logs in.
         let waits_for_dial = line.has("dial-timeout")
             && (personality == Personality::Quorate || !global.user.is_empty());

@@ -22,11 +22,7 @@ impl Global {
     /// # Errors
     /// A malformed endpoint: exit code 1. Unusable TLS files or credentials: exit code 128.
     pub(crate) fn client(&self) -> Result<Client, CliError> {
-        // A list that a loop has built may begin or end with a comma. As in etcdctl, commands that
-        // ask each endpoint still report an empty one.
-        let mut endpoints = self.endpoints.clone();
-        endpoints.retain(|endpoint| !endpoint.is_empty());
-        Ok(Client::new(self.client_options(&endpoints)?)?)
+        Ok(Client::new(self.client_options(&self.endpoints)?)?)
     }
 
     /// Like [`Global::client`], for one endpoint.
