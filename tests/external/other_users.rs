@@ -64,6 +64,22 @@ async fn defragmentation_by_root_leaves_all_files_to_their_owner() {
     assert_eq!(stored.count, 1);
 }
 
+/// The volumes of containers are in a folder of their host that only root may enter.
+#[tokio::test]
+async fn defragmentation_names_the_owner_who_cannot_reach_the_directory() {
+    let (cluster, _) = stopped_member().await;
+    let mut defrag = defrag(&cluster);
+    give_to_owner(&cluster);
+    let data_dir = text(&cluster.members[0].data_dir);
+    run("chown".as_ref(), &["0:0", data_dir]);
+    run("chmod".as_ref(), &["700", data_dir]);
+
+    let of_root = String::from_utf8(defrag.output().unwrap().stderr).unwrap();
+    assert!(of_root.contains("give that user access"), "{of_root}");
+    let of_owner = String::from_utf8(defrag.uid(OWNER).output().unwrap().stderr).unwrap();
+    assert!(of_owner.contains("Permission denied"), "{of_owner}");
+}
+
 /// Kubernetes prepares a volume in this way for a pod with `fsGroup`.
 #[tokio::test]
 async fn defragmentation_in_a_shared_volume_keeps_the_access_of_the_group() {

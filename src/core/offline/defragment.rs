@@ -27,8 +27,12 @@ use super::error::{OfflineError, io_at};
 /// [`OfflineError::NotOurs`] if no member has used the directory. [`OfflineError::DataDir`] if it
 /// is in use, belongs to another user, or cannot be opened. [`OfflineError::Defragment`] if the
 /// disk lacks space or the copy fails, and [`OfflineError::Backend`] if it cannot be installed.
+/// [`OfflineError::OwnerHasNoAccess`] if root runs it, and the owner cannot open the state file.
 pub fn defragment(data_dir: &Path) -> Result<(u64, u64), OfflineError> {
     if !is_used(data_dir) {
+        // A directory that this user may not enter would look unused.
+        let path = state_file(data_dir);
+        path.try_exists().map_err(io_at(&path))?;
         return Err(OfflineError::NotOurs {
             path: data_dir.display().to_string(),
         });
@@ -54,15 +58,22 @@ fn rewrite_for(owner: u32, data_dir: &Path) -> Result<(u64, u64), OfflineError> 
     // Kubernetes prepares a volume in this way for a pod with `fsGroup`.
     let is_shared =
         folder.mode() & INHERITS_GROUP != 0 && file.mode() & GROUP_WRITES == GROUP_WRITES;
-    let may_write = if rustix::process::geteuid().is_root() {
-        // The owner may have no access from here, as to the volume of a container on its host.
-        let opens = || File::options().write(true).open(&path).is_ok();
-        switch_thread_user(owner, file.gid()).is_ok() && opens()
+    let is_root = rustix::process::geteuid().is_root();
+    let may_write = if is_root {
+        switch_thread_user(owner, file.gid()).is_ok()
     } else {
         is_shared
     };
     if !may_write {
         return Err(DataDirError::OtherOwner(owner).into());
+    }
+    // The owner may have no access from here, as to the volume of a container on its host.
+    if is_root && let Err(source) = File::options().write(true).open(&path) {
+        return Err(OfflineError::OwnerHasNoAccess {
+            owner,
+            path: path.display().to_string(),
+            source,
+        });
     }
     rewrite(data_dir)
 }

@@ -76,6 +76,15 @@ pub enum OfflineError {
     InUse { path: String },
     #[error("{path} is not a data directory of quorate")]
     NotOurs { path: String },
+    #[error(
+        "the work must be done as user {owner}, who owns the data directory but cannot open \
+         {path}: {source}; give that user access, or run this command in the member's container"
+    )]
+    OwnerHasNoAccess {
+        owner: u32,
+        path: String,
+        source: io::Error,
+    },
     #[error("{path} has no storage version; run etcd 3.5 on it first")]
     NoStorageVersion { path: String },
     #[error(
