@@ -42,6 +42,13 @@ impl Args {
         list.sort_by_key(|(at, _)| *at);
         let list: Vec<Health> = list.into_iter().map(|(_, health)| health).collect();
         output.print(Reply::Health(&list))?;
+        // The variable with the address of a member may be unset. etcdctl fails then too.
+        if context.global.had_empty_endpoint && !cluster {
+            return Err(CliError::new(
+                Kind::General,
+                "unhealthy cluster: an item of --endpoints is empty",
+            ));
+        }
         let lacks_member = !endpoints.is_complete && context.personality == Personality::Quorate;
         if lacks_member || list.iter().any(|health| health.error.is_some()) {
             return Err(CliError::new(Kind::General, "unhealthy cluster"));

@@ -45,6 +45,7 @@ impl Context {
     pub(crate) fn new(personality: Personality, mut global: Global, line: Line) -> Self {
         // A list that a loop has built may begin or end with a comma. An empty list stays an error.
         if global.endpoints.iter().any(|endpoint| !endpoint.is_empty()) {
+            global.had_empty_endpoint = global.endpoints.iter().any(String::is_empty);
             global.endpoints.retain(|endpoint| !endpoint.is_empty());
         }
         // etcdctl waits for the dial timeout only when it logs in.

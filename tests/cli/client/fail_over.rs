@@ -39,6 +39,9 @@ async fn list_of_endpoints_may_be_untidy() {
     let with_gap = [cluster.endpoints().remove(0), String::new()];
     let health = output(&mut etcdctl(&with_gap, &["endpoint", "health"])).await;
     assert_eq!(health.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&health.stdout).contains("is healthy"));
+    let status = stdout(&mut etcdctl(&with_gap, &["endpoint", "status"])).await;
+    assert!(status.starts_with(&with_gap[0]), "{status}");
 }
 
 /// A container's script starts a server, and adds users at once.

@@ -213,6 +213,10 @@ pub(crate) struct Global {
     /// Whether timeouts are explained, instead of being reported as etcdctl does.
     #[arg(skip)]
     pub explains_timeouts: bool,
+
+    /// Whether an empty item was removed from the endpoints.
+    #[arg(skip)]
+    pub had_empty_endpoint: bool,
 }
 
 impl Global {
