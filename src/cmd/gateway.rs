@@ -8,6 +8,7 @@ use quorate_proxy::{endpoints::MemberAddress, gateway::TcpGateway, listener::Lis
 use quorate_serve::notify::notify_ready;
 
 use super::support::{
+    args::unused_args::UnusedArgs,
     error::CliError,
     proxy::{
         endpoints::{EndpointFlags, file},
@@ -35,6 +36,9 @@ pub(crate) struct Flags {
     /// How long a member is avoided after a connection to it has failed
     #[arg(long, value_name = "DURATION", default_value = "1m0s", value_parser = parse_duration)]
     retry_delay: Duration,
+
+    #[command(flatten)]
+    unused: UnusedArgs,
 }
 
 impl Cli {

@@ -1,6 +1,6 @@
 //! The flags of the gRPC proxy, and the settings made from them.
 
-use std::{ffi::OsString, path::PathBuf, sync::Arc, time::Duration};
+use std::{ffi::OsString, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{bail, ensure};
 use quorate_client::{Options, gotext::parse_duration};
@@ -11,6 +11,7 @@ use quorate_net::tls::{
 use quorate_proxy::{endpoints::DIAL_TIMEOUT, grpc::Config};
 
 use crate::cmd::support::{
+    args::unused_args::UnusedArgs,
     key,
     proxy::endpoints::{EndpointFlags, file},
 };
@@ -19,6 +20,9 @@ use crate::cmd::support::{
 pub(crate) struct Flags {
     #[command(flatten)]
     pub endpoints: EndpointFlags,
+
+    #[command(flatten)]
+    unused: UnusedArgs,
 
     /// Address of this proxy in member lists; if empty, clients get the cluster's members
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:23790")]
@@ -141,7 +145,7 @@ pub(crate) struct Flags {
 
     /// Directory for the self-signed certificate
     #[arg(long, value_name = "DIR", default_value = "default.proxy")]
-    pub data_dir: PathBuf,
+    pub data_dir: OsString,
 
     /// Cipher suites for clients with TLS 1.2, separated by commas
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
@@ -276,7 +280,7 @@ impl Flags {
             ca: file(&self.trusted_ca_file),
             crl: file(&self.client_crl_file),
             auto: self.auto_tls.then(|| AutoTls {
-                dir: self.data_dir.join("fixtures/proxy"),
+                dir: Path::new(&self.data_dir).join("fixtures/proxy"),
                 hosts: host.into_iter().filter(|host| !host.is_empty()).collect(),
                 validity_years: self.self_signed_cert_validity,
             }),

@@ -40,6 +40,8 @@ const ELECTION_MILLIS_MAX: u64 = 50_000;
 const HEARTBEATS_PER_ELECTION_MIN: u64 = 5;
 /// Shortest time between two progress notifications.
 const PROGRESS_INTERVAL_MIN: Duration = Duration::from_millis(100);
+/// The port of an address without one. Source: gRPC's `doc/naming.md`.
+const GRPC_PORT_DEFAULT: u16 = 443;
 
 /// Checks all other settings and makes the server's configuration. `warnings` must be logged, even
 /// after an error.
@@ -225,19 +227,20 @@ fn tracing(settings: &Settings) -> Result<Option<TracingConfig>, ConfigError> {
     if !settings.get(flags::ENABLE_DISTRIBUTED_TRACING) {
         return Ok(None);
     }
-    let address = settings
-        .get(flags::DISTRIBUTED_TRACING_ADDRESS)
+    let target = settings.get(flags::DISTRIBUTED_TRACING_ADDRESS);
+    let target = target
         .trim_start_matches("http://")
-        .to_owned();
-    if !address
-        .parse::<http::uri::Authority>()
-        .is_ok_and(|address| address.port().is_some())
-    {
-        return Err(ConfigError::Refused {
-            flag: flags::DISTRIBUTED_TRACING_ADDRESS.name,
-            why: "it must have the form HOST:PORT",
-        });
-    }
+        .trim_start_matches("dns:///");
+    let address = match target.parse::<http::uri::Authority>() {
+        Ok(address) if address.port().is_some() => target.to_owned(),
+        Ok(address) if address.host() == target => format!("{target}:{GRPC_PORT_DEFAULT}"),
+        _ => {
+            return Err(ConfigError::Refused {
+                flag: flags::DISTRIBUTED_TRACING_ADDRESS.name,
+                why: "it must have the form HOST:PORT",
+            });
+        }
+    };
     Ok(Some(TracingConfig {
         address,
         service_name: settings.get(flags::DISTRIBUTED_TRACING_SERVICE_NAME),

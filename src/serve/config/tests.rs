@@ -254,6 +254,18 @@ fn zero_means_default() {
 }
 
 #[test]
+fn collector_of_traces_is_named_as_in_grpc() {
+    let address = |target: &str| {
+        let flag = format!("--distributed-tracing-address={target}");
+        let plan = plan_of(&["--enable-distributed-tracing", &flag]).ok()?;
+        Some(plan.server.tracing?.address)
+    };
+    assert_eq!(address("dns:///otel:4317").unwrap(), "otel:4317");
+    assert_eq!(address("otel").unwrap(), "otel:443");
+    assert_eq!(address("otel:x"), None);
+}
+
+#[test]
 fn extreme_values_cause_warnings() {
     let plan = plan_of(&[
         "--max-request-bytes=10485761",

@@ -547,3 +547,22 @@ async fn sorted_stream_is_refused_without_a_member() {
         "RangeStream does not support custom sort orders"
     );
 }
+
+/// Source: etcd 3.7.5 starts with each of these lines.
+#[tokio::test]
+async fn proxies_start_with_the_untidy_lines_of_templates() {
+    let cluster = Cluster::single().await;
+    for (kind, flags) in [
+        ("grpc-proxy", &["--debug", "true"][..]),
+        ("grpc-proxy", &["--data-dir="]),
+        (
+            "grpc-proxy",
+            &["--max-send-bytes=-1", "--max-recv-bytes=-1"],
+        ),
+        ("gateway", &["--insecure-discovery", "true"]),
+    ] {
+        let proxy = Proxy::start(&mut command(kind, &cluster.endpoints(), flags)).await;
+        let through_proxy = [proxy.address.clone()];
+        stdout(&mut etcdctl(&through_proxy, &["put", "k", "v"])).await;
+    }
+}

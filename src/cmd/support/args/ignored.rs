@@ -56,6 +56,7 @@ const RULES: &[(&str, Rule)] = &[
     ("defrag", ArgumentsMax(0)),
     ("downgrade cancel", ArgumentsMax(0)),
     ("endpoint", ArgumentsMax(0)),
+    ("gateway", ArgumentsMax(0)),
     ("gateway", Needs(&["trusted-ca-file"], "discovery-srv")),
     ("get", ArgumentsMax(2)),
     ("get", OverriddenBy(&["print-value-only"], "keys-only")),
@@ -75,6 +76,7 @@ const RULES: &[(&str, Rule)] = &[
             "count-only",
         ),
     ),
+    ("grpc-proxy", ArgumentsMax(0)),
     (
         "grpc-proxy",
         Needs(&["self-signed-cert-validity"], "auto-tls"),

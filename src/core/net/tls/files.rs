@@ -155,14 +155,23 @@ impl Contents {
 /// Reads the first key as Go does: its label need only end in `PRIVATE KEY`, and its content tells
 /// the format.
 fn key_with_any_label(file: &[u8]) -> Option<PrivateKeyDer<'static>> {
-    let blocks = ::pem::parse_many(file).ok()?;
-    let key = blocks
-        .into_iter()
-        .find(|block| block.tag().ends_with("PRIVATE KEY"))?;
-    key.into_contents()
-        .try_into()
-        .ok()
-        .filter(|_| !is_encrypted(file))
+    let mut sections = pem_sections(file)?.into_iter();
+    let (_, key) = sections.find(|(label, _)| label.ends_with("PRIVATE KEY"))?;
+    key.try_into().ok().filter(|_| !is_encrypted(file))
+}
+
+/// Returns the label and the content of each section of a PEM file, or `None` if one is damaged.
+///
+/// As in Go's `encoding/pem`, a line with a colon is a header, and an empty line means nothing.
+pub fn pem_sections(file: &[u8]) -> Option<Vec<(String, Vec<u8>)>> {
+    // The parser would take all lines before an empty one for headers.
+    let lines = file.split_inclusive(|byte| *byte == b'\n');
+    let content: Vec<_> = lines
+        .filter(|line| !line.trim_ascii().is_empty() && !line.contains(&b':'))
+        .collect();
+    let sections = ::pem::parse_many(content.concat()).ok()?.into_iter();
+    let parts = |section: ::pem::Pem| (section.tag().to_owned(), section.into_contents());
+    Some(sections.map(parts).collect())
 }
 
 /// Detects encrypted PKCS #8 keys and OpenSSL's older format.

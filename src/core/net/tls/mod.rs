@@ -57,6 +57,7 @@ mod webpki_error;
 pub use certificate::{PeerCertificate, public_key_of};
 pub use client::{ClientTls, ClientTlsSettings};
 pub use expiry::{Expiries, Expiry, ExpiryKind};
+pub use files::pem_sections;
 pub use handshake_error::{NO_HTTP_2, is_rejection};
 pub use peer_address::check_address;
 pub use protocols::{Protocols, TlsVersion};

@@ -222,10 +222,9 @@ impl From<KeyRejected> for KeyError {
 /// Returns the kind and contents of the first PEM section of one of these kinds. Others may precede
 /// it: `openssl ecparam` writes the parameters of the curve before the key.
 fn first_section(text: &[u8], kinds: &[&str]) -> Result<(String, Vec<u8>), KeyError> {
-    let sections = pem::parse_many(text).map_err(|_| KeyError::Unusable)?;
-    let section = sections
+    tls::pem_sections(text)
+        .ok_or(KeyError::Unusable)?
         .into_iter()
-        .find(|section| kinds.contains(&section.tag()))
-        .ok_or(KeyError::Missing)?;
-    Ok((section.tag().to_owned(), section.into_contents()))
+        .find(|(kind, _)| kinds.contains(&kind.as_str()))
+        .ok_or(KeyError::Missing)
 }

@@ -100,6 +100,24 @@ fn private_keys_in_sec1_form_are_read() {
     }
 }
 
+/// A template may put an empty line after each line of a key. etcd 3.7.5 reads such files.
+#[test]
+fn keys_may_contain_empty_lines() {
+    let dir = tempfile::tempdir().unwrap();
+    let spaced = |name: &str| {
+        let path = dir.path().join(name);
+        let text = fs::read_to_string(testdata(name)).unwrap();
+        fs::write(&path, text.replace('\n', "\n\n")).unwrap();
+        Some(path)
+    };
+    let config = JwtConfig {
+        public_key: spaced("rsa.pub.pem"),
+        private_key: spaced("rsa.pem"),
+        ..config("RS256", None, None)
+    };
+    JwtKeys::load(&config).unwrap_or_else(|error| panic!("{error}"));
+}
+
 /// As in etcd, the public key may be in a certificate.
 #[test]
 fn public_keys_are_read_from_certificates() {
