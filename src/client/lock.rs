@@ -25,7 +25,7 @@ use quorate_proto::{
     lease_in_lock_key,
     mvccpb::{Event, KeyValue, event::EventType},
 };
-use tokio::time::sleep;
+use tokio::{sync::oneshot, time::sleep};
 use tonic::Status;
 
 use crate::{
@@ -308,7 +308,10 @@ async fn watch_until(
     });
     let mut watches = connection.clone().watch();
     let watching = async {
-        let mut request = tonic::Request::new(stream::iter([create]).chain(stream::pending()));
+        // The stream stays open on the server until its requests end, which dropping this does.
+        let (_open, closed) = oneshot::channel::<()>();
+        let requests = stream::iter([create]).chain(stream::pending());
+        let mut request = tonic::Request::new(requests.take_until(closed));
         require_leader(&mut request);
         let mut replies = watches.watch(request).await?.into_inner();
         while let Some(reply) = replies.message().await? {

@@ -684,3 +684,21 @@ async fn observer_tells_apart_the_candidates_of_one_revision() {
 
     assert_eq!(observer.lines(2).await, ["e/b", "2"]);
 }
+
+/// Regression: the watch of each former leader stayed open, until no further stream was allowed.
+#[tokio::test]
+async fn observer_closes_the_watches_of_former_leaders() {
+    let cluster = Cluster::single().await;
+    let endpoints = cluster.endpoints();
+    let mut observer = Running::start(&mut etcdctl(&endpoints, &["elect", "-l", "e"]));
+    for key in ["e/a", "e/b", "e/c"] {
+        put(&mut cluster.clients().await, key, "v").await;
+        assert_eq!(observer.lines(2).await, [key, "v"]);
+        stdout(&mut etcdctl(&endpoints, &["del", key])).await;
+    }
+
+    wait_until("at most one watch is left", async || {
+        metric(&endpoints[0], "etcd_debugging_mvcc_watcher_total").await < 2.0
+    })
+    .await;
+}
