@@ -80,6 +80,26 @@ async fn defragmentation_names_the_owner_who_cannot_reach_the_directory() {
     assert!(of_owner.contains("Permission denied"), "{of_owner}");
 }
 
+/// Regression: the import advised to replace a member whose files it was not allowed to read.
+#[tokio::test]
+async fn import_does_not_take_unreadable_files_for_lost_ones() {
+    for locked in ["member", "member/wal"] {
+        let (cluster, _) = stopped_member().await;
+        let program = cluster.dir().join("quorate");
+        fs::copy(env!("CARGO_BIN_EXE_quorate"), &program).unwrap();
+        give_to_owner(&cluster);
+        let source = &cluster.members[0].data_dir;
+        run("chmod".as_ref(), &["0", text(&source.join(locked))]);
+
+        let mut import = Command::new(program);
+        import.args(["migrate", "import", text(source), "--data-dir", "new"]);
+        let refusal = import.current_dir(cluster.dir()).uid(OWNER).output();
+
+        let refusal = String::from_utf8(refusal.unwrap().stderr).unwrap();
+        assert!(refusal.contains("Permission denied"), "{refusal}");
+    }
+}
+
 /// Kubernetes prepares a volume in this way for a pod with `fsGroup`.
 #[tokio::test]
 async fn defragmentation_in_a_shared_volume_keeps_the_access_of_the_group() {

@@ -44,8 +44,8 @@ pub(crate) fn plan(plan: &Plan) -> String {
     }
     let (Some(quorum), Some(best)) = (&plan.quorum, plan.best) else {
         return text
-            + "None of these directories can be used for recovery. Look for others, or for a \
-                backup.\n";
+            + "None of these directories can be used for recovery. Remove the causes above, or \
+                look for other directories or a backup.\n";
     };
     text += &quorum_line(quorum);
     if let Some(reason) = &plan.replacement {

@@ -5,6 +5,7 @@
 
 use std::{
     fs::{self, File},
+    io::ErrorKind::{NotADirectory, NotFound},
     path::{Path, PathBuf},
 };
 
@@ -27,7 +28,7 @@ use quorate_storage::{
 
 use super::file::open;
 use crate::{
-    error::{OfflineError, at},
+    error::{OfflineError, at, io_at},
     support::{data_paths::DataPaths, disk_space},
 };
 
@@ -91,7 +92,7 @@ impl EtcdMember {
 
     fn open_dir(root: &Path, wal_dir: Option<&Path>) -> Result<Self, OfflineError> {
         let mut path = state_file(root);
-        if !path.exists() {
+        if !is_present(&path)? {
             let path = root.display().to_string();
             return Err(if is_of_witness(root) {
                 DataDirError::Witness { path }.into()
@@ -99,6 +100,8 @@ impl EtcdMember {
                 OfflineError::NoEtcdMember { path }
             });
         }
+        // Otherwise a log that this user may not read would count as missing.
+        is_present(&log_dir(root, wal_dir))?;
         let no_log = || OfflineError::NoEtcdLog {
             path: log_dir(root, wal_dir).display().to_string(),
         };
@@ -174,5 +177,14 @@ impl EtcdMember {
             disk_space::check(to, estimate.bytes() + further)?;
         }
         Ok(())
+    }
+}
+
+/// Returns whether a file or folder exists. It is an error if this user may not read it.
+fn is_present(path: &Path) -> Result<bool, OfflineError> {
+    match File::open(path) {
+        Ok(_) => Ok(true),
+        Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(false),
+        Err(error) => Err(io_at(path)(error)),
     }
 }
