@@ -11,7 +11,7 @@ use quorate_proto::etcdserverpb::DefragmentRequest;
 
 use super::support::{
     args::unused_args::UnusedArgs,
-    client::endpoints::endpoints,
+    client::endpoints::{check_none_is_empty, endpoints},
     context::Context,
     error::{CliError, Kind, note},
     output::{Cell, Output, row},
@@ -74,7 +74,7 @@ impl Args {
         if failed {
             Err(CliError::already_reported(Kind::General))
         } else {
-            Ok(())
+            Ok(check_none_is_empty(context, self.cluster)?)
         }
     }
 }

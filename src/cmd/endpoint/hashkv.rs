@@ -5,7 +5,7 @@ use quorate_proto::etcdserverpb::HashKvRequest;
 
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
-    client::endpoints::endpoints,
+    client::endpoints::{check_none_is_empty, endpoints},
     context::Context,
     error::{CliError, note},
     output::Reply,
@@ -44,7 +44,7 @@ impl Args {
         output.print(Reply::HashKv(&list))?;
         match failure {
             Some(error) => Err(error.into()),
-            None => Ok(()),
+            None => Ok(check_none_is_empty(context, cluster)?),
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::cmd::{
     alarm::alarms,
     support::{
         args::unused_args::UnusedArgs,
-        client::endpoints::find_endpoints,
+        client::endpoints::{check_none_is_empty, find_endpoints},
         context::Context,
         error::{CliError, Kind},
         output::{Health, Reply},
@@ -40,15 +40,15 @@ impl Args {
         }
         let mut list = checks.join_all().await;
         list.sort_by_key(|(at, _)| *at);
-        let list: Vec<Health> = list.into_iter().map(|(_, health)| health).collect();
-        output.print(Reply::Health(&list))?;
-        // The variable with the address of a member may be unset. etcdctl fails then too.
-        if context.global.had_empty_endpoint && !cluster {
-            return Err(CliError::new(
-                Kind::General,
-                "unhealthy cluster: an item of --endpoints is empty",
-            ));
+        let mut list: Vec<Health> = list.into_iter().map(|(_, health)| health).collect();
+        if let Err(empty) = check_none_is_empty(context, cluster) {
+            list.push(Health {
+                endpoint: String::new(),
+                took: String::new(),
+                error: Some(empty.to_string()),
+            });
         }
+        output.print(Reply::Health(&list))?;
         let lacks_member = !endpoints.is_complete && context.personality == Personality::Quorate;
         if lacks_member || list.iter().any(|health| health.error.is_some()) {
             return Err(CliError::new(Kind::General, "unhealthy cluster"));

@@ -5,7 +5,7 @@ use quorate_proto::etcdserverpb::StatusRequest;
 
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
-    client::endpoints::endpoints,
+    client::endpoints::{check_none_is_empty, endpoints},
     context::Context,
     error::{CliError, Kind, note},
     output::Reply,
@@ -44,7 +44,7 @@ impl Args {
         if failed {
             Err(CliError::already_reported(Kind::General))
         } else {
-            Ok(())
+            Ok(check_none_is_empty(context, cluster)?)
         }
     }
 }

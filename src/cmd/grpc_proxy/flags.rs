@@ -3,7 +3,10 @@
 use std::{ffi::OsString, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{bail, ensure};
-use quorate_client::{Options, gotext::parse_duration};
+use quorate_client::{
+    Options,
+    gotext::{flag_int, parse_duration},
+};
 use quorate_net::tls::{
     AutoTls, ClientTlsSettings, IdentityFiles, PeerCertificate, Protocols, ServerTls, TlsSettings,
     TlsVersion,
@@ -68,11 +71,11 @@ pub(crate) struct Flags {
     pub metrics_addr: String,
 
     /// Largest request to forward
-    #[arg(long, value_name = "BYTES", default_value = "1572864")]
+    #[arg(long, value_name = "BYTES", default_value = "1572864", value_parser = flag_int)]
     pub max_send_bytes: i64,
 
     /// Largest response to forward
-    #[arg(long, value_name = "BYTES", default_value = "2147483647")]
+    #[arg(long, value_name = "BYTES", default_value = "2147483647", value_parser = flag_int)]
     pub max_recv_bytes: i64,
 
     /// Most calls at a time on one client connection
@@ -212,6 +215,11 @@ impl Flags {
             self.experimental_leasing_prefix.is_empty(),
             "--experimental-leasing-prefix is not supported"
         );
+        if self.insecure_skip_tls_verify {
+            tracing::warn!(
+                "--insecure-skip-tls-verify is on: the certificates of members are not verified"
+            );
+        }
         if self.enable_pprof {
             tracing::warn!("--enable-pprof has no effect");
         }

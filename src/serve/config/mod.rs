@@ -228,9 +228,11 @@ fn tracing(settings: &Settings) -> Result<Option<TracingConfig>, ConfigError> {
         return Ok(None);
     }
     let target = settings.get(flags::DISTRIBUTED_TRACING_ADDRESS);
-    let target = target
-        .trim_start_matches("http://")
-        .trim_start_matches("dns:///");
+    let target = ["http://", "dns:///", "passthrough:///"]
+        .iter()
+        .find_map(|scheme| target.strip_prefix(scheme))
+        .unwrap_or(&target)
+        .trim_end_matches('/');
     let address = match target.parse::<http::uri::Authority>() {
         Ok(address) if address.port().is_some() => target.to_owned(),
         Ok(address) if address.host() == target => format!("{target}:{GRPC_PORT_DEFAULT}"),

@@ -261,6 +261,8 @@ fn collector_of_traces_is_named_as_in_grpc() {
         Some(plan.server.tracing?.address)
     };
     assert_eq!(address("dns:///otel:4317").unwrap(), "otel:4317");
+    assert_eq!(address("passthrough:///otel:1").unwrap(), "otel:1");
+    assert_eq!(address("http://otel:1/").unwrap(), "otel:1");
     assert_eq!(address("otel").unwrap(), "otel:443");
     assert_eq!(address("otel:x"), None);
 }

@@ -37,11 +37,17 @@ async fn list_of_endpoints_may_be_untidy() {
         stdout(&mut quorate(&list, &["put", "k", "v"])).await;
     }
     let with_gap = [cluster.endpoints().remove(0), String::new()];
-    let health = output(&mut etcdctl(&with_gap, &["endpoint", "health"])).await;
-    assert_eq!(health.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&health.stdout).contains("is healthy"));
-    let status = stdout(&mut etcdctl(&with_gap, &["endpoint", "status"])).await;
-    assert!(status.starts_with(&with_gap[0]), "{status}");
+    for line in [
+        "endpoint health",
+        "endpoint status",
+        "endpoint hashkv",
+        "defrag",
+    ] {
+        let ended = output(etcdctl(&with_gap, &[]).args(line.split(' '))).await;
+        assert_eq!(ended.status.code(), Some(1), "{line}");
+        let served = String::from_utf8(ended.stdout).unwrap();
+        assert!(served.contains(&with_gap[0]), "{line}: {served}");
+    }
 }
 
 /// A container's script starts a server, and adds users at once.

@@ -548,6 +548,21 @@ async fn sorted_stream_is_refused_without_a_member() {
     );
 }
 
+/// As in etcd, the word after a switch is not its value.
+#[tokio::test]
+async fn proxy_warns_that_it_verifies_no_certificates() {
+    let cluster = Cluster::single().await;
+    let proxy = start(
+        &cluster.endpoints(),
+        &["--insecure-skip-tls-verify", "false"],
+    )
+    .await;
+    proxy.wait_for_log("Write --switch=false").await;
+    proxy
+        .wait_for_log("certificates of members are not verified")
+        .await;
+}
+
 /// Source: etcd 3.7.5 starts with each of these lines.
 #[tokio::test]
 async fn proxies_start_with_the_untidy_lines_of_templates() {

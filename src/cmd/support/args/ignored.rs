@@ -9,7 +9,7 @@
 //! [`check`] applies the rules of this file to a command line. A command that finds such input
 //! elsewhere, such as on standard input, calls [`report`].
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 
 use clap::{ArgAction, Command};
 use quorate_client::gotext::parse_bool;
@@ -335,8 +335,14 @@ impl Checker<'_> {
 
     /// Reports more than `max` arguments. It does not print them, because they may be secret.
     fn check_arguments(&self, name: &str, max: usize) -> Result<(), CliError> {
+        let is_bool = |word: &OsString| word == "true" || word == "false";
         match self.given.args.len() {
             count if count <= max => Ok(()),
+            _ if max == 0 && self.given.args.iter().any(is_bool) => report(
+                self.personality,
+                &format!("{name} uses no arguments, and a switch without = is always on"),
+                "Write --switch=false to turn one off",
+            ),
             _ if max == 0 => report(
                 self.personality,
                 &format!("{name} uses no arguments"),

@@ -17,6 +17,25 @@ pub(crate) async fn endpoints(context: &Context, cluster: bool) -> Result<Vec<St
     Ok(find_endpoints(context, cluster).await?.urls)
 }
 
+/// An empty item of `--endpoints` may stand for a member whose variable is not set.
+#[derive(Debug, thiserror::Error)]
+#[error("an item of --endpoints is empty; remove it, or fill in the missing member")]
+pub(crate) struct EmptyEndpoint;
+
+impl From<EmptyEndpoint> for CliError {
+    fn from(empty: EmptyEndpoint) -> Self {
+        Self::new(Kind::General, empty.to_string())
+    }
+}
+
+/// Fails if [`endpoints`] has left out an empty item. Like etcdctl, commands first serve the others.
+pub(crate) fn check_none_is_empty(context: &Context, cluster: bool) -> Result<(), EmptyEndpoint> {
+    if context.global.had_empty_endpoint && !cluster {
+        return Err(EmptyEndpoint);
+    }
+    Ok(())
+}
+
 /// The result of [`find_endpoints`].
 pub(crate) struct Endpoints {
     pub urls: Vec<String>,
