@@ -14,6 +14,7 @@ mod lock;
 mod lost_responses;
 mod low_limits;
 mod make_mirror;
+mod observer;
 mod ranges;
 mod retries;
 mod slow_links;

@@ -1,0 +1,58 @@
+//! `elect -l`: which leaders an observer prints, and what it keeps open on the server.
+
+use crate::common::{
+    Cluster,
+    command::{Running, etcdctl, stdout},
+    http::metric,
+    put, wait_until,
+};
+
+/// Regression: the observer kept a candidate that the restored store did not have.
+#[tokio::test]
+async fn observer_follows_a_store_that_has_lost_revisions() {
+    let mut cluster = Cluster::single().await;
+    let endpoints = cluster.endpoints();
+    put(&mut cluster.clients().await, "e/lost", "1").await;
+    let mut observer = Running::start(&mut etcdctl(&endpoints, &["elect", "-l", "e"]));
+    assert_eq!(observer.lines(2).await, ["e/lost", "1"]);
+
+    cluster.members[0].kill();
+    std::fs::remove_dir_all(&cluster.members[0].data_dir).unwrap();
+    cluster.members[0].restart().await;
+    put(&mut cluster.clients().await, "e/new", "2").await;
+
+    assert_eq!(observer.lines(2).await, ["e/new", "2"]);
+}
+
+#[tokio::test]
+async fn observer_tells_apart_the_candidates_of_one_revision() {
+    let cluster = Cluster::single().await;
+    let endpoints = cluster.endpoints();
+    let mut txn = Running::start(&mut etcdctl(&endpoints, &["txn"]));
+    txn.write_line("\nput e/a 1\nput e/b 2\n\n").await;
+    assert_eq!(txn.finish().await.1, Some(0));
+    let mut observer = Running::start(&mut etcdctl(&endpoints, &["elect", "-l", "e"]));
+    assert_eq!(observer.lines(2).await, ["e/a", "1"]);
+
+    stdout(&mut etcdctl(&endpoints, &["del", "e/a"])).await;
+
+    assert_eq!(observer.lines(2).await, ["e/b", "2"]);
+}
+
+/// Regression: the watch of each former leader stayed open, until no further stream was allowed.
+#[tokio::test]
+async fn observer_closes_the_watches_of_former_leaders() {
+    let cluster = Cluster::single().await;
+    let endpoints = cluster.endpoints();
+    let mut observer = Running::start(&mut etcdctl(&endpoints, &["elect", "-l", "e"]));
+    for key in ["e/a", "e/b", "e/c"] {
+        put(&mut cluster.clients().await, key, "v").await;
+        assert_eq!(observer.lines(2).await, [key, "v"]);
+        stdout(&mut etcdctl(&endpoints, &["del", key])).await;
+    }
+
+    wait_until("at most one watch is left", async || {
+        metric(&endpoints[0], "etcd_debugging_mvcc_watcher_total").await < 2.0
+    })
+    .await;
+}
