@@ -70,7 +70,10 @@ pub async fn go_module(module: &str, name: &str) -> PathBuf {
 /// A Python program.
 pub async fn python(script: &str) -> Command {
     let mut program = Command::new(python_home().await.join("bin/python"));
-    program.arg("-B").arg(source_dir("python").join(script));
+    let sources = source_dir("python");
+    program
+        .arg("-B")
+        .args([sources.join("run.py"), sources.join(script)]);
     program
 }
 

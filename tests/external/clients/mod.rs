@@ -125,12 +125,16 @@ async fn run_program(mut program: Command, mut answer: impl AsyncFnMut(&str) -> 
         }
         child.wait().await.expect("a child can be waited for")
     };
-    let status = timeout(DEADLINE, run)
-        .await
-        .unwrap_or_else(|_| panic!("no end in {DEADLINE:?}"));
-    assert!(
-        status.success(),
-        "{status}: {}",
+    let failure = match timeout(DEADLINE, run).await {
+        Ok(status) if status.success() => return,
+        Ok(status) => status.to_string(),
+        Err(_) => {
+            child.kill().await.expect("a child can be killed");
+            format!("no end in {DEADLINE:?}")
+        }
+    };
+    panic!(
+        "{failure}: {}",
         errors.await.expect("reading does not fail")
     );
 }
