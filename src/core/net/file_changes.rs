@@ -6,11 +6,15 @@
 //! [`QUIET_PERIOD`].
 
 use std::{
-    fs, io,
-    os::unix::fs::MetadataExt,
+    collections::BTreeMap,
+    fs,
+    io::{self, Read},
+    os::unix::fs::{FileTypeExt, MetadataExt},
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
+
+use parking_lot::Mutex;
 
 /// Time without writes after which a file counts as complete. It covers the pauses of a script that
 /// writes a file with several commands, and it delays a rotation only a little.
@@ -118,9 +122,15 @@ impl Stamp {
 /// Reads a file of at most 16 MiB.
 ///
 /// # Errors
-/// If it cannot be read, is too large, or is not a regular file.
+/// If it cannot be read, is too large, or is neither a regular file nor an inherited pipe.
 pub fn read(path: &Path) -> io::Result<Vec<u8>> {
     let found = fs::metadata(path)?;
+    // A named pipe could block for ever when it is opened.
+    let lists_descriptors = |folder: &Path| folder.ends_with("fd");
+    let is_inherited = path == "/dev/stdin" || path.parent().is_some_and(lists_descriptors);
+    if found.file_type().is_fifo() && is_inherited {
+        return read_pipe(path);
+    }
     if !found.is_file() || found.len() > FILE_BYTES_MAX {
         return Err(io::Error::new(
             io::ErrorKind::InvalidInput,
@@ -128,4 +138,21 @@ pub fn read(path: &Path) -> io::Result<Vec<u8>> {
         ));
     }
     fs::read(path)
+}
+
+/// Reads a pipe such as the shell's `<(command)`. It can be read only once, so its bytes are kept.
+fn read_pipe(path: &Path) -> io::Result<Vec<u8>> {
+    static PIPES: Mutex<BTreeMap<PathBuf, Vec<u8>>> = Mutex::new(BTreeMap::new());
+    let mut pipes = PIPES.lock();
+    if let Some(bytes) = pipes.get(path) {
+        return Ok(bytes.clone());
+    }
+    let mut bytes = Vec::new();
+    let mut pipe = fs::File::open(path)?.take(FILE_BYTES_MAX);
+    pipe.read_to_end(&mut bytes)?;
+    if pipe.limit() == 0 {
+        return Err(io::ErrorKind::FileTooLarge.into());
+    }
+    pipes.insert(path.to_owned(), bytes.clone());
+    Ok(bytes)
 }

@@ -340,3 +340,21 @@ async fn password_is_not_sent_to_an_advertised_url_without_tls() {
     assert!(!connects_in_clear(&["--user=root:secret", "--command-timeout=1m"]).await);
     assert!(connects_in_clear(&[]).await);
 }
+
+/// Scripts take the authority from another program in this way. Source: etcdctl 3.7.5.
+#[tokio::test]
+async fn authority_is_read_from_a_pipe() {
+    let kit = Kit::new();
+    let cluster = kit.serve(&[]).await;
+    let endpoint = cluster.members[0].endpoint();
+    let script = r#""$0" etcdctl endpoint health "$@" --cacert <(cat ca.pem)"#;
+    let mut shell = tokio::process::Command::new("bash");
+    shell
+        .args(["-c", script, env!("CARGO_BIN_EXE_quorate")])
+        .arg(format!("--endpoints=https://{endpoint},https://{endpoint}"))
+        .arg("--command-timeout=1m")
+        .args(kit.client_flags())
+        .current_dir(kit.dir.path());
+
+    stdout(&mut shell).await;
+}

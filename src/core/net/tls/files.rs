@@ -5,12 +5,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rustls::pki_types::{
-    CertificateDer, PrivateKeyDer,
-    pem::{self, PemObject, SectionKind},
-};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use x509_parser::parse_x509_certificate;
 
-use super::settings_error::TlsError;
+use super::{
+    pem::{PemSection, pem_sections},
+    settings_error::TlsError,
+};
 use crate::file_changes;
 
 /// First byte of a DER file.
@@ -58,19 +59,44 @@ impl Contents {
         self.0.get(path).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the certificates in a file, in their order.
+    /// Returns the sections of a file that are not damaged. etcd skips the others too.
+    fn sections(&self, path: &Path) -> impl Iterator<Item = PemSection> {
+        pem_sections(self.of(path)).into_iter().flatten()
+    }
+
+    /// Checks that no section of a file is damaged.
     ///
     /// # Errors
-    /// If there is none, or the PEM data is damaged.
+    /// [`TlsError::Damaged`] for the first such section.
+    pub(crate) fn check_sections(&self, path: &Path) -> Result<(), TlsError> {
+        let mut sections = pem_sections(self.of(path)).into_iter();
+        match sections.find_map(Result::err) {
+            Some(reason) => Err(TlsError::Damaged {
+                path: path.to_owned(),
+                reason: reason.to_owned(),
+            }),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the certificates in a file, in their order. Damaged sections are skipped.
+    ///
+    /// # Errors
+    /// If there is none.
     pub(crate) fn certificates(
         &self,
         path: &Path,
-        FileUse(what): FileUse,
+        file_use: FileUse,
     ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-        let found = CertificateDer::pem_slice_iter(self.of(path)).collect::<Result<Vec<_>, _>>();
-        let found = found.map_err(|error| damaged(path, &error))?;
+        let is_bundle = file_use == AUTHORITIES;
+        // etcd ignores the labels in a bundle (3.7, `client/pkg/tlsutil/tlsutil.go`).
+        let is_wanted = |section: &PemSection| {
+            section.label == "CERTIFICATE" || (is_bundle && is_certificate(&section.der))
+        };
+        let sections = self.sections(path).filter(is_wanted);
+        let found: Vec<_> = sections.map(|section| section.der.into()).collect();
         if found.is_empty() {
-            let what = if what == AUTHORITIES.0 {
+            let what = if is_bundle {
                 "certificate of an authority"
             } else {
                 "certificate"
@@ -80,38 +106,39 @@ impl Contents {
         Ok(found)
     }
 
-    /// Returns the private key in a file.
+    /// Returns the first private key in a file. As in Go, its label need only end in
+    /// `PRIVATE KEY`, and its content tells the format.
     ///
     /// # Errors
     /// If there is none, or it is encrypted or damaged.
     pub(crate) fn key(&self, path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
-        let bytes = self.of(path);
-        if let Some(key) = key_with_any_label(bytes) {
-            return Ok(key);
-        }
-        match PrivateKeyDer::from_pem_slice(bytes) {
-            Ok(key) => Ok(key),
-            Err(_) if is_encrypted(bytes) => Err(TlsError::EncryptedKey {
+        let mut sections = self.sections(path);
+        let Some(section) = sections.find(|section| section.label.ends_with("PRIVATE KEY")) else {
+            return Err(self.missing_content("private key", path));
+        };
+        let key = PrivateKeyDer::try_from(section.der);
+        let has_cipher_header =
+            String::from_utf8_lossy(self.of(path)).contains("Proc-Type: 4,ENCRYPTED");
+        if section.label == "ENCRYPTED PRIVATE KEY" || (key.is_err() && has_cipher_header) {
+            return Err(TlsError::EncryptedKey {
                 path: path.to_owned(),
-            }),
-            Err(pem::Error::NoItemsFound) => Err(self.missing_content("private key", path)),
-            Err(error) => Err(damaged(path, &error)),
+            });
         }
+        key.map_err(|_| TlsError::Damaged {
+            path: path.to_owned(),
+            reason: "its key has none of the formats PKCS #8, PKCS #1 and SEC 1".to_owned(),
+        })
     }
 
     /// Returns the revocation lists in a file as DER. The file may be in PEM or DER form.
     ///
     /// # Errors
-    /// If there is none, or the PEM data is damaged.
+    /// If there is none, or a section is damaged: it may be the one that revokes a certificate.
     pub(crate) fn revocation_lists(&self, path: &Path) -> Result<Vec<Vec<u8>>, TlsError> {
+        self.check_sections(path)?;
+        let sections = self.sections(path).filter(|it| it.label == "X509 CRL");
+        let mut lists: Vec<_> = sections.map(|section| section.der).collect();
         let bytes = self.of(path);
-        let mut lists = Vec::new();
-        for section in <(SectionKind, Vec<u8>)>::pem_slice_iter(bytes) {
-            let (kind, der) = section.map_err(|error| damaged(path, &error))?;
-            if kind == SectionKind::Crl {
-                lists.push(der);
-            }
-        }
         if lists.is_empty() && bytes.first() == Some(&DER_SEQUENCE) {
             lists.push(bytes.to_vec());
         }
@@ -121,28 +148,25 @@ impl Contents {
         Ok(lists)
     }
 
-    /// Creates the error for missing contents. It says what the file contains instead, because
-    /// files are easily mixed up.
+    /// Creates the error for missing contents. It names a damaged section, or says what the file
+    /// contains instead, because files are easily mixed up.
     fn missing_content(&self, what: &'static str, path: &Path) -> TlsError {
+        if let Err(damaged) = self.check_sections(path) {
+            return damaged;
+        }
         let bytes = self.of(path);
-        let instead = if bytes.is_empty() {
-            "; it is empty"
-        } else if bytes.first() == Some(&DER_SEQUENCE) {
-            "; it seems to be in DER form, which openssl can turn into PEM"
-        } else {
-            match <(SectionKind, Vec<u8>)>::pem_slice_iter(bytes).next() {
-                Some(Ok((SectionKind::Certificate, _))) => "; it holds a certificate",
-                Some(Ok((
-                    SectionKind::RsaPrivateKey
-                    | SectionKind::PrivateKey
-                    | SectionKind::EcPrivateKey,
-                    _,
-                ))) => "; it holds a private key",
-                Some(Ok((SectionKind::PublicKey, _))) => "; it holds a public key",
-                Some(Ok((SectionKind::Crl, _))) => "; it holds a revocation list",
-                Some(Ok((SectionKind::Csr, _))) => "; it holds a certificate signing request",
-                _ => "",
+        let first_label = self.sections(path).next().map(|section| section.label);
+        let instead = match first_label.as_deref() {
+            None if bytes.is_empty() => "; it is empty",
+            None if bytes[0] == DER_SEQUENCE => {
+                "; it seems to be in DER form, which openssl can turn into PEM"
             }
+            Some("CERTIFICATE") => "; it holds a certificate",
+            Some("PUBLIC KEY") => "; it holds a public key",
+            Some("X509 CRL") => "; it holds a revocation list",
+            Some("CERTIFICATE REQUEST") => "; it holds a certificate signing request",
+            Some(label) if label.ends_with("PRIVATE KEY") => "; it holds a private key",
+            _ => "",
         };
         TlsError::Nothing {
             what,
@@ -152,53 +176,7 @@ impl Contents {
     }
 }
 
-/// Reads the first key as Go does: its label need only end in `PRIVATE KEY`, and its content tells
-/// the format.
-fn key_with_any_label(file: &[u8]) -> Option<PrivateKeyDer<'static>> {
-    let mut sections = pem_sections(file)?.into_iter();
-    let (_, key) = sections.find(|(label, _)| label.ends_with("PRIVATE KEY"))?;
-    key.try_into().ok().filter(|_| !is_encrypted(file))
-}
-
-/// Returns the label and the content of each section of a PEM file, or `None` if one is damaged.
-///
-/// As in Go's `encoding/pem`, a line with a colon is a header, and an empty line means nothing.
-pub fn pem_sections(file: &[u8]) -> Option<Vec<(String, Vec<u8>)>> {
-    // The parser would take all lines before an empty one for headers.
-    let lines = file.split_inclusive(|byte| *byte == b'\n');
-    let content: Vec<_> = lines
-        .filter(|line| !line.trim_ascii().is_empty() && !line.contains(&b':'))
-        .collect();
-    let sections = ::pem::parse_many(content.concat()).ok()?.into_iter();
-    let parts = |section: ::pem::Pem| (section.tag().to_owned(), section.into_contents());
-    Some(sections.map(parts).collect())
-}
-
-/// Detects encrypted PKCS #8 keys and OpenSSL's older format.
-fn is_encrypted(key: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(key);
-    text.contains("BEGIN ENCRYPTED PRIVATE KEY") || text.contains("Proc-Type: 4,ENCRYPTED")
-}
-
-fn damaged(path: &Path, error: &pem::Error) -> TlsError {
-    let reason = match error {
-        pem::Error::MissingSectionEnd { end_marker } => {
-            format!(
-                "it ends before the line -----END {}-----",
-                String::from_utf8_lossy(end_marker)
-            )
-        }
-        pem::Error::IllegalSectionStart { line } => {
-            format!(
-                "the line {:?} is not a valid BEGIN line",
-                String::from_utf8_lossy(line)
-            )
-        }
-        pem::Error::Base64Decode(_) => "the text between BEGIN and END is not Base64".to_owned(),
-        other => other.to_string(),
-    };
-    TlsError::Damaged {
-        path: path.to_owned(),
-        reason,
-    }
+/// Returns whether the bytes are a certificate, with nothing behind it.
+fn is_certificate(der: &[u8]) -> bool {
+    parse_x509_certificate(der).is_ok_and(|(rest, _)| rest.is_empty())
 }

@@ -31,10 +31,14 @@ pub(crate) fn read(
     // The public keys are compared here and not by rustls, which cannot parse every certificate
     // that we accept.
     match certified.key.public_key() {
-        Some(key) if *key != *parsed.public_key().raw => Err(TlsError::KeyMismatch {
-            cert: files.cert.clone(),
-            key: files.key.clone(),
-        }),
+        Some(key) if *key != *parsed.public_key().raw => {
+            // The certificate of this key may be the one that was skipped.
+            contents.check_sections(&files.cert)?;
+            Err(TlsError::KeyMismatch {
+                cert: files.cert.clone(),
+                key: files.key.clone(),
+            })
+        }
         _ => Ok(Arc::new(certified)),
     }
 }

@@ -8,7 +8,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `files`, `identity` | reading PEM files; certificate and key of this side |
+//! | `files`, `pem`, `identity` | reading PEM files; certificate and key of this side |
 //! | `trust`, `chain`, `signature`, `revoked`, `verify` | verification of certificates |
 //! | `server`, `client`, `protocols` | rustls configurations, versions, cipher suites |
 //! | [`accept`], [`connect`] | incoming handshakes with limits; outgoing connections by URL |
@@ -39,6 +39,7 @@ mod files;
 mod handshake_error;
 mod identity;
 mod peer_address;
+mod pem;
 mod protocols;
 pub mod reload;
 mod revoked;
@@ -57,9 +58,9 @@ mod webpki_error;
 pub use certificate::{PeerCertificate, public_key_of};
 pub use client::{ClientTls, ClientTlsSettings};
 pub use expiry::{Expiries, Expiry, ExpiryKind};
-pub use files::pem_sections;
 pub use handshake_error::{NO_HTTP_2, is_rejection};
 pub use peer_address::check_address;
+pub use pem::{PemSection, pem_sections};
 pub use protocols::{Protocols, TlsVersion};
 pub use server::ServerTls;
 pub use settings::{AutoTls, IdentityFiles, TlsSettings};

@@ -49,6 +49,9 @@ pub(crate) struct Reloading<T> {
     /// Name in the log, such as "client".
     name: &'static str,
     files: Vec<(PathBuf, FileUse)>,
+    /// The files that had no damaged section at the start. They must stay so, because a chain or a
+    /// bundle that was cut off would lock out clients and members.
+    sound_files: Vec<PathBuf>,
     make: Make<T>,
     current: ArcSwap<T>,
     state: Mutex<State>,
@@ -98,6 +101,12 @@ impl<T: Send + Sync> Reloading<T> {
         );
         let contents = Contents::read(&files)?;
         let (value, expiries) = make(&contents)?;
+        log_damage(name, &files, &contents);
+        let sound_files = files
+            .iter()
+            .map(|(path, _)| path.clone())
+            .filter(|path| contents.check_sections(path).is_ok())
+            .collect();
         let state = State {
             checked_at: clock::now(),
             changes,
@@ -110,6 +119,7 @@ impl<T: Send + Sync> Reloading<T> {
         Ok(Self {
             name,
             files,
+            sound_files,
             make,
             current: ArcSwap::from_pointee(value),
             state: Mutex::new(state),
@@ -159,8 +169,11 @@ impl<T: Send + Sync> Reloading<T> {
                 return;
             }
         };
-        match (self.make)(&contents) {
+        let mut sound_files = self.sound_files.iter();
+        let checked = sound_files.try_for_each(|path| contents.check_sections(path));
+        match checked.and_then(|()| (self.make)(&contents)) {
             Ok((value, expiries)) => {
+                log_damage(self.name, &self.files, &contents);
                 self.current.store(Arc::new(value));
                 tracing::info!(
                     port = self.name,
@@ -176,6 +189,15 @@ impl<T: Send + Sync> Reloading<T> {
             Err(error) => state.note_problem(now, &error),
         }
         state.last_tried = Some(contents);
+    }
+}
+
+/// Logs the files of a port that are in use although a section is damaged.
+fn log_damage(port: &str, files: &[(PathBuf, FileUse)], contents: &Contents) {
+    for (path, _) in files {
+        if let Err(error) = contents.check_sections(path) {
+            tracing::warn!(port, %error, "a section of a TLS file is ignored");
+        }
     }
 }
 

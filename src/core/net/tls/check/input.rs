@@ -47,6 +47,7 @@ pub(crate) fn read_chain(report: &mut Report, request: &CheckRequest) -> Option<
         "no-certificate",
         contents.certificates(&path, CERTIFICATE),
     )?;
+    report_damage(report, &contents, &path);
     add_facts(report, ExpiryKind::Certificate, &path, &certificates);
     Some(Chain { path, certificates })
 }
@@ -56,8 +57,15 @@ pub(crate) fn read_bundle(report: &mut Report, request: &CheckRequest) -> Option
     let path = request.ca.clone()?;
     let contents = read_file(report, &path, AUTHORITIES)?;
     let trust = ok_or_report(report, "no-authority", Trust::read(&contents, &path))?;
+    report_damage(report, &contents, &path);
     add_facts(report, ExpiryKind::Authority, &path, &trust.certificates);
     Some(Bundle { path, trust })
+}
+
+fn report_damage(report: &mut Report, contents: &Contents, path: &Path) {
+    if let Err(error) = contents.check_sections(path) {
+        report.warning("damaged", format!("{error}; that section is ignored"));
+    }
 }
 
 fn ok_or_report<T>(

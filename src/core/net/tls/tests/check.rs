@@ -442,7 +442,7 @@ fn mixed_up_files_are_identified() {
     let whole = fs::read_to_string(&cert).unwrap();
     let torn = of_cert(pki.files().write("torn.pem", &whole[..whole.len() / 2]));
     assert!(
-        torn.ends_with("is damaged: it ends before the line -----END CERTIFICATE-----"),
+        torn.ends_with("is damaged: a BEGIN line has no matching END line"),
         "{torn}"
     );
     let old = "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n\

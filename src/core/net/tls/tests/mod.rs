@@ -4,6 +4,7 @@ mod accepting;
 mod algorithms;
 mod bundle;
 mod check;
+mod damaged_sections;
 mod handshakes;
 mod kinds;
 mod reloading;

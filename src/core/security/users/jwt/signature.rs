@@ -220,11 +220,18 @@ impl From<KeyRejected> for KeyError {
 }
 
 /// Returns the kind and contents of the first PEM section of one of these kinds. Others may precede
-/// it: `openssl ecparam` writes the parameters of the curve before the key.
+/// it: `openssl ecparam` writes the parameters of the curve before the key. Damaged sections are
+/// skipped, as in etcd.
 fn first_section(text: &[u8], kinds: &[&str]) -> Result<(String, Vec<u8>), KeyError> {
-    tls::pem_sections(text)
-        .ok_or(KeyError::Unusable)?
-        .into_iter()
-        .find(|(kind, _)| kinds.contains(&kind.as_str()))
-        .ok_or(KeyError::Missing)
+    let mut error = KeyError::Missing;
+    for section in tls::pem_sections(text) {
+        match section {
+            Ok(section) if kinds.contains(&section.label.as_str()) => {
+                return Ok((section.label, section.der));
+            }
+            Ok(_) => {}
+            Err(_) => error = KeyError::Unusable,
+        }
+    }
+    Err(error)
 }

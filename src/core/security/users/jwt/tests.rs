@@ -102,12 +102,13 @@ fn private_keys_in_sec1_form_are_read() {
 
 /// A template may put an empty line after each line of a key. etcd 3.7.5 reads such files.
 #[test]
-fn keys_may_contain_empty_lines() {
+fn keys_may_contain_empty_lines_and_damaged_sections() {
     let dir = tempfile::tempdir().unwrap();
     let spaced = |name: &str| {
         let path = dir.path().join(name);
         let text = fs::read_to_string(testdata(name)).unwrap();
-        fs::write(&path, text.replace('\n', "\n\n")).unwrap();
+        let damaged = "-----BEGIN PUBLIC KEY-----\n?\n-----END PUBLIC KEY-----\n";
+        fs::write(&path, text.replace('\n', "\n\n") + damaged).unwrap();
         Some(path)
     };
     let config = JwtConfig {
