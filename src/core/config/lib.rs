@@ -351,8 +351,8 @@ pub enum AutoCompaction {
 /// Where traces are sent, and under which name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TracingConfig {
-    /// Host and port of an OpenTelemetry collector.
-    pub address: String,
+    /// An OpenTelemetry collector: `http://HOST:PORT` or `unix://PATH`.
+    pub url: String,
     pub service_name: String,
     /// May be empty.
     pub instance_id: String,

@@ -228,27 +228,51 @@ fn tracing(settings: &Settings) -> Result<Option<TracingConfig>, ConfigError> {
         return Ok(None);
     }
     let target = settings.get(flags::DISTRIBUTED_TRACING_ADDRESS);
-    let target = ["http://", "dns:///", "passthrough:///"]
-        .iter()
-        .find_map(|scheme| target.strip_prefix(scheme))
-        .unwrap_or(&target)
-        .trim_end_matches('/');
-    let address = match target.parse::<http::uri::Authority>() {
-        Ok(address) if address.port().is_some() => target.to_owned(),
-        Ok(address) if address.host() == target => format!("{target}:{GRPC_PORT_DEFAULT}"),
-        _ => {
-            return Err(ConfigError::Refused {
-                flag: flags::DISTRIBUTED_TRACING_ADDRESS.name,
-                why: "it must have the form HOST:PORT",
-            });
-        }
-    };
+    let url = collector_url(&target).ok_or(ConfigError::Refused {
+        flag: flags::DISTRIBUTED_TRACING_ADDRESS.name,
+        why: "it must have the form HOST:PORT or unix:PATH",
+    })?;
     Ok(Some(TracingConfig {
-        address,
+        url,
         service_name: settings.get(flags::DISTRIBUTED_TRACING_SERVICE_NAME),
         instance_id: settings.get(flags::DISTRIBUTED_TRACING_INSTANCE_ID),
         samples_per_million: settings.get(flags::DISTRIBUTED_TRACING_SAMPLING_RATE),
     }))
+}
+
+/// Returns the URL for a target in the syntax of gRPC (its `doc/naming.md`), if it is valid.
+///
+/// The system's resolver is used even if the target names a DNS server.
+fn collector_url(target: &str) -> Option<String> {
+    let abstract_name = target
+        .strip_prefix("unix-abstract:")
+        .or_else(|| target.strip_prefix("unix:@"));
+    if let Some(name) = abstract_name {
+        // Linux marks a socket without a file by a zero byte.
+        return Some(format!("unix://\0{name}"));
+    }
+    if let Some(path) = target.strip_prefix("unix:") {
+        let path = path.strip_prefix("//").unwrap_or(path);
+        return (!path.is_empty()).then(|| format!("unix://{path}"));
+    }
+    let address = match target.split_once(':') {
+        Some(("http", rest)) if rest.starts_with("//") => rest.trim_matches('/'),
+        // `dns:4317` is a host and a port.
+        Some(("dns" | "passthrough", rest)) if rest.parse::<u16>().is_err() => {
+            rest.trim_end_matches('/').rsplit('/').next()?
+        }
+        _ => target.trim_end_matches('/'),
+    };
+    let address = if address.is_empty() || address.starts_with(':') {
+        format!("localhost{address}")
+    } else {
+        address.to_owned()
+    };
+    match address.parse::<http::uri::Authority>().ok()? {
+        parsed if parsed.port().is_some() => Some(format!("http://{address}")),
+        parsed if parsed.host() == address => Some(format!("http://{address}:{GRPC_PORT_DEFAULT}")),
+        _ => None,
+    }
 }
 
 /// Refuses flags that are empty, zero or missing although the server needs them.

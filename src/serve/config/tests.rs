@@ -189,6 +189,12 @@ fn a_new_cluster_must_list_this_member_with_its_advertised_urls() {
 }
 
 #[test]
+fn a_listed_url_may_follow_a_space() {
+    let members = initial_cluster("a= http://h:1, b=http://h:2").unwrap();
+    assert_eq!(members[0].peer_urls, ["http://h:1"]);
+}
+
+#[test]
 fn an_unstarted_member_is_listed_without_a_name() {
     let server = plan_of(&[
         "--initial-cluster==http://h:2,default=http://h:1",
@@ -258,12 +264,26 @@ fn collector_of_traces_is_named_as_in_grpc() {
     let address = |target: &str| {
         let flag = format!("--distributed-tracing-address={target}");
         let plan = plan_of(&["--enable-distributed-tracing", &flag]).ok()?;
-        Some(plan.server.tracing?.address)
+        Some(plan.server.tracing?.url)
     };
-    assert_eq!(address("dns:///otel:4317").unwrap(), "otel:4317");
-    assert_eq!(address("passthrough:///otel:1").unwrap(), "otel:1");
-    assert_eq!(address("http://otel:1/").unwrap(), "otel:1");
-    assert_eq!(address("otel").unwrap(), "otel:443");
+    for (target, url) in [
+        ("dns:///otel:4317", "http://otel:4317"),
+        ("dns://192.0.2.1:53/otel:4317", "http://otel:4317"),
+        ("dns:otel:4317", "http://otel:4317"),
+        ("dns:4317", "http://dns:4317"),
+        ("passthrough:///otel:1", "http://otel:1"),
+        ("http://otel:1/", "http://otel:1"),
+        ("otel", "http://otel:443"),
+        ("[::1]:1", "http://[::1]:1"),
+        (":4317", "http://localhost:4317"),
+        ("", "http://localhost:443"),
+        ("unix:///run/otel.sock", "unix:///run/otel.sock"),
+        ("unix-abstract:otel", "unix://\0otel"),
+        ("unix:otel.sock", "unix://otel.sock"),
+    ] {
+        assert_eq!(address(target).as_deref(), Some(url), "{target}");
+    }
+    assert_eq!(address("unix:"), None);
     assert_eq!(address("otel:x"), None);
 }
 

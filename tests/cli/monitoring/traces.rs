@@ -8,8 +8,12 @@ use opentelemetry_proto::tonic::{
     trace::v1::{ResourceSpans, Span},
 };
 use serde_json::json;
-use tokio::{net::TcpListener, sync::mpsc, time::timeout};
-use tokio_stream::wrappers::TcpListenerStream;
+use tokio::{
+    net::{TcpListener, UnixListener},
+    sync::mpsc,
+    time::timeout,
+};
+use tokio_stream::wrappers::{TcpListenerStream, UnixListenerStream};
 use tonic::{Request, Response, Status, transport::Server};
 
 use crate::common::{Cluster, DEADLINE, free_ports, http::call, put, range_all};
@@ -31,8 +35,8 @@ impl TraceService for Collector {
     }
 }
 
-async fn traced_member(port: u16, rate: u32) -> Cluster {
-    let address = format!("--distributed-tracing-address=127.0.0.1:{port}");
+async fn traced_member(collector: &str, rate: u32) -> Cluster {
+    let address = format!("--distributed-tracing-address={collector}");
     let rate = format!("--distributed-tracing-sampling-rate={rate}");
     Cluster::start(
         1,
@@ -49,7 +53,7 @@ async fn traced_member(port: u16, rate: u32) -> Cluster {
 /// Sends a range without a trace and a put within one. Returns the spans up to that of the put.
 async fn spans_at_rate(rate: u32) -> Vec<Span> {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let cluster = traced_member(listener.local_addr().unwrap().port(), rate).await;
+    let cluster = traced_member(&listener.local_addr().unwrap().to_string(), rate).await;
     let (sender, mut received) = mpsc::unbounded_channel();
     tokio::spawn(Server::builder().serve_with_incoming(
         TraceServiceServer::new(Collector(sender)),
@@ -114,11 +118,26 @@ async fn calls_are_traced_by_their_parent_or_the_sampling_rate() {
 
 #[tokio::test]
 async fn member_serves_and_stops_without_its_collector() {
-    let mut cluster = traced_member(free_ports(1)[0], 1_000_000).await;
+    let mut cluster = traced_member(&format!("127.0.0.1:{}", free_ports(1)[0]), 1_000_000).await;
     let mut clients = cluster.clients().await;
     // More spans than the exporter's queue holds.
     for _ in 0..400 {
         put(&mut clients, "key", "value").await;
     }
     assert!(cluster.members[0].terminate().await.success());
+}
+
+#[tokio::test]
+async fn traces_reach_a_collector_on_a_socket_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let socket = dir.path().join("collector.sock");
+    let (sender, mut received) = mpsc::unbounded_channel();
+    tokio::spawn(Server::builder().serve_with_incoming(
+        TraceServiceServer::new(Collector(sender)),
+        UnixListenerStream::new(UnixListener::bind(&socket).unwrap()),
+    ));
+    let cluster = traced_member(&format!("unix://{}", socket.display()), 1_000_000).await;
+    range_all(&mut cluster.clients().await).await.unwrap();
+    let batch = timeout(DEADLINE, received.recv()).await.unwrap().unwrap();
+    assert!(!batch.scope_spans[0].spans.is_empty());
 }

@@ -26,7 +26,7 @@ const HEADER_BYTES_MAX: usize = 512;
 
 /// Why the exporter cannot start.
 #[derive(Debug, thiserror::Error)]
-#[error("--distributed-tracing-address must be HOST:PORT: {0}")]
+#[error("--distributed-tracing-address must be HOST:PORT or unix:PATH: {0}")]
 pub struct TracesError(#[from] ExporterBuildError);
 
 /// The exporter of traces.
@@ -50,7 +50,7 @@ impl Traces {
     pub fn start(config: &TracingConfig) -> Result<Self, TracesError> {
         let exporter = SpanExporter::builder()
             .with_tonic()
-            .with_endpoint(format!("http://{}", config.address))
+            .with_endpoint(&config.url)
             .build()?;
         let instance = (!config.instance_id.is_empty())
             .then(|| KeyValue::new("service.instance.id", config.instance_id.clone()));
