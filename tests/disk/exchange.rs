@@ -184,6 +184,16 @@ fn export_leaves_our_directory_or_etcds() {
 }
 
 #[test]
+fn log_that_cannot_be_listed_does_not_count_as_missing() {
+    let dir = scratch();
+    let paths = paths(dir.path(), true);
+    // Unlike a lack of permission, a link to itself also stops root.
+    std::os::unix::fs::symlink("wal", dir.path().join("wal")).unwrap();
+    let error = needs_conversion(&paths).unwrap_err().to_string();
+    assert!(error.contains("symbolic links"), "{error}");
+}
+
+#[test]
 fn log_is_moved_to_its_directory_without_loss() {
     let dir = scratch();
     write_etcds_files(&paths(dir.path(), false));

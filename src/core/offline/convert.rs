@@ -42,7 +42,7 @@ pub fn needs_conversion(paths: &DataPaths) -> Result<bool, OfflineError> {
         return Ok(false);
     }
     check_no_own_files(root, wal_dir)?;
-    if has_etcd_log_or_snapshot(root, wal_dir)
+    if has_etcd_log_or_snapshot(root, wal_dir)?
         || !is_unused(&open(&database, false)?).map_err(at(&database))?
     {
         return Ok(true);

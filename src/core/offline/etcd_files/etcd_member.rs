@@ -100,12 +100,10 @@ impl EtcdMember {
                 OfflineError::NoEtcdMember { path }
             });
         }
-        // Otherwise a log that this user may not read would count as missing.
-        is_present(&log_dir(root, wal_dir))?;
         let no_log = || OfflineError::NoEtcdLog {
             path: log_dir(root, wal_dir).display().to_string(),
         };
-        let wal = etcd_log_dir(root, wal_dir).ok_or_else(no_log)?;
+        let wal = etcd_log_dir(root, wal_dir)?.ok_or_else(no_log)?;
         let mut database = open(&path, false)?;
         let applied = applied_index(&database).map_err(at(&path))?;
         let log = read_etcd_log(&wal, applied)?;

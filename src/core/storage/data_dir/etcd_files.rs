@@ -44,16 +44,18 @@ pub fn remove_kept_etcd_files(root: &Path) -> Result<()> {
 /// Whether the directory has etcd's database, or other files of etcd without a member of ours.
 ///
 /// # Errors
-/// [`DataDirError::Io`] if `member/snap/db` exists but cannot be read.
+/// [`DataDirError::Io`] if `member/snap/db` or a folder exists but cannot be read.
 pub fn has_etcd_files(root: &Path, wal_dir: Option<&Path>) -> Result<bool> {
     Ok(has_etcd_database(root)?
-        || (!member_dir(root).join(IDENTITY).exists() && has_etcd_log_or_snapshot(root, wal_dir)))
+        || (!member_dir(root).join(IDENTITY).exists() && has_etcd_log_or_snapshot(root, wal_dir)?))
 }
 
 /// Whether the directory has files that etcd writes only after its member has begun.
-pub fn has_etcd_log_or_snapshot(root: &Path, wal_dir: Option<&Path>) -> bool {
-    etcd_log_dir(root, wal_dir).is_some()
-        || etcd_snapshots(root).is_ok_and(|files| !files.is_empty())
+///
+/// # Errors
+/// [`DataDirError::Io`] if a folder exists but cannot be listed.
+pub fn has_etcd_log_or_snapshot(root: &Path, wal_dir: Option<&Path>) -> Result<bool> {
+    Ok(etcd_log_dir(root, wal_dir)?.is_some() || !etcd_snapshots(root)?.is_empty())
 }
 
 /// Returns the bytes of etcd's files that a conversion must copy, because they are on another file
@@ -68,7 +70,7 @@ pub fn bytes_to_copy(root: &Path, wal_dir: Option<&Path>) -> Result<u64> {
         .dev();
     let mut files = etcd_snapshots(root)?;
     files.push(state_file(root));
-    if let Some(log) = etcd_log_dir(root, wal_dir) {
+    if let Some(log) = etcd_log_dir(root, wal_dir)? {
         files.extend(etcd_log_files(&log)?);
     }
     Ok(files
@@ -110,10 +112,16 @@ fn has_database(root: &Path, has_format: fn(&File) -> io::Result<bool>) -> Resul
 
 /// Returns the directory with etcd's log. That is `member/wal` if `wal_dir` has none, as after a
 /// restore without that flag.
-pub fn etcd_log_dir(root: &Path, wal_dir: Option<&Path>) -> Option<PathBuf> {
-    [log_dir(root, wal_dir), log_dir(root, None)]
-        .into_iter()
-        .find(|dir| etcd_log_files(dir).is_ok_and(|files| !files.is_empty()))
+///
+/// # Errors
+/// [`DataDirError::Io`] if a folder exists but cannot be listed. It may hold the log.
+pub fn etcd_log_dir(root: &Path, wal_dir: Option<&Path>) -> Result<Option<PathBuf>> {
+    for dir in [log_dir(root, wal_dir), log_dir(root, None)] {
+        if !etcd_log_files(&dir)?.is_empty() {
+            return Ok(Some(dir));
+        }
+    }
+    Ok(None)
 }
 
 /// Returns the files of etcd's log in a directory.
