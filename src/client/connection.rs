@@ -15,7 +15,7 @@ use quorate_proto::{
 };
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{
-    Request, Status,
+    Code, Request, Status,
     metadata::MetadataValue,
     service::{Interceptor, interceptor::InterceptedService},
     transport::Channel,
@@ -111,10 +111,15 @@ impl Connection {
     /// Returns when the member stops answering or has no leader. A member that was just cut off
     /// from the others needs an election timeout to notice that.
     pub(crate) async fn until_unusable(&self) -> Status {
+        let mut connection = self.clone();
         loop {
             sleep(LEADER_CHECK_INTERVAL).await;
-            match self.unless_silent(self.check_leader()).await {
+            match connection.unless_silent(connection.check_leader()).await {
                 Some(Err(status)) if status.message() == NO_LEADER => return status,
+                // Servers check the leader before the token, and etcd logs each expired token.
+                Some(Err(status)) if status.code() == Code::Unauthenticated => {
+                    connection.login = Login::default();
+                }
                 None => return Status::unavailable("no answer in time"),
                 Some(_) => {}
             }

@@ -1,9 +1,11 @@
 //! `elect -l`: which leaders an observer prints, and what it keeps open on the server.
 
+use std::path::Path;
+
 use crate::common::{
-    Cluster,
+    Cluster, auth,
     command::{Running, etcdctl, stdout},
-    http::metric,
+    http::{get, metric},
     put, wait_until,
 };
 
@@ -55,4 +57,33 @@ async fn observer_closes_the_watches_of_former_leaders() {
         metric(&endpoints[0], "etcd_debugging_mvcc_watcher_total").await < 2.0
     })
     .await;
+}
+
+/// Regression: each check of the member sent the expired token, which etcd logs twice.
+#[tokio::test]
+async fn idle_observer_sends_an_expired_token_only_once() {
+    let keys = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/core/security/users/jwt/testdata");
+    let flag = format!(
+        "--auth-token=jwt,sign-method=ES256,priv-key={},ttl=3s",
+        keys.join("p256.pem").display()
+    );
+    let cluster = auth::cluster(1, &[&flag], &[]).await;
+    // With one endpoint, there is no other member to change to, and so no check.
+    let endpoints = vec![cluster.members[0].endpoint(); 2];
+    let user = format!("--user=root:{}", auth::PASSWORD);
+    let _observer = Running::start(&mut etcdctl(&endpoints, &["elect", "-l", "e", &user]));
+    let refused_checks = async |code: &str| -> u32 {
+        let (_, page) = get(&endpoints[0], "/metrics").await;
+        let labels = format!("{{grpc_code=\"{code}\",grpc_method=\"Status\"");
+        let mut lines = page.as_str().unwrap().lines();
+        let line = lines.find(|line| line.contains(&labels));
+        line.map_or(0, |line| line.rsplit(' ').next().unwrap().parse().unwrap())
+    };
+
+    wait_until("six checks are refused", async || {
+        refused_checks("Unauthenticated").await + refused_checks("InvalidArgument").await >= 6
+    })
+    .await;
+
+    assert_eq!(refused_checks("Unauthenticated").await, 1);
 }
