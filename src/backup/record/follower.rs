@@ -44,6 +44,9 @@ use crate::{
 /// The pause between connections doubles while they end early.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(200);
 const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(2);
+/// How often in a row the run of another process is tried. A process with another key or cluster
+/// has always recorded more, although its run can never be continued.
+const FOREIGN_RUNS_MAX: u32 = 2;
 
 /// How a [`Follower`] writes its backup.
 pub struct Settings {
@@ -68,6 +71,8 @@ pub struct Follower {
     /// The timelines that this process has found to be over, each with the revision that it tried to
     /// continue.
     ended_timelines: BTreeMap<u64, i64>,
+    /// The runs of other processes that were tried since the last connection that succeeded.
+    foreign_runs: u32,
     /// `None` if a new timeline must begin.
     recorder: Option<Recorder>,
     /// Whether any connection has succeeded. Until then, a failure is final.
@@ -106,6 +111,7 @@ impl Follower {
             destination,
             timelines: timeline_ids(&catalog),
             ended_timelines: BTreeMap::new(),
+            foreign_runs: 0,
             recorder,
             has_followed: false,
         })
@@ -157,6 +163,7 @@ impl Follower {
         let first = polls.select_next_some().await.map_err(End::Unreachable)?;
         let source = Box::pin(self.connect(&first)).await?;
         self.has_followed = true;
+        self.foreign_runs = 0;
         let recorder = self.recorder.as_mut().expect("a connection has a timeline");
         self.destination
             .uploads
@@ -215,7 +222,10 @@ impl Follower {
                 };
                 let keys = self.destination.keys.clone();
                 let newest = catalog.newest_segments(now());
-                self.recorder = Recorder::resume(keys, newest, now()).filter(is_untried);
+                if self.foreign_runs < FOREIGN_RUNS_MAX {
+                    self.foreign_runs += 1;
+                    self.recorder = Recorder::resume(keys, newest, now()).filter(is_untried);
+                }
             }
             Err(error) => self
                 .metrics()

@@ -1,6 +1,6 @@
 //! A backup outlives its cluster, and says when it does not work.
 
-use std::{cell::Cell, fs, path::Path};
+use std::{cell::Cell, fs, path::Path, time::Duration};
 
 use rustix::process::Signal;
 
@@ -8,7 +8,9 @@ use super::{hash, restore_member, restored};
 use crate::common::{
     Cluster, ServerCommand,
     backup::{Backup, QUICK_PRUNES, objects},
-    command, free_ports, http, pause_load, put,
+    command,
+    faults::network::{From, Network, Rule},
+    free_ports, http, pause_load, put,
     storage::{compact_all, delete_op, txn},
     wait_until,
 };
@@ -196,6 +198,39 @@ async fn timeline_with_the_old_key_stays_although_both_processes_ran_at_once() {
             .unwrap_err()
             .contains("2 timelines that could be meant")
     );
+}
+
+/// Regression: the process with the new key tried without end to continue the run of the old one,
+/// because that had recorded more during each attempt.
+#[tokio::test]
+async fn slow_process_with_a_new_key_begins_its_timeline_beside_the_old_process() {
+    let mut network = Network::new(1).await;
+    let server = ServerCommand::under_test();
+    let cluster = network.start_cluster(&server, &[]).await;
+    let backup = Backup::local().encrypted();
+    let mut clients = cluster.clients().await;
+    let load = async {
+        loop {
+            put(&mut clients, "k", "v").await;
+            pause_load().await;
+        }
+    };
+    let update = async {
+        let _old = backup.follow(&cluster.endpoints(), &[]).await;
+        wait_until("the old process has a restore point", async || {
+            backup.states().await.contains(&"complete".to_owned())
+        })
+        .await;
+        // An attempt then takes longer than the old process needs for a segment.
+        let far = Rule {
+            delay: Duration::from_millis(300),
+            ..Rule::default()
+        };
+        network.set(From::Clients, 0, far);
+        let backup = backup.encrypted();
+        backup.follow(&network.client_endpoints(), &[]).await;
+    };
+    tokio::select! { () = update => {}, never = load => never }
 }
 
 #[tokio::test]
