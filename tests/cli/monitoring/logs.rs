@@ -11,7 +11,9 @@ use super::{scrape, wait_until_positive};
 use crate::common::{
     Cluster, Member,
     http::{enable_users, send},
-    put, wait_until,
+    put,
+    storage::{put_op, txn},
+    wait_until,
 };
 
 async fn wait_for_line(member: &Member, parts: &[&str]) {
@@ -24,14 +26,54 @@ async fn wait_for_line(member: &Member, parts: &[&str]) {
     wait_until(&format!("a line with {parts:?}"), is_logged).await;
 }
 
+/// Regression: the decoding of a large request counted as a read.
+#[tokio::test]
+async fn large_write_is_not_logged_as_a_read() {
+    let flags = [
+        "--warning-apply-duration=1us",
+        "--warning-unary-request-duration=1us",
+    ];
+    let cluster = Cluster::start(1, &flags).await;
+    let member = &cluster.members[0];
+    let mut clients = cluster.clients().await;
+    let write = put_op("large", vec![0; 1 << 20]);
+    txn(&mut clients, [write]).await.unwrap();
+    wait_for_line(member, &["KV/Txn", r#""key":"large""#]).await;
+    // The lines of the write are complete when those of a later call appear.
+    txn(&mut clients, []).await.unwrap();
+    wait_for_line(member, &["read-only txn"]).await;
+
+    let log = member.log_text();
+    for line in log.lines().filter(|line| line.contains("\"large\"")) {
+        assert!(!line.contains("read keys"), "{line}");
+        assert!(!line.contains("read-only"), "{line}");
+    }
+}
+
 #[tokio::test]
 async fn slow_request_is_logged_with_its_stage_when_the_client_gives_up() {
-    let mut cluster = Cluster::stable(2, &["--warning-apply-duration=1us"]).await;
+    give_up_a_write(&[]).await;
+}
+
+/// With an audit log, the write continues on another task.
+#[tokio::test]
+async fn audited_request_is_logged_with_its_stage_when_the_client_gives_up() {
+    let dir = tempfile::tempdir().unwrap();
+    let audit_log = dir.path().join("audit.log");
+    give_up_a_write(&[&format!("--audit-log={}", audit_log.display())]).await;
+}
+
+async fn give_up_a_write(flags: &[&str]) {
+    let flags = [flags, &["--warning-apply-duration=1us"]].concat();
+    let mut cluster = Cluster::stable(2, &flags).await;
     let mut clients = cluster.clients().await;
     put(&mut clients, "key", "value").await;
     wait_for_line(
         &cluster.members[0],
-        &["apply request took too long", r#""operation":"Put""#],
+        &[
+            "apply request took too long",
+            r#""operation":"Put","key":"key""#,
+        ],
     )
     .await;
     cluster.members[1].pause();

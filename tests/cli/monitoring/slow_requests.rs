@@ -7,7 +7,7 @@ use crate::common::{
     Clients, Cluster,
     auth::{self, PASSWORD, log_in, with_token},
     http, put,
-    storage::run,
+    storage::{compact_all, run},
     wait_until,
 };
 
@@ -86,4 +86,49 @@ async fn status_and_a_metric_name_the_release() {
     let (_, metrics) = http::get(&cluster.endpoints()[0], "/metrics").await;
     let series = format!("quorate_build_info{{release=\"{release}\"}} 1");
     assert!(metrics.as_str().unwrap().contains(&series));
+}
+
+#[tokio::test]
+async fn streamed_range_counts_as_a_range() {
+    let cluster = Cluster::single().await;
+    let endpoint = cluster.members[0].endpoint();
+    let mut clients = cluster.clients().await;
+    let ranges = async || http::metric(&endpoint, "etcd_mvcc_range_total").await as u64;
+    let before = ranges().await;
+
+    let stream = clients.kv.range_stream(auth::range("a", "b")).await;
+    stream.unwrap().into_inner().message().await.unwrap();
+
+    assert_eq!(ranges().await, before + 1);
+}
+
+/// Source: etcd 3.7.5.
+#[tokio::test]
+async fn slow_read_counts_as_a_slow_apply() {
+    let cluster = Cluster::start(1, &["--warning-apply-duration=1ns"]).await;
+    let endpoint = cluster.members[0].endpoint();
+    let mut clients = cluster.clients().await;
+    let slow = async || http::metric(&endpoint, "etcd_server_slow_apply_total").await;
+    let before = slow().await;
+
+    for _ in 0..20 {
+        clients.kv.range(auth::range("a", "b")).await.unwrap();
+    }
+
+    wait_until("the reads are counted", async || {
+        slow().await >= before + 20.0
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn physical_compaction_has_a_stage_for_its_deletes() {
+    let cluster = Cluster::start(1, &FLAGS).await;
+    let mut clients = cluster.clients().await;
+    put(&mut clients, "k", "v").await;
+
+    compact_all(&mut clients).await;
+
+    let slow = run(&cluster, "slow --limit=1000 -o ndjson").await.unwrap();
+    assert!(slow.contains("delete compacted history"), "{slow}");
 }

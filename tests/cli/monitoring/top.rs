@@ -1,6 +1,11 @@
 //! `top` names the busy keys, users and calls of all members.
 
-use quorate_proto::{authpb::permission::Type, etcdserverpb::request_op::Request};
+use quorate_proto::{
+    authpb::permission::Type,
+    etcdserverpb::{
+        WatchCreateRequest, WatchRequest, request_op::Request, watch_request::RequestUnion,
+    },
+};
 use serde_json::Value;
 
 use super::{clients::watch, rows};
@@ -156,4 +161,36 @@ async fn bytes_of_a_streamed_range_are_counted() {
     };
     let count = |name| row[name].as_u64().unwrap();
     assert!(count("read_bytes") >= 5000 * count("reads"), "{row}");
+}
+
+#[tokio::test]
+async fn refused_watches_and_streamed_ranges_are_shown_for_their_prefix() {
+    let cluster = auth::cluster(1, &[], &[(Type::Read, "a/open", "")]).await;
+    let mut clients = cluster.clients().await;
+    let alice = log_in(&mut clients, "alice").await;
+    let create = WatchRequest {
+        request_union: Some(RequestUnion::CreateRequest(WatchCreateRequest {
+            key: "a/secret".into(),
+            ..Default::default()
+        })),
+    };
+    let load = async {
+        loop {
+            let requests = with_token(&alice, tokio_stream::once(create.clone()));
+            let watch = clients.watch.watch(requests).await.unwrap();
+            watch.into_inner().message().await.unwrap();
+            let range = with_token(&alice, auth::range("a/open", ""));
+            let chunks = clients.kv.range_stream(range).await.unwrap();
+            chunks.into_inner().message().await.unwrap();
+        }
+    };
+    let flags = format!("a/ --user=root:{PASSWORD}");
+    let wanted = [("call", "Watch"), ("call", "RangeStream")];
+
+    let [watches, _] = tokio::select! {
+        rows = observe(&cluster, &flags, wanted) => rows,
+        never = load => never,
+    };
+
+    assert_eq!(watches["last_error"], "PermissionDenied", "{watches}");
 }

@@ -18,7 +18,7 @@ use futures_util::{
     future::{BoxFuture, Either},
 };
 use quorate_security::{audit::Change, users::Caller};
-use quorate_server::{ServerHandle, Stages, Unavailable, api_error::ApiError};
+use quorate_server::{ServerHandle, Stage, Stages, Unavailable, api_error::ApiError};
 use quorate_state::{
     apply::{Command, Reply},
     refusal::Refusal,
@@ -123,7 +123,7 @@ pub async fn propose_for_verdict(
     let _ = HAS_PROPOSED.try_with(|has_proposed| has_proposed.set(true));
     let (credentials, _client_waits) = credentials.detach();
     let proposing = propose_and_record(server.clone(), credentials, caller, command);
-    Box::pin(Stages::spawn(proposing))
+    Box::pin(Stages::spawn(Stage::Replicate, proposing))
         .await
         .unwrap_or(Err(Unavailable::StoppedInProgress))
 }
@@ -156,7 +156,7 @@ pub(crate) async fn run<T: Send + 'static>(
         }
         done
     };
-    Stages::spawn(working)
+    Stages::spawn(Stage::Check, working)
         .await
         .unwrap_or_else(|error| Err(Status::internal(format!("quorate: {error}"))))
 }

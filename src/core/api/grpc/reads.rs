@@ -59,7 +59,7 @@ pub async fn admit_short_read(
         return Ok(());
     }
     // The future is boxed, so that it does not enlarge the future of every read.
-    Box::pin(admit(server, memory.wait_to_read())).await
+    Box::pin(admit(server, memory.wait_to_read(), Stage::Read)).await
 }
 
 /// Waits for a turn to read many keys, and for memory for the response.
@@ -70,7 +70,12 @@ pub async fn admit_long_read(
     server: &ServerHandle,
     credentials: &RequestCredentials,
 ) -> Result<Turn, Unavailable> {
-    admit(server, credentials.memory(server).turn(Work::Scan)).await
+    admit(
+        server,
+        credentials.memory(server).turn(Work::Scan),
+        Stage::Read,
+    )
+    .await
 }
 
 /// Runs `work` on a blocking thread when its turn has come. The thread holds the turn until it is
@@ -84,7 +89,11 @@ pub async fn run_in_turn<T: Send + 'static>(
     kind: Work,
     work: impl FnOnce() -> Result<T, Status> + Send + 'static,
 ) -> Result<T, Status> {
-    let turn = admit(server, memory.turn(kind)).await?;
+    let stage = match kind {
+        Work::Decode => Stage::Check,
+        _ => Stage::Read,
+    };
+    let turn = admit(server, memory.turn(kind), stage).await?;
     run_with_turn(turn, work).await
 }
 
@@ -98,13 +107,15 @@ pub(crate) async fn run_with_turn<T: Send + 'static>(
     Ok(result)
 }
 
-/// Waits for at most [`WAIT_MAX`], and counts that time as the stage `Admission`.
+/// Waits for at most [`WAIT_MAX`], and counts that time as the stage `Admission`. Then the stage
+/// `next` begins.
 pub(crate) async fn admit<T>(
     server: &ServerHandle,
     waiting: impl Future<Output = T>,
+    next: Stage,
 ) -> Result<T, Unavailable> {
     Stage::Admission.begin();
     let admitted = server.clock.timeout(WAIT_MAX, waiting).await;
-    Stage::Read.begin();
+    next.begin();
     admitted.map_err(|_| Unavailable::Timeout)
 }

@@ -14,7 +14,7 @@ use futures_util::{
     stream,
 };
 use quorate_server::{
-    Account, Charge, Phase, PinnedRecords, ServerHandle, Turn, Work, api_error::read_fault,
+    Account, Charge, Phase, PinnedRecords, ServerHandle, Stage, Turn, Work, api_error::read_fault,
 };
 use quorate_state::apply::OpReply;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -98,7 +98,7 @@ impl Rest {
         let slot = slot.expect("the semaphore is never closed");
         let pinned = self.pinned.take().expect("located records are pinned");
         let waiting = part_turn(&self.memory, &self.slots, record_bytes);
-        let (turn, spare) = admit(&pinned.server, waiting).await?;
+        let (turn, spare) = admit(&pinned.server, waiting, Stage::Read).await?;
         let read = move || {
             let data = self.read(&pinned, self.memory.part_bytes().max(record_bytes))?;
             self.pinned = Some(pinned);

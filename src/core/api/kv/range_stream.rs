@@ -12,9 +12,10 @@
 use std::pin::Pin;
 
 use bytes::Bytes;
+use prost::Message as _;
 use quorate_proto::etcdserverpb::RangeRequest;
-use quorate_runtime::background::spawn_task;
-use quorate_server::{Charge, Phase, ServerHandle, Work, api_error::ApiError};
+use quorate_runtime::{background::spawn_task, clock};
+use quorate_server::{Charge, Phase, ServerHandle, Subject, Work, api_error::ApiError};
 use quorate_state::{
     apply::{OpReply, RangeReply, range_options},
     auth::{AuthStore, Author},
@@ -71,6 +72,8 @@ async fn range_stream(
     let credentials =
         RequestCredentials::of(&server, request.metadata().as_ref(), request.extensions());
     let request = request.into_inner();
+    Subject::set_keys(&request.key, &request.range_end);
+    Subject::set_request_bytes(request.encoded_len());
     validate::range_stream(&request)?;
     credentials.wait_for_rate(&server).await?;
     if !request.serializable {
@@ -234,8 +237,10 @@ async fn send_all(
         let read = move || Ok((progress.next(&on_thread)?, progress));
         let memory = credentials.memory(server);
         let response;
+        let timer = server.metrics.time_range(clock::now());
         // The size of a chunk is known only afterwards.
         (response, progress) = run_in_turn(server, memory, Work::Part(usize::MAX), read).await?;
+        timer.succeeded(clock::now());
         let charge = Some(memory.charge(Phase::Unread, response.len()));
         // Check again for each chunk, since permissions may have changed.
         if let Some(revision) = auth_revision {

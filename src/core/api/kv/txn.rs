@@ -12,7 +12,7 @@ use quorate_proto::etcdserverpb::{RequestOp, TxnRequest, request_op::Request as 
 use quorate_runtime::clock;
 use quorate_security::audit::Change;
 use quorate_server::{
-    Charge, Phase, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Unavailable,
+    Charge, Phase, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Subject, Unavailable,
     api_error::{ApiError, read_result},
 };
 use quorate_state::{
@@ -97,6 +97,7 @@ async fn read_txn(
     credentials: RequestCredentials,
     request: TxnRequest,
 ) -> Result<UnaryBody, Status> {
+    Subject::set_read_only_txn();
     let timer = server.metrics.time_request("ReadonlyTxn", clock::now());
     validate::txn(&request, server.config.max_txn_ops)?;
     let _charge = charge_decoded(&server, &credentials, &request)?;

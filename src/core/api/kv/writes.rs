@@ -8,7 +8,7 @@ use quorate_proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest,
 };
 use quorate_server::{
-    PinnedRecords, ServerHandle,
+    PinnedRecords, ServerHandle, Stage,
     api_error::{ApiError, unexpected_reply},
 };
 use quorate_state::{
@@ -101,6 +101,7 @@ pub async fn compact(
         propose_for_verdict(&server, &credentials, caller, Command::Compact(request)).await?;
     // A physical compaction waits for the deletion, even if the revision was compacted before.
     if request.physical && matches!(outcome, Ok(_) | Err(Refusal::Compacted)) {
+        Stage::Sweep.begin();
         server
             .wait_for_sweep(request.revision.min(server.state.store.compact_revision()))
             .await?;

@@ -145,6 +145,19 @@ async fn count_watcher(server: &ServerHandle, credentials: &RequestCredentials, 
     }
 }
 
+/// Counts a watcher that is refused as a call that has failed with `code`.
+fn count_refusal(server: &ServerHandle, credentials: &RequestCredentials, key: &[u8], code: Code) {
+    let Some(usage) = credentials.usage() else {
+        return;
+    };
+    let activity = &server.metrics.activity;
+    activity.calls(&usage.name(), "Watch", key, &|count| {
+        count.calls += 1;
+        count.errors += 1;
+        count.last_error = format!("{code:?}");
+    });
+}
+
 /// Checks that the caller may read the watched keys.
 ///
 /// As in etcd, `range_end` is checked as it is in the request, where a zero byte means all keys
@@ -168,6 +181,7 @@ async fn check_permission(
         .check_watcher(server, credentials, &key, create)
         .await;
     verdict.map_err(|status| {
+        count_refusal(server, credentials, &key, status.code());
         let code = match status.code() {
             Code::Unauthenticated => "Unauthenticated",
             Code::InvalidArgument => "InvalidArgument",

@@ -102,15 +102,21 @@ impl CallReports {
             return took;
         }
 
+        let applying_since = *metrics.activity.applying_since.lock();
+        if let Some(committed) = applying_since {
+            report.stages.note_apply_queue(committed);
+        }
         let stages = report.stages.durations(end);
         let is_slow = self.is_slow(method, took);
-        let slow_read = kind_of_read(&method.name, &stages).filter(|_| took > self.slow_read_after);
+        let slow_read =
+            kind_of_read(&method.name, &report.stages).filter(|_| took > self.slow_read_after);
         if is_slow || slow_read.is_some() {
             let request = describe(report, &method.name, &client.address, code, took, &stages);
             if is_slow {
                 self.log_slow(&request, took, &stages);
             }
             if let Some(kind) = slow_read {
+                metrics.slow_apply.inc();
                 self.log_slow_read(&request, took, kind);
             }
             metrics.activity.add_slow_request(request);
@@ -210,11 +216,10 @@ fn count(
 }
 
 /// Returns etcd's name for a range or for a transaction that only reads, and `None` for other calls.
-fn kind_of_read(method: &str, stages: &[(Stage, Duration)]) -> Option<&'static str> {
-    let has_read = stages.iter().any(|(stage, _)| *stage == Stage::Read);
+fn kind_of_read(method: &str, stages: &Stages) -> Option<&'static str> {
     match method {
         "etcdserverpb.KV/Range" => Some("read-only range "),
-        "etcdserverpb.KV/Txn" if has_read => Some("read-only txn "),
+        "etcdserverpb.KV/Txn" if stages.subject.is_read_only_txn => Some("read-only txn "),
         _ => None,
     }
 }

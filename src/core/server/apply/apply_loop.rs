@@ -13,7 +13,7 @@ use quorate_raft::{Committed, EntryKind};
 use quorate_runtime::clock::Clock;
 use quorate_security::users::Authenticator;
 use quorate_state::{
-    apply::{Applied, Applier, Effect, Fault, Reads, request_written_keys},
+    apply::{Applied, Applier, Effect, Fault, Reads, first_written_key, request_written_keys},
     membership::Membership,
     mvcc::{RevisionChanges, StoredRevisions},
 };
@@ -31,7 +31,7 @@ use crate::{
     corruption::compact_hashes::CompactHashes,
     disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress},
     leases::clock::LeaseClock,
-    metrics::{AppliedCounts, Metrics},
+    metrics::{AppliedCounts, Metrics, stages::NAME_BYTES_MAX},
     watch::handle::WatchHandle,
 };
 
@@ -210,6 +210,8 @@ impl ApplyLoop {
 
     /// Applies all entries, in as many batches as needed. `committed` is when they were queued.
     fn apply_entries(&self, mut entries: &[Committed], committed: Instant) -> Result<(), Fault> {
+        let applying_since = &self.metrics.activity.applying_since;
+        *applying_since.lock() = Some(committed);
         while !entries.is_empty() {
             let batch = self.apply_batch(entries, committed)?;
             let last = &entries[batch.entries - 1];
@@ -218,6 +220,7 @@ impl ApplyLoop {
             self.publish(batch, last);
             self.wait_for_flusher(unflushed_bytes);
         }
+        *applying_since.lock() = None;
         Ok(())
     }
 
@@ -335,10 +338,15 @@ impl ApplyLoop {
             self.metrics.slow_apply.inc();
             let index = entry.index;
             let bytes = entry.data.len();
+            let key = first_written_key(entry).map(|key| {
+                let start = &key[..key.len().min(NAME_BYTES_MAX)];
+                start.escape_ascii().to_string()
+            });
             tracing::warn!(
                 ?took,
                 "expected-duration" = ?expected,
                 operation,
+                key,
                 index,
                 bytes,
                 "apply request took too long"

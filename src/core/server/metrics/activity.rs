@@ -6,6 +6,7 @@
 use std::{
     collections::{HashMap, VecDeque},
     sync::atomic::{AtomicBool, Ordering},
+    time::Instant,
 };
 
 use bytes::Bytes;
@@ -43,6 +44,8 @@ pub struct Activity {
     is_observed: AtomicBool,
     observers: Mutex<Slab<Observer>>,
     slow: Mutex<VecDeque<SlowRequest>>,
+    /// When the entries were committed that are being applied, if there are any.
+    pub applying_since: Mutex<Option<Instant>>,
 }
 
 struct Observer {

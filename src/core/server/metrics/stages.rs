@@ -18,7 +18,7 @@ use tokio::task::JoinError;
 /// Stages that are recorded for one request. Later ones count towards the last of these.
 const STAGES_MAX: usize = 32;
 /// Bytes that are recorded of a key or of the name of a user.
-const NAME_BYTES_MAX: usize = 256;
+pub(crate) const NAME_BYTES_MAX: usize = 256;
 
 thread_local! {
     /// The stages of the request that this thread is running. Empty outside of a request.
@@ -34,6 +34,8 @@ pub struct Subject {
     /// Cut to 256 bytes too.
     pub user: String,
     pub request_bytes: usize,
+    /// Whether it is a transaction without writes.
+    pub is_read_only_txn: bool,
 }
 
 impl Subject {
@@ -58,6 +60,11 @@ impl Subject {
         Self::change(|subject| subject.request_bytes = bytes);
     }
 
+    /// Records that the current request is a transaction without writes.
+    pub fn set_read_only_txn() {
+        Self::change(|subject| subject.is_read_only_txn = true);
+    }
+
     /// Changes the subject of the current request, if there is one.
     fn change(change: impl FnOnce(&mut Self)) {
         CURRENT.with_borrow_mut(|current| {
@@ -79,6 +86,7 @@ pub enum Stage {
     ReadIndex,
     ApplyQueue,
     Apply,
+    Sweep,
     Read,
     Respond,
 }
@@ -110,6 +118,7 @@ impl Stage {
             Self::ReadIndex => "confirm read with quorum",
             Self::ApplyQueue => "wait for earlier writes",
             Self::Apply => "apply",
+            Self::Sweep => "delete compacted history",
             Self::Read => "read keys",
             Self::Respond => "respond",
         }
@@ -132,6 +141,7 @@ impl Stages {
             range_end: Vec::new(),
             user: String::new(),
             request_bytes: 0,
+            is_read_only_txn: false,
         },
     };
 
@@ -166,13 +176,16 @@ impl Stages {
     }
 
     /// Continues the current request on a task, which also ends its work if the request is
-    /// cancelled.
+    /// cancelled. The stages of the task are then unknown, and its time counts as `presumed`.
     ///
     /// # Errors
     /// `work` has panicked, or the member stops.
     pub async fn spawn<T: Send + 'static>(
+        presumed: Stage,
         work: impl Future<Output = T> + Send + 'static,
     ) -> Result<T, JoinError> {
+        let known = CURRENT.with_borrow(|current| current.starts.len());
+        presumed.begin();
         let (result, of_task) = spawn_task(async move {
             let mut work = pin!(work);
             let mut stages = Self::new(clock::now());
@@ -180,6 +193,7 @@ impl Stages {
             (result, stages)
         })
         .await?;
+        CURRENT.with_borrow_mut(|current| current.starts.truncate(known));
         // The first stage only marks the start of the task.
         for (stage, time) in of_task.starts.into_iter().skip(1) {
             stage.began_at(time);
@@ -188,6 +202,16 @@ impl Stages {
             Subject::set_user(&of_task.subject.user);
         }
         Ok(result)
+    }
+
+    /// Records that entries have been waiting to be applied since `committed`.
+    ///
+    /// A request learns the end of its wait for the quorum only together with its result. So one
+    /// that ends without a result would blame the quorum for the time of a long write.
+    pub fn note_apply_queue(&mut self, committed: Instant) {
+        if let Some(&(Stage::Replicate | Stage::ReadIndex, began)) = self.starts.last() {
+            self.starts.push((Stage::ApplyQueue, committed.max(began)));
+        }
     }
 
     /// Returns the stages in order, with their durations. The last one lasts until `end`.
@@ -203,5 +227,31 @@ impl Stages {
             .zip(ends)
             .map(|((stage, start), end)| (*stage, end.saturating_duration_since(*start)))
             .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn slowest_after_a_long_write(last: Stage) -> Stage {
+        let start = clock::now();
+        let at = |millis| start + Duration::from_millis(millis);
+        let mut stages = Stages::new(start);
+        stages.record(|| last.began_at(at(1)));
+        stages.note_apply_queue(at(5));
+        let durations = stages.durations(at(600)).into_iter();
+        durations.max_by_key(|(_, took)| *took).unwrap().0
+    }
+
+    #[test]
+    fn request_that_ends_behind_a_long_write_does_not_blame_the_quorum() {
+        for (last, slowest) in [
+            (Stage::Replicate, Stage::ApplyQueue),
+            (Stage::ReadIndex, Stage::ApplyQueue),
+            (Stage::Respond, Stage::Respond),
+        ] {
+            assert_eq!(slowest_after_a_long_write(last), slowest);
+        }
     }
 }

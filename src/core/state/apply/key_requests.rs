@@ -1,4 +1,5 @@
-//! Lets the disk read the index for many entries at a time, before they are applied one by one.
+//! Finds the keys of entries without applying them. So the disk can read the index for many entries
+//! at a time.
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::request_op::Request;
@@ -13,16 +14,28 @@ use super::{command::Command, proposal::Proposal};
 /// # Errors
 /// If the state file cannot be read, or its index is damaged.
 pub fn request_written_keys(disk: &dyn DurableRead, entries: &[Committed]) -> Result<()> {
-    let proposals = entries
-        .iter()
-        .filter(|entry| entry.kind == EntryKind::Proposal)
-        .filter_map(|entry| Proposal::decode(entry.data.clone()).ok());
-    for proposal in proposals {
+    for proposal in entries.iter().filter_map(proposal_of) {
         for key in written_keys(&proposal.command) {
             index::request_leaf(disk, key)?;
         }
     }
     Ok(())
+}
+
+/// Returns the first key that an entry writes if its comparisons hold, for reports. It decodes the
+/// entry again.
+pub fn first_written_key(entry: &Committed) -> Option<Bytes> {
+    written_keys(&proposal_of(entry)?.command)
+        .first()
+        .copied()
+        .cloned()
+}
+
+fn proposal_of(entry: &Committed) -> Option<Proposal> {
+    if entry.kind != EntryKind::Proposal {
+        return None;
+    }
+    Proposal::decode(entry.data.clone()).ok()
 }
 
 /// Returns the keys that a command writes if its comparisons hold. Of a range it returns the start.

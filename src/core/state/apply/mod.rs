@@ -38,7 +38,7 @@ mod v2_request;
 pub use applier::{Applier, ClosedGeneration, Fault, decode_applied, encode_applied, read_applied};
 pub use command::{ClusterOrigin, Command, LeaseExpiry};
 pub use etcd_mode::{EtcdSettings, NestedRanges};
-pub use key_requests::request_written_keys;
+pub use key_requests::{first_written_key, request_written_keys};
 pub use kv::range_options;
 pub use memory_limit::MemoryLimit;
 pub use outcome::{Applied, DeleteReply, Effect, OpReply, PutReply, RangeReply, Reply, TxnReply};

@@ -211,7 +211,7 @@ metrics! {
     heartbeat_send_failures: IntCounter("etcd_server_heartbeat_send_failures_total"),
         "Heartbeats that the leader sent too late";
     read_indexes_failed: IntCounter("etcd_server_read_indexes_failed_total"),
-        "Read-index rounds that failed";
+        "Linearizable reads that no quorum has confirmed";
     slow_read_indexes: IntCounter("etcd_server_slow_read_indexes_total"),
         "Read-index rounds that took too long";
     slow_apply: IntCounter("etcd_server_slow_apply_total"),
