@@ -9,7 +9,12 @@ use std::{
     process::Command,
 };
 
-use crate::common::{Cluster, blocking::run, migration::text, put, range_all};
+use crate::common::{
+    Cluster,
+    blocking::{copy_program, run},
+    migration::text,
+    put, range_all,
+};
 
 const OWNER: u32 = 4321;
 const OTHER: u32 = 4322;
@@ -26,7 +31,7 @@ async fn stopped_member() -> (Cluster, PathBuf) {
 /// Returns `etcdutl defrag`, from a copy of the program that every user can run.
 fn defrag(cluster: &Cluster) -> Command {
     let program = cluster.dir().join("etcdutl");
-    fs::copy(env!("CARGO_BIN_EXE_quorate"), &program).unwrap();
+    copy_program(&program);
     let mut command = Command::new(program);
     command.args(["defrag", "--data-dir", text(&cluster.members[0].data_dir)]);
     command
@@ -86,7 +91,7 @@ async fn import_does_not_take_unreadable_files_for_lost_ones() {
     for locked in ["member", "member/wal"] {
         let (cluster, _) = stopped_member().await;
         let program = cluster.dir().join("quorate");
-        fs::copy(env!("CARGO_BIN_EXE_quorate"), &program).unwrap();
+        copy_program(&program);
         give_to_owner(&cluster);
         let source = &cluster.members[0].data_dir;
         run("chmod".as_ref(), &["0", text(&source.join(locked))]);

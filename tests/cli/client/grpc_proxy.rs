@@ -18,7 +18,7 @@ use crate::common::{
     Clients, Cluster, DEADLINE, Member,
     auth::{self, with_token},
     command::{Running, etcdctl, put_with_retries, stdout},
-    header_revision,
+    free_ports, header_revision,
     http::get,
     proxy::{Proxy, command, refusal},
     put, range_all,
@@ -257,6 +257,23 @@ async fn stalled_client_delays_no_other_and_misses_nothing() {
             .contains("watchers_coalescing_total 0\n")
     );
     stalled.expect_revisions(2, last).await;
+}
+
+/// Source: etcd 3.7.5.
+#[tokio::test]
+async fn empty_list_of_ciphers_and_path_of_the_metrics_url_are_ignored() {
+    let cluster = Cluster::single().await;
+    let dir = tempfile::tempdir().unwrap();
+    let metrics = format!("127.0.0.1:{}", free_ports(1)[0]);
+    let flags = [
+        "--auto-tls",
+        &format!("--data-dir={}", dir.path().display()),
+        "--listen-cipher-suites=",
+        &format!("--metrics-addr=http://{metrics}/metrics"),
+    ];
+    let _proxy = start(&cluster.endpoints(), &flags).await;
+
+    assert_eq!(get(&metrics, "/proxy/metrics").await.0, 200);
 }
 
 #[tokio::test]

@@ -8,6 +8,15 @@ use std::{
 
 use super::Member;
 
+/// Copies the program under test to `path`, for users who may not read the build directory.
+///
+/// Another process writes the copy. A child of this one could inherit the open file for a moment,
+/// and Linux refuses to run a file that is open for writing.
+pub fn copy_program(path: &Path) {
+    let program = Path::new(env!("CARGO_BIN_EXE_quorate"));
+    run("cp".as_ref(), &[program, path]);
+}
+
 /// Runs a command that must succeed. Returns its output.
 pub fn run(program: &Path, args: &[impl AsRef<OsStr>]) -> String {
     let output = Command::new(program)

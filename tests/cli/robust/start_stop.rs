@@ -206,6 +206,36 @@ async fn backup_in_progress_delays_the_stop_even_without_a_quorum() {
     assert!(stopped_by_signal(status), "{status}");
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn later_sigint_aborts_a_stop_that_waits_for_a_backup() {
+    let mut cluster = Cluster::single().await;
+    let _unread = open_backup(&mut cluster.clients().await).await;
+    let member = &mut cluster.members[0];
+
+    // The signals of the first second count as copies.
+    let status = wait_for("the member exits", async || {
+        member.signal(Signal::INT);
+        member.exited()
+    })
+    .await;
+
+    assert_eq!(status.code(), Some(130));
+}
+
+/// Source: etcd 3.7.5, like every Go program.
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn sigterm_stops_a_member_whose_parent_has_blocked_it() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
+    let member = &mut cluster.members[0];
+    member.wrap_command(vec!["env".into(), "--block-signal=TERM".into()]);
+    member.restart().await;
+
+    let status = member.terminate().await;
+
+    assert!(stopped_by_signal(status), "{status}");
+}
+
 /// Its client could not connect to renew it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lease_does_not_expire_during_a_long_stop() {

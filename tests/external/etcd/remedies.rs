@@ -20,7 +20,7 @@ use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand, auth,
         auth::with_token,
-        blocking::run,
+        blocking::{copy_program, run},
         faults::disk::SmallDisks,
         http,
         migration::text,
@@ -385,9 +385,8 @@ async fn export_works_as_the_owner_that_it_names() {
     put(&mut cluster.clients().await, "k", "v").await;
     swap_to_quorate(&mut cluster.members[0]).await;
     cluster.members[0].terminate().await;
-    // That user may not be able to read the build directory.
     let program = cluster.dir().join("quorate");
-    fs::copy(env!("CARGO_BIN_EXE_quorate"), &program).unwrap();
+    copy_program(&program);
     run(
         "chown".as_ref(),
         &["-R", &OWNER.to_string(), text(cluster.dir())],

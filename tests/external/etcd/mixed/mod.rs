@@ -195,13 +195,12 @@ async fn hashes<'a>(
     let mut hashes = Vec::new();
     for member in members {
         // The member catches up even if it refuses the read.
-        drop(
-            Clients::to(&member.endpoint())
-                .await
-                .kv
-                .range(auth::range("k", ""))
-                .await,
-        );
+        let mut clients = Clients::to(&member.endpoint()).await;
+        wait_until("the member has caught up", async || {
+            let read = clients.kv.range(auth::range("k", "")).await;
+            !read.is_err_and(|status| status.code() == tonic::Code::Unavailable)
+        })
+        .await;
         let request = ::http::Request::get("/members/hashkv").header("host", "localhost");
         let request = request
             .body(json!({"revision": revision}).to_string())
@@ -209,7 +208,7 @@ async fn hashes<'a>(
         let (_, page) =
             http::read(http::send(&format!("127.0.0.1:{}", member.peer_port), request).await).await;
         hashes.push((
-            page["hash"].as_u64().unwrap(),
+            page["hash"].as_u64().unwrap_or_else(|| panic!("{page}")),
             page["compact_revision"].clone(),
         ));
     }
