@@ -248,6 +248,7 @@ fn collector_url(target: &str) -> Option<String> {
         .strip_prefix("unix-abstract:")
         .or_else(|| target.strip_prefix("unix:@"));
     if let Some(name) = abstract_name {
+        let name = name.strip_prefix("//").unwrap_or(name);
         // Linux marks a socket without a file by a zero byte.
         return Some(format!("unix://\0{name}"));
     }

@@ -279,6 +279,7 @@ fn collector_of_traces_is_named_as_in_grpc() {
         ("", "http://localhost:443"),
         ("unix:///run/otel.sock", "unix:///run/otel.sock"),
         ("unix-abstract:otel", "unix://\0otel"),
+        ("unix-abstract:///a/b", "unix://\0/a/b"),
         ("unix:otel.sock", "unix://otel.sock"),
     ] {
         assert_eq!(address(target).as_deref(), Some(url), "{target}");

@@ -137,13 +137,22 @@ impl Contents {
     pub(crate) fn revocation_lists(&self, path: &Path) -> Result<Vec<Vec<u8>>, TlsError> {
         self.check_sections(path)?;
         let sections = self.sections(path).filter(|it| it.label == "X509 CRL");
-        let mut lists: Vec<_> = sections.map(|section| section.der).collect();
+        let lists: Vec<_> = sections.map(|section| section.der).collect();
         let bytes = self.of(path);
         if lists.is_empty() && bytes.first() == Some(&DER_SEQUENCE) {
-            lists.push(bytes.to_vec());
+            return Ok(vec![bytes.to_vec()]);
         }
         if lists.is_empty() {
             return Err(self.missing_content("revocation list", path));
+        }
+        // Each list in PEM has this text twice, and each list in DER has such bytes.
+        let frames = String::from_utf8_lossy(bytes).matches("CRL-----").count();
+        if frames != 2 * lists.len() || bytes.iter().any(|byte| *byte < b'\t') {
+            return Err(TlsError::Damaged {
+                path: path.to_owned(),
+                reason: "it also has a list that is no section X509 CRL; convert or remove it"
+                    .to_owned(),
+            });
         }
         Ok(lists)
     }

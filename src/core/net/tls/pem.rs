@@ -32,13 +32,22 @@ pub struct PemSection {
 /// never quotes the file, which may hold a private key.
 pub fn pem_sections(file: &[u8]) -> Vec<Result<PemSection, &'static str>> {
     let text = String::from_utf8_lossy(file);
-    let lines: Vec<_> = text.lines().map(str::trim_ascii_end).collect();
+    let lines = text.lines().map(|line| line.trim_end_matches([' ', '\t']));
+    let lines: Vec<_> = lines.collect();
     let is_comment = |line: &str| line.trim_start().starts_with('#') && !line.contains('\r');
     let is_begin = |line: &str| line.contains(BEGIN) && !is_comment(line);
-    (0..lines.len())
+    let mut sections: Vec<_> = (0..lines.len())
         .filter(|at| is_begin(lines[*at]))
         .map(|at| parse(lines[at], &lines[at + 1..]))
-        .collect()
+        .collect();
+    let has_stray_end = text.matches(END).count() > text.matches(BEGIN).count();
+    let ends_in_begin = lines
+        .last()
+        .is_some_and(|last| last.len() > DASHES.len() && BEGIN.starts_with(last));
+    if has_stray_end || ends_in_begin {
+        sections.push(Err("a BEGIN line is missing or incomplete"));
+    }
+    sections
 }
 
 /// Parses the section with the line `begin`. `rest` has all later lines of the file.

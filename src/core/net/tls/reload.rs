@@ -49,9 +49,6 @@ pub(crate) struct Reloading<T> {
     /// Name in the log, such as "client".
     name: &'static str,
     files: Vec<(PathBuf, FileUse)>,
-    /// The files that had no damaged section at the start. They must stay so, because a chain or a
-    /// bundle that was cut off would lock out clients and members.
-    sound_files: Vec<PathBuf>,
     make: Make<T>,
     current: ArcSwap<T>,
     state: Mutex<State>,
@@ -62,6 +59,9 @@ struct State {
     changes: FileChanges,
     /// Contents of the last attempt to build a value, successful or not.
     last_tried: Option<Contents>,
+    /// The files in use that have no damaged section. They must stay so, because a chain or a
+    /// bundle that was cut off would lock out clients and members.
+    sound_files: Vec<PathBuf>,
     problem: Option<Problem>,
     expiries: Expiries,
     /// Last warning for each expiry date, and when it was logged.
@@ -101,15 +101,10 @@ impl<T: Send + Sync> Reloading<T> {
         );
         let contents = Contents::read(&files)?;
         let (value, expiries) = make(&contents)?;
-        log_damage(name, &files, &contents);
-        let sound_files = files
-            .iter()
-            .map(|(path, _)| path.clone())
-            .filter(|path| contents.check_sections(path).is_ok())
-            .collect();
         let state = State {
             checked_at: clock::now(),
             changes,
+            sound_files: check_files_in_use(name, &files, &contents),
             last_tried: Some(contents),
             problem: None,
             expiries,
@@ -119,7 +114,6 @@ impl<T: Send + Sync> Reloading<T> {
         Ok(Self {
             name,
             files,
-            sound_files,
             make,
             current: ArcSwap::from_pointee(value),
             state: Mutex::new(state),
@@ -169,11 +163,11 @@ impl<T: Send + Sync> Reloading<T> {
                 return;
             }
         };
-        let mut sound_files = self.sound_files.iter();
+        let mut sound_files = state.sound_files.iter();
         let checked = sound_files.try_for_each(|path| contents.check_sections(path));
         match checked.and_then(|()| (self.make)(&contents)) {
             Ok((value, expiries)) => {
-                log_damage(self.name, &self.files, &contents);
+                state.sound_files = check_files_in_use(self.name, &self.files, &contents);
                 self.current.store(Arc::new(value));
                 tracing::info!(
                     port = self.name,
@@ -192,13 +186,20 @@ impl<T: Send + Sync> Reloading<T> {
     }
 }
 
-/// Logs the files of a port that are in use although a section is damaged.
-fn log_damage(port: &str, files: &[(PathBuf, FileUse)], contents: &Contents) {
+/// Returns the files of a port that have no damaged section, and logs the others.
+fn check_files_in_use(
+    port: &str,
+    files: &[(PathBuf, FileUse)],
+    contents: &Contents,
+) -> Vec<PathBuf> {
+    let mut sound_files = Vec::new();
     for (path, _) in files {
-        if let Err(error) = contents.check_sections(path) {
-            tracing::warn!(port, %error, "a section of a TLS file is ignored");
+        match contents.check_sections(path) {
+            Ok(()) => sound_files.push(path.clone()),
+            Err(error) => tracing::warn!(port, %error, "a section of a TLS file is ignored"),
         }
     }
+    sound_files
 }
 
 impl State {

@@ -63,9 +63,17 @@ impl Revoked {
                 path: path.to_owned(),
                 reason,
             };
-            let (_, list) = CertificateRevocationList::from_der(&der)
-                .map_err(|_| damaged("its content is not a revocation list".to_owned()))?;
-            take(&list)?;
+            // A file in DER form may hold several lists in a row.
+            let mut rest = &der[..];
+            loop {
+                let list;
+                (rest, list) = CertificateRevocationList::from_der(rest)
+                    .map_err(|_| damaged("its content is not a revocation list".to_owned()))?;
+                take(&list)?;
+                if rest.trim_ascii().is_empty() {
+                    break;
+                }
+            }
         }
         Ok(())
     }

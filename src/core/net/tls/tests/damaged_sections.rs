@@ -10,6 +10,7 @@ use crate::{
     tls::{
         ServerTls, TlsError,
         check::{CheckRequest, check},
+        pem_sections,
     },
 };
 
@@ -55,11 +56,15 @@ async fn certificate_may_have_headers_and_authority_any_label() {
 }
 
 /// Returns changed forms of a section that etcd does not read.
-fn unreadable_forms(section: &str) -> [String; 5] {
+fn unreadable_forms(section: &str) -> [String; 9] {
     [
         section.replace('\n', "\n  "),
         section.replace('\n', " "),
         section.replace('\n', "\r"),
+        section.replace('\n', "\r\r\n"),
+        section[1..].to_owned(),
+        section[..10].to_owned(),
+        format!("# {section}"),
         format!("\u{feff}{section}"),
         format!("{} x\n", section.trim_end()),
     ]
@@ -71,7 +76,7 @@ async fn authority_that_etcd_ignores_is_not_trusted() {
     let client = pki.client("client");
     let other = Authority::new("other").pem;
     let own = &pki.authority.pem;
-    for form in unreadable_forms(own).iter().chain([&format!("# {own}")]) {
+    for form in unreadable_forms(own) {
         let bundle = pki.files().write("bundle.pem", &format!("{other}{form}"));
         let server = pki.server_with(|settings| settings.ca = Some(bundle));
         let (at_server, _) = handshake(&server, &client, "localhost").await;
@@ -83,10 +88,15 @@ async fn authority_that_etcd_ignores_is_not_trusted() {
 async fn file_that_is_cut_off_does_not_replace_a_sound_one() {
     let pki = TestPki::new();
     let other = Authority::new("other").pem;
+    let sound = format!("{other}{}", pki.authority.pem);
     let bundle = pki
         .files()
-        .write("bundle.pem", &format!("{other}{}", pki.authority.pem));
+        .write("bundle.pem", &format!("{sound}{CUT_OFF}"));
     let server = pki.server_with(|settings| settings.ca = Some(bundle));
+    change(&pki, "bundle.pem", |_| sound);
+    tokio::time::sleep(SETTLED).await;
+    assert!(is_served(&pki, &server).await);
+
     change(&pki, "bundle.pem", |_| format!("{other}{CUT_OFF}"));
     tokio::time::sleep(SETTLED).await;
     assert!(is_served(&pki, &server).await);
@@ -97,11 +107,22 @@ fn revocation_list_is_never_skipped() {
     let pki = TestPki::new();
     let list = pki.authority.revoke(&[]);
     let joined = format!("{}{list}", list.trim_end());
-    for form in unreadable_forms(&list).iter().chain([&joined]) {
+    let relabelled = list.replace("X509 CRL", "CRL");
+    let der = pem_sections(list.as_bytes()).remove(0).unwrap().der;
+    let mut files = vec![
+        [&der[..], &der[..der.len() / 2]].concat(),
+        [list.as_bytes(), &der].concat(),
+    ];
+    for form in unreadable_forms(&list).iter().chain([&joined, &relabelled]) {
+        files.push(format!("{list}{form}").into_bytes());
+    }
+    for file in files {
+        fs::write(pki.path("crl"), &file).unwrap();
         let mut settings = pki.settings();
-        settings.crl = Some(pki.files().write("crl.pem", &format!("{list}{form}")));
+        settings.crl = Some(pki.path("crl"));
         let error = ServerTls::new("test", "trusted-ca-file", &settings).err();
-        assert!(matches!(error, Some(TlsError::Damaged { .. })), "{form}");
+        let is_damaged = matches!(error, Some(TlsError::Damaged { .. }));
+        assert!(is_damaged, "{}", file.escape_ascii());
     }
 }
 
