@@ -11,19 +11,12 @@ pub(super) enum End {
     Cluster(RpcError),
     /// No endpoint serves the cluster. Another cluster may have replaced it.
     Unreachable(RpcError),
-    /// The next revision is not available.
+    /// The revision after this one is compacted.
+    Compacted(i64),
+    /// The cluster does not continue what was recorded.
     Timeline(String),
     /// A temporary file has failed.
     Fatal(Error),
-}
-
-impl End {
-    /// The revision after `last` is compacted.
-    pub(super) fn compacted(last: i64) -> Self {
-        Self::Timeline(format!(
-            "a compaction has overtaken the backup after revision {last}"
-        ))
-    }
 }
 
 impl From<Status> for End {

@@ -44,9 +44,9 @@ use crate::{
 /// The pause between connections doubles while they end early.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(200);
 const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(2);
-/// How often in a row the run of another process is tried. A process with another key or cluster
-/// has always recorded more, although its run can never be continued.
-const FOREIGN_RUNS_MAX: u32 = 2;
+/// After this many runs in a row that do not match the cluster, a new timeline begins. A process with
+/// another key has always recorded more, although its run can never be continued.
+const MISMATCHES_MAX: u32 = 3;
 
 /// How a [`Follower`] writes its backup.
 pub struct Settings {
@@ -71,8 +71,8 @@ pub struct Follower {
     /// The timelines that this process has found to be over, each with the revision that it tried to
     /// continue.
     ended_timelines: BTreeMap<u64, i64>,
-    /// The runs of other processes that were tried since the last connection that succeeded.
-    foreign_runs: u32,
+    /// The runs that did not match the cluster since the last connection that succeeded.
+    mismatches: u32,
     /// `None` if a new timeline must begin.
     recorder: Option<Recorder>,
     /// Whether any connection has succeeded. Until then, a failure is final.
@@ -111,7 +111,7 @@ impl Follower {
             destination,
             timelines: timeline_ids(&catalog),
             ended_timelines: BTreeMap::new(),
-            foreign_runs: 0,
+            mismatches: 0,
             recorder,
             has_followed: false,
         })
@@ -163,7 +163,7 @@ impl Follower {
         let first = polls.select_next_some().await.map_err(End::Unreachable)?;
         let source = Box::pin(self.connect(&first)).await?;
         self.has_followed = true;
-        self.foreign_runs = 0;
+        self.mismatches = 0;
         let recorder = self.recorder.as_mut().expect("a connection has a timeline");
         self.destination
             .uploads
@@ -193,16 +193,27 @@ impl Follower {
                 self.client.fail_over(&error.to_string());
                 self.seal().await?;
             }
+            End::Compacted(last) => {
+                let reason = format!("a compaction has overtaken the backup after revision {last}");
+                self.end_run(&reason).await?;
+            }
             End::Timeline(reason) => {
-                self.seal().await?;
-                let outcome = if self.leave_timeline().await {
-                    "another process has recorded more, and the backup continues from there"
-                } else {
-                    "a new timeline begins, and the last restore point of the old one is kept"
-                };
-                metrics.log(&format!("{reason}; {outcome}"));
+                self.mismatches += 1;
+                self.end_run(&reason).await?;
             }
         }
+        Ok(())
+    }
+
+    /// Seals the present run, leaves it, and logs why.
+    async fn end_run(&mut self, reason: &str) -> Result<(), Error> {
+        self.seal().await?;
+        let outcome = if self.leave_timeline().await {
+            "another process has recorded more, and the backup continues from there"
+        } else {
+            "a new timeline begins, and the last restore point of the old one is kept"
+        };
+        self.metrics().log(&format!("{reason}; {outcome}"));
         Ok(())
     }
 
@@ -222,8 +233,7 @@ impl Follower {
                 };
                 let keys = self.destination.keys.clone();
                 let newest = catalog.newest_segments(now());
-                if self.foreign_runs < FOREIGN_RUNS_MAX {
-                    self.foreign_runs += 1;
+                if self.mismatches < MISMATCHES_MAX {
                     self.recorder = Recorder::resume(keys, newest, now()).filter(is_untried);
                 }
             }

@@ -177,7 +177,7 @@ impl<'a> Session<'a> {
                     self.recorder.complete(revision)?;
                 }
             }
-            Change::Keys(Update::Compacted) => return Err(End::compacted(last)),
+            Change::Keys(Update::Compacted) => return Err(End::Compacted(last)),
             Change::Tree(changed) => {
                 let time = self.read_clock()?;
                 self.recorder.tree(changed, time)?;

@@ -46,7 +46,7 @@ pub(super) async fn check_timeline(
         .filter(|segment| segment.first >= first.poll.compact_revision)
         .collect();
     if first.poll.compact_revision > last {
-        return Err(End::compacted(last));
+        return Err(End::Compacted(last));
     }
 
     let start = recent.first().map_or(last, |oldest| oldest.first);
@@ -66,7 +66,7 @@ pub(super) async fn check_timeline(
                 }
                 has_events = true;
             }
-            Update::Compacted => return Err(End::compacted(last)),
+            Update::Compacted => return Err(End::Compacted(last)),
             Update::Complete(revision) | Update::Progress(revision) => {
                 if revision >= last {
                     break;
