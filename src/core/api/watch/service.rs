@@ -151,7 +151,12 @@ fn count_refusal(server: &ServerHandle, credentials: &RequestCredentials, key: &
         return;
     };
     let activity = &server.metrics.activity;
-    activity.calls(&usage.name(), "Watch", key, &|count| {
+    // Without a valid token, the last user of the connection may be another one.
+    let user = match code {
+        Code::PermissionDenied => usage.user().to_string(),
+        _ => String::new(),
+    };
+    activity.calls(usage.client.name_as(&user), "Watch", key, &|count| {
         count.calls += 1;
         count.errors += 1;
         count.last_error = format!("{code:?}");
