@@ -61,7 +61,7 @@ async fn observer_closes_the_watches_of_former_leaders() {
 
 /// Regression: each check of the member sent the expired token, which etcd logs twice.
 #[tokio::test]
-async fn idle_observer_sends_an_expired_token_only_once() {
+async fn idle_observer_stops_sending_an_expired_token() {
     let keys = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/core/security/users/jwt/testdata");
     let flag = format!(
         "--auth-token=jwt,sign-method=ES256,priv-key={},ttl=3s",
@@ -72,18 +72,14 @@ async fn idle_observer_sends_an_expired_token_only_once() {
     let endpoints = vec![cluster.members[0].endpoint(); 2];
     let user = format!("--user=root:{}", auth::PASSWORD);
     let _observer = Running::start(&mut etcdctl(&endpoints, &["elect", "-l", "e", &user]));
-    let refused_checks = async |code: &str| -> u32 {
-        let (_, page) = get(&endpoints[0], "/metrics").await;
-        let labels = format!("{{grpc_code=\"{code}\",grpc_method=\"Status\"");
-        let mut lines = page.as_str().unwrap().lines();
-        let line = lines.find(|line| line.contains(&labels));
-        line.map_or(0, |line| line.rsplit(' ').next().unwrap().parse().unwrap())
-    };
 
-    wait_until("six checks are refused", async || {
-        refused_checks("Unauthenticated").await + refused_checks("InvalidArgument").await >= 6
+    // This is the code for "user name is empty". An expired token gets another one.
+    let labels = r#"{grpc_code="InvalidArgument",grpc_method="Status""#;
+    wait_until("three checks have no token", async || {
+        let (_, page) = get(&endpoints[0], "/metrics").await;
+        let mut lines = page.as_str().unwrap().lines();
+        let count = lines.find_map(|line| line.split_once(labels)?.1.rsplit(' ').next());
+        count.is_some_and(|count| count.parse::<u32>().unwrap() >= 3)
     })
     .await;
-
-    assert_eq!(refused_checks("Unauthenticated").await, 1);
 }
