@@ -5,8 +5,8 @@
 //! it.
 //!
 //! A process that finds the last events of a timeline in the cluster stays in that timeline. Two
-//! processes that begin at once on Quorate choose the same id. So one timeline continues another
-//! only if two processes began at once, and followed the same cluster of etcd.
+//! processes that begin at once on Quorate choose the same id. So one timeline seldom continues
+//! another: if two processes began at once on etcd, or a compaction overtook one of them.
 //!
 //! A timeline can also have a *dead end*. One process is paused, a second one records more and ends,
 //! the cluster is restored to an earlier restore point, and the first one continues. The second one's last
@@ -114,6 +114,7 @@ impl Catalog {
     /// Other keys of encryption count as another cluster, because their secret may be lost.
     fn continues(&self, later: &Timeline, earlier: &Timeline) -> bool {
         let is_comparable = later.cluster == earlier.cluster
+            && later.origin() == earlier.origin()
             && later.is_encrypted == earlier.is_encrypted
             && later.keys == earlier.keys;
         let was_running = later.times[0] <= earlier.times[1];
@@ -135,16 +136,15 @@ impl Catalog {
             && !self.have_other_events(later, earlier)
     }
 
-    /// Whether two segments with the same revisions differ in their events.
+    /// Whether two segments that end at the same revision differ in their events.
     fn have_other_events(&self, one: &Timeline, other: &Timeline) -> bool {
-        let digests: HashMap<_, _> = self
-            .segments_of(one)
-            .map(|segment| ((segment.first, segment.last), segment.digest))
-            .collect();
-        self.segments_of(other).any(|segment| {
-            digests
-                .get(&(segment.first, segment.last))
-                .is_some_and(|digest| *digest != segment.digest)
+        let changes_of = |timeline| self.segments_of(timeline).filter(|it| it.has_revisions());
+        let by_last: HashMap<_, _> = changes_of(one).map(|it| (it.last, it)).collect();
+        changes_of(other).any(|segment| {
+            by_last.get(&segment.last).is_some_and(|twin| {
+                twin.witness != segment.witness
+                    || (twin.first == segment.first && twin.digest != segment.digest)
+            })
         })
     }
 

@@ -5,17 +5,20 @@ use std::fmt;
 use super::object::{CLOCK_SKEW_MILLIS_MAX, Millis, Object, format_time};
 
 /// The bits of an id below its ordinal.
-const DIGEST_BITS: u32 = 48;
+const ORDINAL_SHIFT: u32 = 48;
+/// The bits of an id below the part that stands for the origin of its cluster.
+const DIGEST_BITS: u32 = 32;
 
 /// Returns the place of a timeline in the order in which they were begun, given its id.
 pub(crate) fn ordinal(id: u64) -> u16 {
-    (id >> DIGEST_BITS) as u16
+    (id >> ORDINAL_SHIFT) as u16
 }
 
 /// What the names of its objects reveal about a timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeline {
-    /// Its upper 16 bits are an ordinal, which orders timelines even if a clock was wrong.
+    /// Its upper 16 bits are an ordinal, which orders timelines even if a clock was wrong. The next
+    /// 16 bits are from the origin of its cluster.
     pub id: u64,
     pub cluster: u64,
     pub is_encrypted: bool,
@@ -32,10 +35,17 @@ pub struct Timeline {
 }
 
 impl Timeline {
-    /// Returns the id of a timeline that follows the one with the highest id so far.
-    pub(crate) fn id_after(highest: Option<u64>, digest: u64) -> u64 {
+    /// Returns the id of a timeline that follows the one with the highest id so far. `origin` is
+    /// the random id of its cluster, or 0.
+    pub(crate) fn id_after(highest: Option<u64>, origin: u64, digest: u32) -> u64 {
         let next = highest.map_or(0, ordinal).saturating_add(1);
-        u64::from(next) << DIGEST_BITS | digest >> (u64::BITS - DIGEST_BITS)
+        let origin = u64::from(origin as u16);
+        u64::from(next) << ORDINAL_SHIFT | origin << DIGEST_BITS | u64::from(digest)
+    }
+
+    /// Returns the part of the id that stands for the origin of the cluster.
+    pub(crate) fn origin(&self) -> u16 {
+        (self.id >> DIGEST_BITS) as u16
     }
 
     /// Returns the timeline that was begun last. `None` if another one seems to end later: either

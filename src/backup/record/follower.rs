@@ -44,9 +44,11 @@ use crate::{
 /// The pause between connections doubles while they end early.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(200);
 const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(2);
-/// After this many runs in a row that do not match the cluster, a new timeline begins. A process with
-/// another key has always recorded more, although its run can never be continued.
-const MISMATCHES_MAX: u32 = 3;
+/// After this many failed attempts in a row to continue a run, a new timeline begins. A process with
+/// another key or cluster has always recorded more, although its run can never be continued.
+const ATTEMPTS_MAX: u32 = 3;
+/// The same if a compaction has prevented the last attempt. A later one may well succeed.
+const ATTEMPTS_MAX_AFTER_COMPACTION: u32 = 20;
 
 /// How a [`Follower`] writes its backup.
 pub struct Settings {
@@ -71,8 +73,8 @@ pub struct Follower {
     /// The timelines that this process has found to be over, each with the revision that it tried to
     /// continue.
     ended_timelines: BTreeMap<u64, i64>,
-    /// The runs that did not match the cluster since the last connection that succeeded.
-    mismatches: u32,
+    /// The runs that could not be continued since the last connection that succeeded.
+    attempts: u32,
     /// `None` if a new timeline must begin.
     recorder: Option<Recorder>,
     /// Whether any connection has succeeded. Until then, a failure is final.
@@ -111,7 +113,7 @@ impl Follower {
             destination,
             timelines: timeline_ids(&catalog),
             ended_timelines: BTreeMap::new(),
-            mismatches: 0,
+            attempts: 0,
             recorder,
             has_followed: false,
         })
@@ -163,7 +165,7 @@ impl Follower {
         let first = polls.select_next_some().await.map_err(End::Unreachable)?;
         let source = Box::pin(self.connect(&first)).await?;
         self.has_followed = true;
-        self.mismatches = 0;
+        self.attempts = 0;
         let recorder = self.recorder.as_mut().expect("a connection has a timeline");
         self.destination
             .uploads
@@ -195,20 +197,18 @@ impl Follower {
             }
             End::Compacted(last) => {
                 let reason = format!("a compaction has overtaken the backup after revision {last}");
-                self.end_run(&reason).await?;
+                self.end_run(&reason, ATTEMPTS_MAX_AFTER_COMPACTION).await?;
             }
-            End::Timeline(reason) => {
-                self.mismatches += 1;
-                self.end_run(&reason).await?;
-            }
+            End::Timeline(reason) => self.end_run(&reason, ATTEMPTS_MAX).await?,
         }
         Ok(())
     }
 
     /// Seals the present run, leaves it, and logs why.
-    async fn end_run(&mut self, reason: &str) -> Result<(), Error> {
+    async fn end_run(&mut self, reason: &str, attempts_max: u32) -> Result<(), Error> {
         self.seal().await?;
-        let outcome = if self.leave_timeline().await {
+        self.attempts += 1;
+        let outcome = if self.leave_timeline(self.attempts < attempts_max).await {
             "another process has recorded more, and the backup continues from there"
         } else {
             "a new timeline begins, and the last restore point of the old one is kept"
@@ -217,9 +217,9 @@ impl Follower {
         Ok(())
     }
 
-    /// Gives up the present run. If another process has got further, the next connection tries to
-    /// continue its run. Returns whether that is one of the same timeline.
-    async fn leave_timeline(&mut self) -> bool {
+    /// Gives up the present run. If it `may_resume` and another process has got further, the next
+    /// connection tries to continue its run. Returns whether that is one of the same timeline.
+    async fn leave_timeline(&mut self, may_resume: bool) -> bool {
         let Some(left) = self.recorder.take().map(|it| *it.place()) else {
             return false;
         };
@@ -233,7 +233,7 @@ impl Follower {
                 };
                 let keys = self.destination.keys.clone();
                 let newest = catalog.newest_segments(now());
-                if self.mismatches < MISMATCHES_MAX {
+                if may_resume {
                     self.recorder = Recorder::resume(keys, newest, now()).filter(is_untried);
                 }
             }
@@ -262,7 +262,11 @@ impl Follower {
             .as_ref()
             .first_chunk()
             .expect("it has 32 bytes");
-        Timeline::id_after(self.timelines.last().copied(), u64::from_be_bytes(digest))
+        Timeline::id_after(
+            self.timelines.last().copied(),
+            origin,
+            u32::from_be_bytes(digest),
+        )
     }
 
     /// Opens the watch at the first revision that is not recorded.

@@ -75,6 +75,7 @@ impl Recorder {
     }
 
     /// Begins a run that continues another. `earlier` has its segments, from the newest backwards.
+    /// The run has the other's fingerprint of keys, which the check of the timeline compares.
     pub(crate) fn resume<'a>(
         keys: PublicKeys,
         earlier: impl Iterator<Item = &'a Object>,
@@ -86,7 +87,6 @@ impl Recorder {
             id: run_id(now),
             parent: tail.run.id,
             fork: tail.number + 1,
-            keys: keys.fingerprint(),
             ..tail.run
         };
         let mut recorder = Self::open_at(

@@ -40,6 +40,9 @@ pub(super) async fn check_timeline(
     keys: &PublicKeys,
 ) -> Result<Checked, End> {
     check_first_poll(recorder, first).map_err(End::Timeline)?;
+    if recorder.place().run.keys != keys.fingerprint() {
+        return Err(End::Timeline("--recipient has changed".into()));
+    }
     let last = recorder.place().last;
     let recent: Vec<_> = recorder
         .recent()
@@ -78,7 +81,7 @@ pub(super) async fn check_timeline(
     for (segment, digest) in recent.iter().zip(digests) {
         if digest.finish(keys) != segment.digest {
             return Err(End::Timeline(format!(
-                "the cluster has other events up to revision {last}, or --recipient has changed"
+                "the cluster has other events up to revision {last}"
             )));
         }
     }

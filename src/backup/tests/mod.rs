@@ -128,6 +128,26 @@ fn timeline_is_continued_only_by_one_that_followed_the_same_cluster_at_the_same_
             false,
         ),
         (
+            "with other events, in segments that begin at other revisions",
+            changed(|object| Object {
+                first: object.first - 1,
+                witness: 1,
+                ..object
+            }),
+            false,
+        ),
+        (
+            "on a copy of the cluster",
+            changed(|object| Object {
+                run: Run {
+                    timeline: Timeline::id_after(None, 7, 0),
+                    ..object.run
+                },
+                ..object
+            }),
+            false,
+        ),
+        (
             "with another cluster id",
             changed(|object| Object {
                 run: Run {
@@ -452,8 +472,8 @@ fn segments_that_appear_during_a_listing_leave_no_hole() {
 #[test]
 fn newest_timeline_is_the_last_that_began_unless_the_times_disagree() {
     const NOW: Millis = 1_000_000;
-    let first = Timeline::id_after(None, u64::MAX);
-    let second = Timeline::id_after(Some(first), 0);
+    let first = Timeline::id_after(None, u64::MAX, u32::MAX);
+    let second = Timeline::id_after(Some(first), 0, 0);
     // Each timeline has its last time and revision.
     let newest = |of_first: (Millis, i64), of_second| {
         let timelines =

@@ -214,7 +214,7 @@ fn age_of_a_point_is_the_time_that_was_recorded_since() {
     let starts = |objects: &[Object], keep| {
         catalog(objects.to_vec()).start_of_last(keep, objects.last().unwrap())
     };
-    let first = Timeline::id_after(None, 0);
+    let first = Timeline::id_after(None, 0, 0);
     let start = |times: &[(Millis, Millis)], keep| starts(&run(1, first, times), keep)(first);
     let steady = [(0, 10_000), (10_000, 20_000), (21_000, 30_000)];
     assert_eq!(start(&steady, 15_000), 15_000);
@@ -227,7 +227,7 @@ fn age_of_a_point_is_the_time_that_was_recorded_since() {
     assert_eq!(starts(&beside_a_wrong_clock, 15_000)(first), 15_000);
 
     // The clock was set back, which began a second timeline.
-    let second = Timeline::id_after(Some(first), 0);
+    let second = Timeline::id_after(Some(first), 0, 0);
     let both = [run(1, first, &jumped), run(2, second, &steady)].concat();
     let of_both = |keep| [first, second].map(starts(&both, keep));
     assert_eq!(of_both(15_000), [Millis::MAX, 15_000]);

@@ -201,7 +201,7 @@ async fn timeline_with_the_old_key_stays_although_both_processes_ran_at_once() {
 }
 
 /// Regression: the process with the new key tried without end to continue the run of the old one,
-/// because that had recorded more during each attempt.
+/// because that had recorded more during each attempt. Compactions then hid the other key.
 #[tokio::test]
 async fn slow_process_with_a_new_key_begins_its_timeline_beside_the_old_process() {
     let mut network = Network::new(1).await;
@@ -209,9 +209,13 @@ async fn slow_process_with_a_new_key_begins_its_timeline_beside_the_old_process(
     let cluster = network.start_cluster(&server, &[]).await;
     let backup = Backup::local().encrypted();
     let mut clients = cluster.clients().await;
+    let has_old_process = Cell::new(false);
     let load = async {
         loop {
             put(&mut clients, "k", "v").await;
+            if has_old_process.get() {
+                compact_all(&mut clients).await;
+            }
             pause_load().await;
         }
     };
@@ -228,7 +232,14 @@ async fn slow_process_with_a_new_key_begins_its_timeline_beside_the_old_process(
         };
         network.set(From::Clients, 0, far);
         let backup = backup.encrypted();
-        backup.follow(&network.client_endpoints(), &[]).await;
+        has_old_process.set(true);
+        let mut new = backup.start(&network.client_endpoints(), &[]);
+        new.logs("a new timeline begins").await;
+        assert!(
+            new.log().contains("--recipient has changed"),
+            "{}",
+            new.log()
+        );
     };
     tokio::select! { () = update => {}, never = load => never }
 }
