@@ -9,7 +9,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use x509_parser::parse_x509_certificate;
 
 use super::{
-    pem::{PemSection, pem_sections},
+    pem::{PemSection, is_comment, pem_sections},
     settings_error::TlsError,
 };
 use crate::file_changes;
@@ -146,7 +146,9 @@ impl Contents {
             return Err(self.missing_content("revocation list", path));
         }
         // Each list in PEM has this text twice, and each list in DER has such bytes.
-        let frames = String::from_utf8_lossy(bytes).matches("CRL-----").count();
+        let text = String::from_utf8_lossy(bytes);
+        let lines = text.lines().filter(|line| !is_comment(line));
+        let frames = lines.flat_map(|line| line.matches("CRL-----")).count();
         if frames != 2 * lists.len() || bytes.iter().any(|byte| *byte < b'\t') {
             return Err(TlsError::Damaged {
                 path: path.to_owned(),

@@ -34,7 +34,6 @@ pub fn pem_sections(file: &[u8]) -> Vec<Result<PemSection, &'static str>> {
     let text = String::from_utf8_lossy(file);
     let lines = text.lines().map(|line| line.trim_end_matches([' ', '\t']));
     let lines: Vec<_> = lines.collect();
-    let is_comment = |line: &str| line.trim_start().starts_with('#') && !line.contains('\r');
     let is_begin = |line: &str| line.contains(BEGIN) && !is_comment(line);
     let mut sections: Vec<_> = (0..lines.len())
         .filter(|at| is_begin(lines[*at]))
@@ -48,6 +47,11 @@ pub fn pem_sections(file: &[u8]) -> Vec<Result<PemSection, &'static str>> {
         sections.push(Err("a BEGIN line is missing or incomplete"));
     }
     sections
+}
+
+/// Whether a line is commented out. A lone carriage return may hide further lines in it.
+pub(super) fn is_comment(line: &str) -> bool {
+    line.trim_start().starts_with('#') && !line.contains('\r')
 }
 
 /// Parses the section with the line `begin`. `rest` has all later lines of the file.

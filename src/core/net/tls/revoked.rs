@@ -70,7 +70,10 @@ impl Revoked {
                 (rest, list) = CertificateRevocationList::from_der(rest)
                     .map_err(|_| damaged("its content is not a revocation list".to_owned()))?;
                 take(&list)?;
-                if rest.trim_ascii().is_empty() {
+                while let [0 | b'\t' | b'\n' | b'\r' | b' ', after_padding @ ..] = rest {
+                    rest = after_padding;
+                }
+                if rest.is_empty() {
                     break;
                 }
             }

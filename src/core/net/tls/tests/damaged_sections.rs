@@ -10,7 +10,9 @@ use crate::{
     tls::{
         ServerTls, TlsError,
         check::{CheckRequest, check},
+        files::Contents,
         pem_sections,
+        revoked::Revoked,
     },
 };
 
@@ -123,6 +125,28 @@ fn revocation_list_is_never_skipped() {
         let error = ServerTls::new("test", "trusted-ca-file", &settings).err();
         let is_damaged = matches!(error, Some(TlsError::Damaged { .. }));
         assert!(is_damaged, "{}", file.escape_ascii());
+    }
+}
+
+#[test]
+fn padding_and_comments_between_revocation_lists_are_ignored() {
+    let pki = TestPki::new();
+    let list = pki.authority.revoke(&[]);
+    let der = pem_sections(list.as_bytes()).remove(0).unwrap().der;
+    let commented = format!("# {}", list.replace('\n', "\n# "));
+    for (file, count) in [
+        ([&der[..], &der].concat(), 2),
+        ([&der[..], b"\r\n", &der, b"\0\0"].concat(), 2),
+        (format!("{list}{commented}").into_bytes(), 1),
+    ] {
+        let path = pki.path("crl");
+        let contents = Contents::of_file(&path, &file);
+        let mut found = 0;
+        let read = Revoked::lists(&contents, &path, |_| {
+            found += 1;
+            Ok(())
+        });
+        assert_eq!((read.err().map(|it| it.to_string()), found), (None, count));
     }
 }
 
