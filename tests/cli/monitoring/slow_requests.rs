@@ -1,6 +1,9 @@
 //! `slow` and the log name the keys and users of slow requests, and `status` names releases.
 
-use quorate_proto::authpb::permission::Type;
+use quorate_proto::{
+    authpb::permission::Type,
+    v3lockpb::{UnlockRequest, lock_client::LockClient},
+};
 use serde_json::Value;
 
 use crate::common::{
@@ -52,6 +55,20 @@ async fn slow_requests_of_all_members_have_key_user_and_size() {
 
     let refusal = run(&cluster, &format!("slow --user=alice:{PASSWORD}")).await;
     assert!(refusal.unwrap_err().contains("permission denied"));
+}
+
+#[tokio::test]
+async fn slow_unlock_has_its_key_and_size() {
+    let cluster = Cluster::start(1, &FLAGS).await;
+    let request = UnlockRequest { key: "door".into() };
+    let mut locks = LockClient::new(cluster.clients().await.channel);
+    locks.unlock(request).await.unwrap();
+
+    let [unlock] = &shown(&cluster, "", "door").await[..] else {
+        panic!("the call is shown once");
+    };
+    assert_eq!(unlock["method"], "v3lockpb.Lock/Unlock");
+    assert_eq!(unlock["request_bytes"], 6);
 }
 
 #[tokio::test]

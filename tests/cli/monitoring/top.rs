@@ -194,3 +194,38 @@ async fn refused_watches_and_streamed_ranges_are_shown_for_their_prefix() {
 
     assert_eq!(watches["last_error"], "PermissionDenied", "{watches}");
 }
+
+/// Regression: a watch that is refused before its token is checked counted for the connection's
+/// last user, and took its rate.
+#[tokio::test]
+async fn watch_with_a_negative_revision_is_an_error_of_its_host() {
+    let cluster = auth::cluster(1, &[], &[(Type::Read, "open", "")]).await;
+    let mut clients = cluster.clients().await;
+    let alice = log_in(&mut clients, "alice").await;
+    let create = WatchRequest {
+        request_union: Some(RequestUnion::CreateRequest(WatchCreateRequest {
+            key: "open".into(),
+            start_revision: -1,
+            ..Default::default()
+        })),
+    };
+    let load = async {
+        loop {
+            let range = with_token(&alice, auth::range("open", ""));
+            clients.kv.range(range).await.unwrap();
+            let requests = tokio_stream::once(create.clone());
+            let watch = clients.watch.watch(requests).await.unwrap();
+            watch.into_inner().message().await.unwrap();
+        }
+    };
+    let flags = format!("--user=root:{PASSWORD}");
+    let wanted = [("client", "alice"), ("call", "Watch")];
+
+    let [alice, watches] = tokio::select! {
+        rows = observe(&cluster, &flags, wanted) => rows,
+        never = load => never,
+    };
+
+    assert_eq!(watches["last_error"], "OutOfRange", "{watches}");
+    assert_eq!(alice["errors"], 0, "{alice}");
+}

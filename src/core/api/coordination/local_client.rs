@@ -3,7 +3,6 @@
 use std::{future::poll_fn, sync::Arc};
 
 use bytes::Bytes;
-use prost::Message;
 use quorate_proto::{
     etcdserverpb::{
         DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, RangeResponse,
@@ -13,7 +12,7 @@ use quorate_proto::{
 };
 use quorate_security::audit::Change;
 use quorate_server::{
-    ServerHandle,
+    ServerHandle, Subject,
     watch::{
         handle::WatchHandle,
         stream::{WatchRequests, WatchResponses},
@@ -28,6 +27,7 @@ use crate::{
     grpc::{
         audited::audited,
         credentials::{RequestCredentials, check_metadata},
+        unary_request::UnaryRequest,
         watch_permission::WatchPermission,
     },
     kv::local::{delete_range, local_range, local_txn},
@@ -76,7 +76,7 @@ impl LocalClient {
     ///
     /// # Errors
     /// Those of [`check_metadata`], and "too many requests" above the connection's share of memory.
-    pub(crate) fn accept_request<T: Message>(
+    pub(crate) fn accept_request<T: UnaryRequest>(
         &self,
         request: Request<T>,
     ) -> Result<(CallerClient, T), Status> {
@@ -85,7 +85,10 @@ impl LocalClient {
         let credentials =
             RequestCredentials::of_stream(request.metadata().as_ref(), request.extensions());
         let memory = credentials.memory(&self.0.server);
-        let charge = memory.charge_request(request.get_ref().encoded_len())?;
+        let bytes = request.get_ref().encoded_len();
+        Subject::set_request_bytes(bytes);
+        request.get_ref().record_keys();
+        let charge = memory.charge_request(bytes)?;
         let credentials = credentials.with_message(Some(Arc::new(charge)));
         Ok((self.for_caller(credentials), request.into_inner()))
     }
@@ -273,9 +276,9 @@ impl CallerClient {
             range_end: range_end.clone(),
             ..WatchCreateRequest::default()
         };
-        permission
-            .check_watcher(self.server(), &self.current_credentials(), &key, &create)
-            .await
+        let caller = self.current_credentials().caller(self.server()).await;
+        caller
+            .and_then(|it| permission.check_watcher(self.server(), &it.author, &key, &create))
             .map_err(|_| WatchEnd::Refused)?;
         let (requests, responses) = self.local.0.hub.open_stream();
         requests

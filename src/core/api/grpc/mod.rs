@@ -23,5 +23,5 @@ pub mod router;
 pub mod space_quota;
 pub(crate) mod streaming;
 pub mod unary;
-mod unary_request;
+pub(crate) mod unary_request;
 pub(crate) mod watch_permission;

@@ -68,9 +68,7 @@ where
                 .transpose()?;
             Subject::set_request_bytes(bytes.len() - PREFIX_BYTES);
             let request = decode(&server, memory, bytes, kind).await?;
-            if let Some((key, range_end)) = request.keys() {
-                Subject::set_keys(key, range_end);
-            }
+            request.record_keys();
             Stage::Check.begin();
             let credentials = RequestCredentials::of_connection(
                 &server,

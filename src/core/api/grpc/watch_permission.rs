@@ -5,12 +5,10 @@
 use bytes::Bytes;
 use parking_lot::Mutex;
 use quorate_proto::etcdserverpb::WatchCreateRequest;
-use quorate_server::ServerHandle;
+use quorate_server::{ServerHandle, api_error::ApiError};
 use quorate_state::auth::Author;
 use quorate_watch::{Delivery, Events, Notice};
 use tonic::Status;
-
-use super::credentials::RequestCredentials;
 
 /// What the checks of the watchers of a stream have found.
 #[derive(Default)]
@@ -26,26 +24,24 @@ struct Checked {
 }
 
 impl WatchPermission {
-    /// Checks that the user may create a watcher. `key` replaces that of the request.
+    /// Checks that `author` may create a watcher. `key` replaces that of the request.
     ///
     /// # Errors
-    /// "Invalid auth token", "user name is empty", or "permission denied".
-    pub(crate) async fn check_watcher(
+    /// "User name is empty", or "permission denied".
+    pub(crate) fn check_watcher(
         &self,
         server: &ServerHandle,
-        credentials: &RequestCredentials,
+        author: &Author,
         key: &Bytes,
         create: &WatchCreateRequest,
     ) -> Result<(), Status> {
         let mut checked = Author::default();
         if server.state.auth.is_enabled() {
-            // The future is boxed, because it would enlarge the task of every watch stream.
-            Box::pin(credentials.authorize(server, |auth, author| {
-                checked.user.clone_from(&author.user);
-                checked.revision = auth.revision();
-                auth.check_range(author, key, &create.range_end)
-            }))
-            .await?;
+            let auth = server.state.auth.read();
+            auth.check_range(author, key, &create.range_end)
+                .map_err(ApiError::from)?;
+            checked.user.clone_from(&author.user);
+            checked.revision = auth.revision();
         }
         let mut known = self.0.lock();
         if known.author.is_anonymous() {
@@ -58,6 +54,11 @@ impl WatchPermission {
         known.has_watchers = true;
         known.may_be_of_proxy = create.prev_kv && create.progress_notify;
         Ok(())
+    }
+
+    /// Returns the user of the stream, or an empty name.
+    pub(crate) fn user(&self) -> String {
+        self.0.lock().author.user.clone()
     }
 
     /// Withholds events that the user may no longer read.

@@ -128,7 +128,8 @@ impl ResponseStream {
         {
             let bytes = std::mem::take(&mut self.unreported_bytes);
             let activity = &self.server.metrics.activity;
-            activity.events(&client.name(), &self.unreported_key, bytes);
+            let user = self.permission.user();
+            activity.events(client.client.name_as(&user), &self.unreported_key, bytes);
         }
     }
 

@@ -113,9 +113,9 @@ async fn serve_requests(
         };
         match request {
             Some(RequestUnion::CreateRequest(create)) => {
-                match check_permission(&server, &credentials, &permission, &create).await {
+                // The future is boxed, because it would enlarge the task of every watch stream.
+                match Box::pin(admit_watcher(&server, &credentials, &permission, &create)).await {
                     Ok(()) => {
-                        count_watcher(&server, &credentials, &create.key).await;
                         wants_progress |= create.progress_notify;
                         hub.create(spec(create)).await;
                     }
@@ -129,79 +129,76 @@ async fn serve_requests(
     }
 }
 
-/// Counts a new watcher as a call, and waits for the rate of its user.
-async fn count_watcher(server: &ServerHandle, credentials: &RequestCredentials, key: &[u8]) {
-    let Some(usage) = credentials.usage() else {
-        return;
-    };
-    let activity = &server.metrics.activity;
-    activity.calls(&usage.name(), "Watch", key, &|count| count.calls += 1);
-    let user = usage.user();
-    if !user.is_empty() {
-        // A client takes a refusal for the end of its watch, so the wait is repeated. A stream has
-        // only one such wait, which ends with it.
-        let wait = || server.wait_for_rate(&user, Writer::default(), RATE_WAIT);
-        while Box::pin(wait()).await.is_err() {}
-    }
-}
-
-/// Counts a watcher that is refused as a call that has failed with `code`.
-fn count_refusal(server: &ServerHandle, credentials: &RequestCredentials, key: &[u8], code: Code) {
-    let Some(usage) = credentials.usage() else {
-        return;
-    };
-    let activity = &server.metrics.activity;
-    // Without a valid token, the last user of the connection may be another one.
-    let user = match code {
-        Code::PermissionDenied => usage.user().to_string(),
-        _ => String::new(),
-    };
-    activity.calls(usage.client.name_as(&user), "Watch", key, &|count| {
-        count.calls += 1;
-        count.errors += 1;
-        count.last_error = format!("{code:?}");
-    });
-}
-
-/// Checks that the caller may read the watched keys.
+/// Checks a new watcher, counts it as a call, and waits for the rate of its user.
 ///
 /// As in etcd, `range_end` is checked as it is in the request, where a zero byte means all keys
 /// from `key` on. A negative start revision is not checked here: the hub refuses it with its
 /// own error.
-async fn check_permission(
+async fn admit_watcher(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     permission: &WatchPermission,
     create: &WatchCreateRequest,
 ) -> Result<(), Rejection> {
-    if create.start_revision < 0 {
-        return Ok(());
-    }
     let key = if create.key.is_empty() {
         Bytes::from_static(&[0])
     } else {
         create.key.clone()
     };
-    let verdict = permission
-        .check_watcher(server, credentials, &key, create)
-        .await;
-    verdict.map_err(|status| {
-        count_refusal(server, credentials, &key, status.code());
-        let code = match status.code() {
-            Code::Unauthenticated => "Unauthenticated",
-            Code::InvalidArgument => "InvalidArgument",
-            _ => {
-                return Rejection::Denied(
-                    "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
-                        .into(),
-                );
-            }
-        };
-        Rejection::Denied(format!(
-            "rpc error: code = {code} desc = {}",
-            status.message()
-        ))
-    })
+    // The connection's user does not count, because a proxy shares one connection among users.
+    let count = |user: &str, error| count_watcher(server, credentials, user, &key, error);
+    if create.start_revision < 0 {
+        count("", Some(Code::OutOfRange));
+        return Ok(());
+    }
+    let refuse = |user: &str, status: Status| {
+        count(user, Some(status.code()));
+        rejection(&status)
+    };
+    let caller = credentials.caller(server).await;
+    let author = caller.map_err(|status| refuse("", status))?.author;
+    permission
+        .check_watcher(server, &author, &key, create)
+        .map_err(|status| refuse(&author.user, status))?;
+    count(&author.user, None);
+    if !author.is_anonymous() {
+        // A client takes a refusal for the end of its watch, so the wait is repeated. A stream has
+        // only one such wait, which ends with it.
+        let wait = || server.wait_for_rate(&author.user, Writer::default(), RATE_WAIT);
+        while wait().await.is_err() {}
+    }
+    Ok(())
+}
+
+/// Counts a new watcher as a call. Without a `user`, it counts for the client's host.
+fn count_watcher(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    user: &str,
+    key: &[u8],
+    error: Option<Code>,
+) {
+    let Some(usage) = credentials.usage() else {
+        return;
+    };
+    let activity = &server.metrics.activity;
+    activity.calls(usage.client.name_as(user), "Watch", key, &|count| {
+        count.calls += 1;
+        if let Some(code) = error {
+            count.errors += 1;
+            count.last_error = format!("{code:?}");
+        }
+    });
+}
+
+/// Converts an error of a watcher's credentials to the reason that etcd gives.
+fn rejection(status: &Status) -> Rejection {
+    let (code, message) = match status.code() {
+        Code::Unauthenticated => ("Unauthenticated", status.message()),
+        Code::InvalidArgument => ("InvalidArgument", status.message()),
+        _ => ("PermissionDenied", "etcdserver: permission denied"),
+    };
+    Rejection::Denied(format!("rpc error: code = {code} desc = {message}"))
 }
 
 /// Converts a request for the watch hub. Unknown filters are ignored.

@@ -224,10 +224,13 @@ impl ConnectionUsage {
         user.map_or_else(Arc::default, |user| Arc::clone(&user.name))
     }
 
-    /// Returns that user, or else the [name](Client::name) of the client.
-    pub fn name(&self) -> Arc<str> {
-        let user = self.memory.user();
-        Arc::clone(user.as_ref().map_or(&self.client.name, |user| &user.name))
+    /// Returns the `user` of a call, or the [name](Client::name) of the client if that is empty.
+    pub fn name_as(&self, user: &str) -> Arc<str> {
+        if user.is_empty() {
+            Arc::clone(&self.client.name)
+        } else {
+            user.into()
+        }
     }
 
     fn has_calls(&self) -> bool {

@@ -79,13 +79,14 @@ impl LeaseService {
             self.check_grant(credentials, ttl),
         )
         .await?;
+        let user = caller.author.user.clone();
         match audited::propose(&self.server, credentials, caller, command).await? {
             Reply::LeaseGranted {
                 revision,
                 id,
                 ttl_secs,
             } => {
-                self.record_use(credentials, &[id], false);
+                self.record_use(credentials, &user, &[id], false);
                 let header = self.server.header_at(revision);
                 Ok(LeaseGrantResponse {
                     header,
@@ -99,12 +100,18 @@ impl LeaseService {
     }
 
     /// Records that a client has granted or renewed these leases, for operators.
-    fn record_use(&self, credentials: &RequestCredentials, ids: &[i64], is_renewal: bool) {
+    fn record_use(
+        &self,
+        credentials: &RequestCredentials,
+        user: &str,
+        ids: &[i64],
+        is_renewal: bool,
+    ) {
         let Some(usage) = credentials.usage() else {
             return;
         };
         let last_use = LastUse {
-            client: usage.name(),
+            client: usage.name_as(user),
             address: Arc::clone(&usage.client.address),
             millis: self.server.clock.unix_millis(),
             is_renewal,
@@ -175,15 +182,15 @@ impl LeaseService {
     ) -> Result<Vec<LeaseKeepAliveResponse>, Status> {
         // As in etcd, the header shows the revision before the renewal.
         let header = self.server.header_at(0);
-        let mut ttls = self.renew(credentials, ids).await?;
+        let (user, mut ttls) = self.renew(credentials, ids).await?;
         while ttls.len() < ids.len() {
             // After an error, the caller gets it when it asks for the remaining leases.
-            let Ok(further) = self.renew(credentials, &ids[ttls.len()..]).await else {
+            let Ok((_, further)) = self.renew(credentials, &ids[ttls.len()..]).await else {
                 break;
             };
             ttls.extend(further);
         }
-        self.record_use(credentials, &ids[..ttls.len()], true);
+        self.record_use(credentials, &user, &ids[..ttls.len()], true);
         Ok(ids
             .iter()
             .zip(ttls)
@@ -277,12 +284,12 @@ impl LeaseService {
     }
 
     /// Renews the first of the leases at the leader, and as many further ones as one call can.
-    /// Returns the TTL of each in seconds, or 0 if there is no such lease.
+    /// Returns the user, and the TTL of each lease in seconds, or 0 if there is no such lease.
     async fn renew(
         &self,
         credentials: &RequestCredentials,
         ids: &[i64],
-    ) -> Result<Vec<i64>, Status> {
+    ) -> Result<(String, Vec<i64>), Status> {
         // The wait for a leader may be long, so each attempt checks the permission again.
         let attempt = || async {
             let author = credentials.require_user(&self.server).await?.author;
@@ -290,7 +297,8 @@ impl LeaseService {
             let ids = &ids[..permitted];
             let here = renew_leases_here(&self.server, ids, Some(&author));
             let there = |leader| Box::pin(self.forward_renewal(leader, ids, &author));
-            self.ask_leader(here, there).await
+            let ttls = self.ask_leader(here, there).await?;
+            Ok(ttls.map(|ttls| (author.user, ttls)))
         };
         self.until_answered(attempt, credentials.moves_on()).await
     }
