@@ -311,9 +311,6 @@ impl ApplyLoop {
         self.leases.applied(last.term, &effects, self.clock.now());
         let is_new_term = last.term != self.progress.term();
         self.progress.advance(last.index, last.term);
-        if is_new_term || effects.iter().any(Effect::changes_cluster) {
-            self.progress.cluster_changed.notify_waiters();
-        }
         counts.add_to(&self.metrics, &changes, &effects);
         if !changes.is_empty() && self.watch.active() {
             self.watch
@@ -321,6 +318,10 @@ impl ApplyLoop {
         }
         self.handle_effects(&effects);
         self.pending_requests.deliver(outcomes.into_iter());
+        // A job may stop this member because of an alarm, whose request must get its outcome first.
+        if is_new_term || effects.iter().any(Effect::changes_cluster) {
+            self.progress.cluster_changed.notify_waiters();
+        }
         self.node.progress(Progress::Applied(last.index));
     }
 
