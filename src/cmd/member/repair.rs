@@ -49,7 +49,8 @@ impl Args {
             .await
             .map_err(own_call_error)?;
         note(format_args!(
-            "Requested the repair of member {member:x}. It continues without this command."
+            "Requested the repair of member {member:x}. It continues without this command. Until \
+             that member runs and is repaired, the cluster has a CORRUPT alarm."
         ));
         if self.no_wait {
             return output.result(

@@ -81,7 +81,8 @@ fn quorum(view: &View, cuts: &[[u64; 2]]) -> Verdict {
         )
         .warning_if(
             tally.healthy < tally.voters,
-            "Repair the unhealthy members before you restart any other.",
+            "Bring the unhealthy members back before you restart any other. Their logs show why they \
+             have stopped or do not serve.",
         )
         .warning_if(
             tally.voters == 2,

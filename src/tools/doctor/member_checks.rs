@@ -81,7 +81,11 @@ fn space(member: &Facts) -> Option<Verdict> {
         size
     };
     let defrag = format!("`quorate defrag --endpoints {}`", status.endpoint);
-    let shrink = &shrinking_advice(member, (!is_quorate).then_some(defrag.as_str()));
+    let first_steps = shrinking_steps(member, (!is_quorate).then_some(defrag.as_str()));
+    let shrink = &format!(
+        "{first_steps}While space is short, delete keys (see `quorate du`) and compact, or raise \
+         --quota-backend-bytes."
+    );
     let (share, limit) = if quota > 0.0 {
         (counted / quota, format!("of {}", bytes(quota)))
     } else {
@@ -103,13 +107,18 @@ fn space(member: &Facts) -> Option<Verdict> {
     ))
     .critical_if(
         usable.is_some_and(|usable| usable < USABLE_BYTES_MIN),
-        "Free space or inodes on the disk now, and check that the data directory exists. The \
-         member refuses writes, or will stop.",
+        &format!(
+            "The member refuses writes, or will stop: the rest of the disk is a reserve for \
+             deletes. Remove other files, or enlarge the disk. {first_steps}Or delete keys (see \
+             `quorate du`) and compact. Also check the free inodes, and that the data directory \
+             exists."
+        ),
     )
     .critical_if(share >= 0.95, shrink)
     .warning_if(
         free.is_some_and(|free| free < in_use.max(member.largest_state as f64)),
-        "Free space on the disk: a snapshot from the leader would not fit.",
+        "Remove other files, or enlarge the disk. A second state file would not fit, which a \
+         defragmentation or a snapshot from another member needs.",
     )
     .warning_if(share >= 0.8, shrink)
     .note_if(
@@ -119,9 +128,9 @@ fn space(member: &Facts) -> Option<Verdict> {
     Some(verdict)
 }
 
-/// Returns the remedy for a member near its space quota. The steps that delete no key come first.
-/// etcd needs the command `defrag` too.
-fn shrinking_advice(member: &Facts, defrag: Option<&str>) -> String {
+/// Returns the steps that make a state smaller and delete no key, each followed by a space. etcd
+/// needs the command `defrag` too.
+fn shrinking_steps(member: &Facts, defrag: Option<&str>) -> String {
     let mut steps = Vec::new();
     let is_saving = |metrics: &Metrics| metrics.value("quorate_snapshots_to_clients") > Some(0.0);
     if is_saving(&member.earlier_metrics) && is_saving(&member.metrics) {
@@ -142,12 +151,7 @@ fn shrinking_advice(member: &Facts, defrag: Option<&str>) -> String {
         steps.push("It was never compacted, so set --auto-compaction-retention.".to_owned());
     }
     steps.extend(defrag.map(|command| format!("Run {command}.")));
-    steps.push(
-        "While space is short, delete keys (see `quorate du`) and compact, or raise \
-         --quota-backend-bytes."
-            .to_owned(),
-    );
-    steps.join(" ")
+    steps.into_iter().map(|step| step + " ").collect()
 }
 
 /// Rates the memory for the keys of leases. etcd has no such limit, and gets no finding.

@@ -493,6 +493,9 @@ fn remedy_for_the_space_quota_names_the_cause() {
     let never = remedy("etcd_debugging_mvcc_compact_revision -1");
     assert!(never.contains("--auto-compaction-retention"));
     assert!(remedy("quorate_snapshots_to_clients 1").contains("saving a snapshot"));
+    // A disk may be full of history too.
+    let full_disk = remedy("quorate_disk_usable_bytes 0");
+    assert!(full_disk.contains("enlarge the disk. Run `quorate compaction 77`"));
 }
 
 #[test]

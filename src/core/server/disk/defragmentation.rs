@@ -24,7 +24,8 @@ const STEP_BYTES_MIN: u64 = 2 << 20;
 pub enum DefragmentError {
     #[error(
         "not enough disk space to defragment: the copy needs up to {needed} bytes, and {usable} \
-         are available beyond a reserve; free space, or delete keys and compact"
+         are available beyond a reserve; remove other files or enlarge the disk. On a running \
+         member, you can also delete keys and compact"
     )]
     NoSpace { needed: u64, usable: u64 },
     #[error("the disk became full during the defragmentation; free space and try again")]

@@ -28,8 +28,8 @@ pub enum BackendError {
     DamagedFile { path: String, detail: String },
     /// A write failed because the disk is full.
     #[error(
-        "the disk is full: {path} could not be written ({reason}); free space and start this \
-         member again"
+        "the disk is full: {path} could not be written ({reason}); remove other files or enlarge \
+         the disk, and start this member again"
     )]
     DiskFull { path: String, reason: String },
     /// The operating system returned an error.

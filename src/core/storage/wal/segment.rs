@@ -26,7 +26,9 @@ pub(super) fn io_fault(path: &Path) -> impl Fn(io::Error) -> LogFault {
         place: path.display().to_string(),
         detail: match error.kind() {
             io::ErrorKind::StorageFull => {
-                format!("{error}; free space and start this member again")
+                format!(
+                    "{error}; remove other files or enlarge the disk, and start this member again"
+                )
             }
             _ => error.to_string(),
         },
