@@ -134,7 +134,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses large deletes or keys with leases, because it has too little memory."
+          summary: "{{ $labels.instance }} refuses large deletes or keys with leases, because a member has too little memory."
 
       - alert: QuorateRequestsFail
         expr: sum by (job, instance) (rate(grpc_server_handled_total{job=~".*quorate.*", grpc_type="unary", grpc_code=~"Unknown|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))

@@ -479,6 +479,7 @@ impl Peer for PeerService {
         let wire::Introduction {
             version,
             directories,
+            delete_bytes_max,
         } = request.into_inner();
         let mut known = Vec::new();
         if let Some(outbox) = &self.outbox {
@@ -502,7 +503,7 @@ impl Peer for PeerService {
             if !version.is_empty()
                 && let Some(peer) = outbox.peer(from)
             {
-                peer.version.store(Some(Arc::new(version)));
+                peer.on_introduced(version, delete_bytes_max);
                 // If this member cannot connect to the caller, only this call shows that it no
                 // longer runs etcd.
                 peer.etcd.store(None);
@@ -518,6 +519,10 @@ impl Peer for PeerService {
             member_id,
             version: PEER_VERSION.to_owned(),
             directories: known,
+            delete_bytes_max: self
+                .outbox
+                .as_ref()
+                .map_or(0, |it| it.dialer.delete_bytes_max),
         }))
     }
 

@@ -23,6 +23,11 @@ pub trait Transport: Send + Sync + 'static {
     fn active_since(&self, member: u64) -> Option<Instant>;
     /// Returns the server version that a member last reported. `None` if it has not been asked yet.
     fn version_of(&self, member: u64) -> Option<String>;
+    /// Returns the memory for the keys of one delete that a member last reported, in bytes. `None`
+    /// if it has reported none, as a witness does.
+    fn delete_bytes_max_of(&self, _member: u64) -> Option<usize> {
+        None
+    }
 
     /// Called once in each heartbeat interval, while there are other members.
     fn tick(&self) {}

@@ -391,16 +391,16 @@ impl From<RevisionRefusal> for ApiError {
 const fn memory_text(refusal: MemoryRefusal) -> &'static str {
     match refusal {
         MemoryRefusal::Delete => {
-            "quorate: this member has too little memory to delete all these keys at once; \
-             nothing was changed. Delete the range in parts, or give the member more memory"
+            "quorate: a member has too little memory to delete all these keys at once; \
+             nothing was changed. Delete the range in parts, or give all members more memory"
         }
         MemoryRefusal::KeysOfLease => {
-            "quorate: this member has too little memory for more keys with this lease; use \
-             several leases, or give the member more memory"
+            "quorate: a member has too little memory for more keys with this lease; use \
+             several leases, or give all members more memory"
         }
         MemoryRefusal::KeysOfAllLeases => {
-            "quorate: this member has too little memory for more keys with leases; delete some \
-             of them, or give the member more memory"
+            "quorate: a member has too little memory for more keys with leases; delete some \
+             of them, or give all members more memory"
         }
     }
 }

@@ -272,7 +272,7 @@ impl ServerHandle {
             tracing::warn!(
                 %reason,
                 refusals,
-                "refused a write that needs more memory than this member has; delete large ranges \
+                "refused a write that needs more memory than a member has; delete large ranges \
                  in parts, attach fewer keys to leases, or give all members more memory"
             );
         }
@@ -511,7 +511,8 @@ impl ServerHandle {
         detours.iter().any(|it| it.to == id && it.has_relay())
     }
 
-    /// Returns the limit for a proposal of this member. There is none while a member may ignore it.
+    /// Returns the limit for a proposal: that of this member or of the smallest voter, because all
+    /// must apply it. There is none while a member may ignore it.
     pub fn memory_limit(&self) -> MemoryLimit {
         let members = self.state.members.read();
         if members.format() < FORMAT_OF_MEMORY_LIMITS
@@ -519,7 +520,12 @@ impl ServerHandle {
         {
             return MemoryLimit::NONE;
         }
-        MemoryLimit::of_bytes(self.admission.memory.budget.shares.deleted_keys)
+        let own = self.admission.memory.budget.shares.deleted_keys;
+        let others = members
+            .voters()
+            .filter(|it| it.id != self.identity.member_id);
+        let of_others = others.filter_map(|it| self.transport.delete_bytes_max_of(it.id));
+        MemoryLimit::of_bytes(of_others.fold(own, usize::min))
     }
 
     /// Checks the size of an encoded proposal.

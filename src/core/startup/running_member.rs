@@ -158,6 +158,10 @@ impl Transport for LateOutbox {
     fn version_of(&self, member: u64) -> Option<String> {
         self.outbox()?.version_of(member)
     }
+
+    fn delete_bytes_max_of(&self, member: u64) -> Option<usize> {
+        self.outbox()?.delete_bytes_max_of(member)
+    }
 }
 
 /// The threads and connections of a member.
@@ -278,6 +282,7 @@ impl RunningMember {
         let outbox = Arc::new(
             outbox
                 .with_tls(member_tls.peer_calls.clone())
+                .with_delete_bytes_max(config.memory_shares().deleted_keys)
                 .with_directories(directories),
         );
         let known = peers_of(&state.members.read(), identity.member_id, &seeds);

@@ -81,6 +81,33 @@ async fn large_delete_is_refused_and_works_in_parts() {
     assert_eq!(rest.get_ref().deleted, 300);
 }
 
+/// Regression: the first member that got more memory accepted a delete that ended all others.
+#[tokio::test]
+async fn delete_is_refused_until_every_voter_has_enough_memory() {
+    let mut cluster = Cluster::stable(3, &[MEMORY]).await;
+    put_long_keys(&mut cluster.clients().await, 300).await;
+    let enlarge_and_delete = async |member: &mut Member, range| {
+        member.terminate().await;
+        member.add_flags(&["--memory-bytes=1073741824"]);
+        member.restart().await;
+        let mut clients = Clients::to(&member.endpoint()).await;
+        clients.kv.delete_range(range).await
+    };
+
+    let refused = enlarge_and_delete(&mut cluster.members[0], delete("a", "c")).await;
+    assert!(
+        refused.as_ref().is_err_and(is_lack_of_memory),
+        "{refused:?}"
+    );
+
+    let nothing = delete("x", "y");
+    enlarge_and_delete(&mut cluster.members[1], nothing)
+        .await
+        .unwrap();
+    let all = enlarge_and_delete(&mut cluster.members[2], delete("a", "c")).await;
+    assert_eq!(all.unwrap().get_ref().deleted, 600);
+}
+
 /// Regression: an expiry had no limit, so it could end all members again after each start.
 #[tokio::test]
 async fn large_directory_expires_only_after_a_part_is_deleted() {

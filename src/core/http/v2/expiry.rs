@@ -99,7 +99,7 @@ fn fits_into_memory(server: &ServerHandle, node: &Bytes, warnings: &LogLimiter<B
         Ok(Ok((true, _))) => return true,
         Ok(Ok((false, _))) if warnings.is_due(node.clone()) => tracing::warn!(
             directory = %String::from_utf8_lossy(node),
-            "this member has too little memory to delete an expired directory; delete its keys \
+            "a member has too little memory to delete an expired directory; delete its keys \
              in parts, or give the members more memory"
         ),
         // After a compaction during the read, the next round checks again.

@@ -53,6 +53,8 @@ pub struct Dialer {
     pub source_address: Option<IpAddr>,
     /// Whether this member compresses the batches that it sends. It always accepts such batches.
     pub compresses: bool,
+    /// The memory that the keys of one delete may take on this member. 0 if it has no keys.
+    pub delete_bytes_max: u64,
     pub directories: Arc<Directories>,
     pub moved_members: Arc<MovedMembers>,
 }
@@ -235,6 +237,8 @@ pub(crate) struct Dialled {
     pub via: Option<u64>,
     /// The URL that was used.
     pub url: String,
+    /// See [`Dialer::delete_bytes_max`].
+    pub delete_bytes_max: u64,
     /// The server version of the peer.
     pub version: String,
 }
@@ -317,6 +321,7 @@ async fn dial_one(
     let introduction = wire::Introduction {
         version: PEER_VERSION.to_owned(),
         directories: dialer.directories.announced(),
+        delete_bytes_max: dialer.delete_bytes_max,
     };
     let identity = match client.identify(introduction).await {
         Ok(identity) => identity.into_inner(),
@@ -361,6 +366,7 @@ async fn dial_one(
         via,
         url: url.to_owned(),
         version: identity.version,
+        delete_bytes_max: identity.delete_bytes_max,
     })
 }
 

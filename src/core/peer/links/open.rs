@@ -2,8 +2,6 @@
 //!
 //! Only the second step takes the queue. So an older stream can continue during the first.
 
-use std::sync::Arc;
-
 use quorate_proto::peer as wire;
 use quorate_storage::batch_compression::BatchCompressor;
 use tokio::time::timeout;
@@ -53,7 +51,7 @@ pub(super) async fn open(
 /// Makes the connection for a link to a member of Quorate.
 pub(super) async fn connect(peer: &Peer, stream: Route) -> Result<Dialled, DialError> {
     let mut dialled = dial_quorate(peer, KeepAlive::of(stream)).await?;
-    peer.version.store(Some(Arc::new(dialled.version.clone())));
+    peer.on_introduced(dialled.version.clone(), dialled.delete_bytes_max);
     if stream != Route::Replicate {
         let own = wire::Dialer {
             peer_urls: peer.own_urls.to_vec(),

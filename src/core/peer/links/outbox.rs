@@ -7,7 +7,7 @@
 use std::{
     collections::BTreeMap,
     net::IpAddr,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::{Duration, Instant},
 };
 
@@ -110,6 +110,7 @@ impl Outbox {
             tls: None,
             source_address: None,
             compresses: true,
+            delete_bytes_max: 0,
             directories: Arc::new(Directories::unknown()),
             moved_members: Arc::default(),
         };
@@ -137,6 +138,12 @@ impl Outbox {
 
     pub fn with_compression(mut self, compresses: bool) -> Self {
         self.dialer.compresses = compresses;
+        self
+    }
+
+    /// Sets the memory for the keys of one delete, which this member reports to the others.
+    pub fn with_delete_bytes_max(mut self, bytes: usize) -> Self {
+        self.dialer.delete_bytes_max = bytes as u64;
         self
     }
 
@@ -413,6 +420,12 @@ impl Transport for Outbox {
     fn version_of(&self, member: u64) -> Option<String> {
         let version = self.peer(member)?.version.load_full()?;
         Some(version.to_string())
+    }
+
+    fn delete_bytes_max_of(&self, member: u64) -> Option<usize> {
+        let peers = self.peers.load();
+        let bytes = peers.get(&member)?.peer.delete_bytes_max.load(Relaxed);
+        (bytes > 0).then_some(bytes as usize)
     }
 }
 

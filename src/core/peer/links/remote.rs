@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc, Weak,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -60,6 +60,8 @@ pub struct Peer {
     pub(super) seems_dead: Notify,
     /// The server version that the peer last reported.
     pub version: ArcSwapOption<String>,
+    /// The memory for the keys of one delete that it reported with that, or 0.
+    pub delete_bytes_max: AtomicU64,
     /// Set if the peer ran etcd when it last answered.
     pub(crate) etcd: ArcSwapOption<HttpPeer>,
     pub(crate) etcd_streams: Streams,
@@ -91,6 +93,7 @@ impl Peer {
             is_one_way: AtomicBool::new(false),
             seems_dead: Notify::new(),
             version: ArcSwapOption::empty(),
+            delete_bytes_max: AtomicU64::new(0),
             etcd: ArcSwapOption::empty(),
             etcd_streams: Streams::default(),
             snapshot_slot: Arc::new(Semaphore::new(1)),
@@ -109,6 +112,13 @@ impl Peer {
             has_dropped_message: AtomicBool::new(false),
             warnings: LogLimiter::for_peers(),
         }
+    }
+
+    /// Records what the peer has reported about itself at the start of a connection.
+    pub(crate) fn on_introduced(&self, version: String, delete_bytes_max: u64) {
+        self.version.store(Some(Arc::new(version)));
+        self.delete_bytes_max
+            .store(delete_bytes_max, Ordering::Relaxed);
     }
 
     /// Returns the client on the control connection, if that is up.

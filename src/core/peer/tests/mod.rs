@@ -380,6 +380,7 @@ fn caller(ids: Ids) -> Dialer {
         tls: None,
         source_address: None,
         compresses: true,
+        delete_bytes_max: 0,
         directories: Arc::new(Directories::unknown()),
         moved_members: Arc::default(),
     }

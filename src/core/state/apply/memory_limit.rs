@@ -4,8 +4,8 @@
 //! and again after each start. The end of a lease is such a delete too, so the keys of a lease have
 //! the same limit. The keys of all leases are limited as well, because they stay in memory.
 //!
-//! The proposing member writes its limit into the entry. So all members reach the same verdict,
-//! about exactly the keys that the write would meet.
+//! The proposing member writes the limit of the smallest voter into the entry. So all members reach
+//! the same verdict, about exactly the keys that the write would meet.
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{DeleteRangeRequest, PutRequest};

@@ -197,7 +197,7 @@ metrics! {
     writes_refused: IntCounter("quorate_writes_refused_total"),
         "Writes that were refused because the member is overloaded";
     writes_refused_for_memory: IntCounter("quorate_writes_refused_for_memory_total"),
-        "Deletes, and puts with leases, that were refused because the member has too little memory";
+        "Deletes, and puts with leases, that were refused because a member has too little memory";
 
     // Proposals.
     proposals_committed: IntGauge("etcd_server_proposals_committed_total"),
