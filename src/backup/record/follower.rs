@@ -44,8 +44,8 @@ use crate::{
 /// The pause between connections doubles while they end early.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(200);
 const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(2);
-/// After this many failed attempts in a row to continue a run, a new timeline begins. A process with
-/// another key or cluster has always recorded more, although its run can never be continued.
+/// After this many failed attempts in a row to continue a run, a new timeline begins. A process that
+/// follows another cluster has always recorded more, although its run can never be continued.
 const ATTEMPTS_MAX: u32 = 3;
 /// The same if a compaction has prevented the last attempt. A later one may well succeed.
 const ATTEMPTS_MAX_AFTER_COMPACTION: u32 = 20;
@@ -75,6 +75,8 @@ pub struct Follower {
     ended_timelines: BTreeMap<u64, i64>,
     /// The runs that could not be continued since the last connection that succeeded.
     attempts: u32,
+    /// Whether a compaction has ended the last run.
+    was_overtaken: bool,
     /// `None` if a new timeline must begin.
     recorder: Option<Recorder>,
     /// Whether any connection has succeeded. Until then, a failure is final.
@@ -114,6 +116,7 @@ impl Follower {
             timelines: timeline_ids(&catalog),
             ended_timelines: BTreeMap::new(),
             attempts: 0,
+            was_overtaken: false,
             recorder,
             has_followed: false,
         })
@@ -178,6 +181,7 @@ impl Follower {
     /// Reports why a connection has ended, and prepares for the next one.
     async fn recover(&mut self, end: End) -> Result<(), Error> {
         let metrics = self.metrics();
+        self.was_overtaken = matches!(end, End::Compacted(_));
         match end {
             End::Fatal(error) => return Err(error),
             End::Cluster(error) | End::Unreachable(error) if !self.has_followed => {
@@ -227,14 +231,15 @@ impl Follower {
         match Catalog::read(&self.store).await {
             Ok(catalog) => {
                 self.timelines = timeline_ids(&catalog);
-                let is_untried = |recorder: &Recorder| {
-                    let Object { run, last, .. } = recorder.place();
-                    self.ended_timelines.get(&run.timeline) < Some(last)
-                };
                 let keys = self.destination.keys.clone();
+                let is_worth_trying = |recorder: &Recorder| {
+                    let Object { run, last, .. } = recorder.place();
+                    run.keys == self.destination.keys.fingerprint()
+                        && self.ended_timelines.get(&run.timeline) < Some(last)
+                };
                 let newest = catalog.newest_segments(now());
                 if may_resume {
-                    self.recorder = Recorder::resume(keys, newest, now()).filter(is_untried);
+                    self.recorder = Recorder::resume(keys, newest, now()).filter(is_worth_trying);
                 }
             }
             Err(error) => self
@@ -294,10 +299,20 @@ impl Follower {
                 .log(&format!("the backup continues after revision {last}"));
             Changes::new(&self.client, checked.watch, last, is_quorate)
         } else {
-            let watch = self.begin_timeline(&connection, first, origin).await?;
-            // The first snapshot has the keys, directories and TTLs up to the first poll.
-            may_skip_to = may_skip_to.max(first.poll.revision);
-            Changes::new(&self.client, watch, first.poll.revision, is_quorate)
+            // It begins early, so that the next connection has revisions to compare. But regular
+            // compactions would overtake that each time, because the poll is several calls old.
+            let start = match status.get_ref().header {
+                Some(header) if self.was_overtaken => header.revision,
+                _ => (first.poll.revision - RECENT_REVISIONS + 1).max(first.poll.compact_revision),
+            };
+            let after = (start - 1).max(1);
+            let watch = self
+                .begin_timeline(&connection, first, origin, after)
+                .await?;
+            // The first snapshot has the keys, directories and TTLs up to this revision.
+            let covered = first.poll.revision.max(start);
+            may_skip_to = may_skip_to.max(covered);
+            Changes::new(&self.client, watch, covered, is_quorate)
         };
         Ok(Source {
             connection,
@@ -306,16 +321,14 @@ impl Follower {
         })
     }
 
+    /// Begins a timeline whose events follow the revision `after`.
     async fn begin_timeline(
         &mut self,
         connection: &Connection,
         first: &Polled,
         origin: u64,
+        after: i64,
     ) -> Result<RevisionWatch, End> {
-        // It begins early, so that the next connection has revisions to compare.
-        let after = (first.poll.revision - RECENT_REVISIONS)
-            .max(first.poll.compact_revision - 1)
-            .max(1);
         let watch = in_time(RevisionWatch::open(connection, after + 1)).await?;
         let keys = self.destination.keys.clone();
         let id = self.next_timeline_id(origin);

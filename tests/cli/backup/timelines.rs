@@ -2,6 +2,7 @@
 
 use std::{cell::Cell, fs, path::Path, time::Duration};
 
+use quorate_proto::etcdserverpb::CompactionRequest;
 use rustix::process::Signal;
 
 use super::{hash, restore_member, restored};
@@ -242,6 +243,41 @@ async fn slow_process_with_a_new_key_begins_its_timeline_beside_the_old_process(
         );
     };
     tokio::select! { () = update => {}, never = load => never }
+}
+
+/// Regression: each new timeline began at the compact revision, which had moved on by then.
+#[tokio::test]
+async fn slow_process_saves_a_snapshot_beside_regular_compactions() {
+    const KEPT_REVISIONS: i64 = 200;
+    let mut network = Network::new(1).await;
+    let server = ServerCommand::under_test();
+    let cluster = network.start_cluster(&server, &[]).await;
+    let far = Rule {
+        delay: Duration::from_millis(100),
+        ..Rule::default()
+    };
+    network.set(From::Clients, 0, far);
+    let mut clients = cluster.clients().await;
+    while put(&mut clients, "k", "v").await <= KEPT_REVISIONS {}
+    let load = async {
+        loop {
+            let request = CompactionRequest {
+                revision: put(&mut clients, "k", "v").await - KEPT_REVISIONS,
+                physical: false,
+            };
+            clients.kv.compact(request).await.unwrap();
+            pause_load().await;
+        }
+    };
+    let backup = Backup::local();
+    let save = async {
+        let process = backup.follow(&network.client_endpoints(), &[]).await;
+        process.stop(&backup).await;
+    };
+    tokio::select! { () = save => {}, never = load => never }
+
+    let revision = backup.hash(&["--timeline=newest"]).await.unwrap().revision;
+    assert!(revision > KEPT_REVISIONS);
 }
 
 #[tokio::test]
