@@ -119,17 +119,23 @@ impl Stamp {
     }
 }
 
-/// Reads a file of at most 16 MiB.
+/// Reads a file of at most 16 MiB, or a pipe such as the shell's `<(command)`.
 ///
 /// # Errors
-/// If it cannot be read, is too large, or is neither a regular file nor an inherited pipe.
+/// If it cannot be read, is too large, or is neither of these. Also if a pipe has replaced a file,
+/// because a running member must not wait for its writer.
 pub fn read(path: &Path) -> io::Result<Vec<u8>> {
+    /// The paths that were read. A pipe can be read only once, so its bytes are kept.
+    static KNOWN: Mutex<BTreeMap<PathBuf, Option<Vec<u8>>>> = Mutex::new(BTreeMap::new());
     let found = fs::metadata(path)?;
-    // A named pipe could block for ever when it is opened.
-    let lists_descriptors = |folder: &Path| folder.ends_with("fd");
-    let is_inherited = path == "/dev/stdin" || path.parent().is_some_and(lists_descriptors);
-    if found.file_type().is_fifo() && is_inherited {
-        return read_pipe(path);
+    if found.file_type().is_fifo() {
+        let mut known = KNOWN.lock();
+        if !known.contains_key(path) {
+            known.insert(path.to_owned(), Some(read_pipe(path)?));
+        }
+        if let Some(bytes) = &known[path] {
+            return Ok(bytes.clone());
+        }
     }
     if !found.is_file() || found.len() > FILE_BYTES_MAX {
         return Err(io::Error::new(
@@ -137,22 +143,42 @@ pub fn read(path: &Path) -> io::Result<Vec<u8>> {
             "it is not a regular file, or is too large",
         ));
     }
+    KNOWN.lock().insert(path.to_owned(), None);
     fs::read(path)
 }
 
-/// Reads a pipe such as the shell's `<(command)`. It can be read only once, so its bytes are kept.
 fn read_pipe(path: &Path) -> io::Result<Vec<u8>> {
-    static PIPES: Mutex<BTreeMap<PathBuf, Vec<u8>>> = Mutex::new(BTreeMap::new());
-    let mut pipes = PIPES.lock();
-    if let Some(bytes) = pipes.get(path) {
-        return Ok(bytes.clone());
-    }
     let mut bytes = Vec::new();
     let mut pipe = fs::File::open(path)?.take(FILE_BYTES_MAX);
     pipe.read_to_end(&mut bytes)?;
     if pipe.limit() == 0 {
         return Err(io::ErrorKind::FileTooLarge.into());
     }
-    pipes.insert(path.to_owned(), bytes.clone());
     Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    #[test]
+    fn pipe_that_has_replaced_a_file_is_not_opened() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("ca.pem");
+        fs::write(&path, "first").unwrap();
+        assert_eq!(read(&path).unwrap(), b"first");
+
+        fs::remove_file(&path).unwrap();
+        assert!(
+            Command::new("mkfifo")
+                .arg(&path)
+                .status()
+                .unwrap()
+                .success()
+        );
+
+        assert_eq!(read(&path).unwrap_err().kind(), io::ErrorKind::InvalidInput);
+    }
 }

@@ -347,7 +347,9 @@ async fn authority_is_read_from_a_pipe() {
     let kit = Kit::new();
     let cluster = kit.serve(&[]).await;
     let endpoint = cluster.members[0].endpoint();
-    let script = r#""$0" etcdctl endpoint health "$@" --cacert <(cat ca.pem)"#;
+    let script = r#"set -e; mkfifo named; timeout 120 cp ca.pem named >&- 2>&- &
+        "$0" etcdctl endpoint health "$@" --cacert <(cat ca.pem)
+        "$0" etcdctl endpoint health "$@" --cacert named"#;
     let mut shell = tokio::process::Command::new("bash");
     shell
         .args(["-c", script, env!("CARGO_BIN_EXE_quorate")])
