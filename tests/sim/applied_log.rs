@@ -8,7 +8,7 @@ use quorate_proto::authpb::Permission;
 use quorate_raft::{LogEntry, LogKind};
 use quorate_state::{
     apply::{Command, Proposal},
-    auth::AuthCommand,
+    auth::{AuthCommand, ExpiredToken},
 };
 use quorate_verify::{
     history::Call,
@@ -113,11 +113,7 @@ impl AppliedLog {
             AuthCommand::Login(_) => unreachable!("simulated clusters in etcd mode have no users"),
             AuthCommand::TokenIssue(issue) => {
                 self.tokens.insert(issue.digest, index);
-                let over = issue
-                    .expired
-                    .iter()
-                    .filter_map(|over| Some((*self.tokens.get(&over.digest)?, over.renewed)))
-                    .collect();
+                let over = self.expired_tokens(&issue.expired);
                 return LoggedCommand::Login {
                     user: issue.user,
                     revision: issue.revision,
@@ -131,9 +127,16 @@ impl AppliedLog {
                     .filter_map(|digest| self.tokens.get(digest))
                     .copied()
                     .collect();
-                return LoggedCommand::Renewal { tokens };
+                let over = self.expired_tokens(&renewal.expired);
+                return LoggedCommand::Renewal { tokens, over };
             }
         }))
+    }
+
+    /// Returns the indexes of the entries that issued and last renewed each of these tokens.
+    fn expired_tokens(&self, expired: &[ExpiredToken]) -> Vec<(u64, u64)> {
+        let indexes = |over: &ExpiredToken| Some((*self.tokens.get(&over.digest)?, over.renewed));
+        expired.iter().filter_map(indexes).collect()
     }
 }
 

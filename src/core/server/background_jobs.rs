@@ -11,6 +11,7 @@
 //! - check that the cluster [commits](super::commit_check).
 //!
 //! On the leader:
+//! - delete expired tokens;
 //! - expire leases ([`leases::expiry`](super::leases::expiry));
 //! - replicate the remaining time of long leases, every 5 minutes if that is turned on;
 //! - decide the cluster version, and raise the format;
@@ -22,7 +23,8 @@
 use bytes::Bytes;
 use quorate_state::{
     apply::Command,
-    auth::{AuthCommand, TokenRenewal},
+    auth::{AuthCommand, ExpiredToken, TokenRenewal},
+    membership::FORMAT_OF_TOKEN_DELETES,
 };
 
 use super::{
@@ -113,26 +115,38 @@ fn expire_requests(server: &ServerHandle) {
         .expire(server.clock.now(), || error);
 }
 
-/// Renews the tokens that were used at this member. They are valid on all members then.
+/// Renews the tokens that were used at this member. They are valid on all members then. The leader
+/// also deletes expired ones, which a member would accept again after its start.
 async fn renew_tokens(server: &ServerHandle) {
     let due = server.auth.token_expiry.take_due();
-    if due.is_empty() {
-        return;
-    }
     if server.state.etcd_mode().issues_tokens_as_etcd {
         return server.auth.token_expiry.renew_here(due, server.clock.now());
+    }
+    let expired = tokens_to_delete(server);
+    if due.is_empty() && expired.is_empty() {
+        return;
     }
     let renewal = TokenRenewal {
         digests: due
             .iter()
             .map(|digest| Bytes::copy_from_slice(digest))
             .collect(),
+        expired,
     };
     let command = Command::Auth(AuthCommand::TokenRenew(renewal));
     if let Err(error) = server.propose(command).await {
-        // Their next use tries again.
-        tracing::warn!(%error, "tokens in use not renewed yet");
+        // Their next use tries again, or the next check.
+        tracing::warn!(%error, "tokens not renewed or deleted yet");
     }
+}
+
+/// Returns the oldest expired tokens if this member leads, and the cluster can delete them.
+fn tokens_to_delete(server: &ServerHandle) -> Vec<ExpiredToken> {
+    if !server.is_leader() || server.state.members.read().format() < FORMAT_OF_TOKEN_DELETES {
+        return Vec::new();
+    }
+    let index = server.auth.token_expiry.expired_index(server.clock.now());
+    server.state.auth.read().tokens().renewed_until(index)
 }
 
 #[cfg(test)]

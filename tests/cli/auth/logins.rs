@@ -19,6 +19,8 @@ use tokio::{process::Command, task::JoinSet};
 use crate::common::{
     Clients, SHORT_TTL_SECS,
     auth::{BAD_TOKEN, DENIED, PASSWORD, cluster, leader, log_in, put, range, refused, with_token},
+    http::metric,
+    installers::wait_for_log,
     wait_for, wait_until,
 };
 
@@ -57,6 +59,29 @@ async fn tokens_survive_restarts_and_elections() {
             DENIED
         );
     }
+}
+
+/// Regression: only a login deleted expired tokens, and a member that started accepted them again.
+#[tokio::test]
+async fn expired_token_stays_invalid_after_a_restart() {
+    let ttl = format!("--auth-token-ttl={SHORT_TTL_SECS}");
+    let mut cluster = cluster(1, &[&ttl], &[(Type::Readwrite, "a", "b")]).await;
+    // After this, only the deletion of a token adds an entry.
+    wait_for_log(&cluster.members[0], "raised the format").await;
+    let alice = log_in(&mut cluster.clients().await, "alice").await;
+    let issued_at: f64 = alice.rsplit_once('.').unwrap().1.parse().unwrap();
+    let endpoint = cluster.members[0].endpoint();
+    wait_until("the token is deleted", async || {
+        metric(&endpoint, "etcd_server_proposals_applied_total").await > issued_at
+    })
+    .await;
+
+    cluster.members[0].kill();
+    cluster.members[0].restart().await;
+
+    let mut clients = cluster.clients().await;
+    let outcome = clients.kv.put(with_token(&alice, put("a"))).await;
+    assert_eq!(refused(outcome), BAD_TOKEN);
 }
 
 #[tokio::test]

@@ -145,7 +145,11 @@ pub enum LoggedCommand {
         over: Vec<(u64, u64)>,
     },
     /// Renews tokens, named by the entries that issued them.
-    Renewal { tokens: Vec<u64> },
+    Renewal {
+        tokens: Vec<u64>,
+        /// As in a login.
+        over: Vec<(u64, u64)>,
+    },
     /// A command that does not concern the checkers.
     Nothing,
 }

@@ -11,7 +11,8 @@
 //! - **Expiry.** Tokens that were renewed before a mark expire 5/4 lifetimes after it.
 //!
 //! An unused token expires after 1 to 1.5 lifetimes. The members' wall clocks need not agree. A
-//! member that restarts has no marks at first, so tokens live longer there, never shorter.
+//! member that restarts has no marks at first, so tokens live longer there, never shorter. Expired
+//! ones do not return, because the leader deletes them.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

@@ -7,8 +7,8 @@
 //!
 //! **Expiry.** Neither this module nor the log has a clock. A token has the index of the entry that
 //! last renewed it. Each member measures the age of entries with a monotonic clock
-//! (`security/users/token_expiry`). So a member with a wrong date ends no login. A login names
-//! tokens that have expired on the member that handles it. They are deleted, unless they were
+//! (`security/users/token_expiry`). So a member with a wrong date ends no login. A login or a renewal
+//! names tokens that have expired on the member that proposes it. They are deleted, unless they were
 //! renewed meanwhile.
 //!
 //! **Etcd mode** has etcd's logins instead. Their entries have the letters, and delete no expired
@@ -28,8 +28,8 @@ use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Ta
 pub(super) const TOKENS_OF_USER_MAX: usize = 20_000;
 /// Limit of all tokens, which take about 20 MB of memory.
 const TOKENS_MAX: usize = 100_000;
-/// Limit of expired tokens that one login deletes.
-const EXPIRED_TOKENS_PER_LOGIN: usize = 256;
+/// Limit of expired tokens that one entry deletes.
+const EXPIRED_TOKENS_PER_ENTRY: usize = 256;
 
 /// The SHA-256 digest of a token's letters.
 pub type TokenDigest = [u8; 32];
@@ -59,7 +59,7 @@ pub struct TokenIssue {
     pub expired: Vec<ExpiredToken>,
 }
 
-/// A token that has expired on the member that handled the login.
+/// A token that has expired on the member that made the entry.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct ExpiredToken {
     #[prost(bytes = "bytes", tag = "1")]
@@ -75,6 +75,11 @@ pub struct ExpiredToken {
 pub struct TokenRenewal {
     #[prost(bytes = "bytes", repeated, tag = "1")]
     pub digests: Vec<Bytes>,
+    /// Expired tokens to delete. Only in [`FORMAT_OF_TOKEN_DELETES`] or a later one.
+    ///
+    /// [`FORMAT_OF_TOKEN_DELETES`]: crate::membership::FORMAT_OF_TOKEN_DELETES
+    #[prost(message, repeated, tag = "2")]
+    pub expired: Vec<ExpiredToken>,
 }
 
 /// What a member stores about a token.
@@ -87,7 +92,7 @@ pub struct Token {
     pub renewed: u64,
 }
 
-/// All stored tokens, including expired ones that no login has deleted yet.
+/// All stored tokens, including expired ones that no entry has deleted yet.
 #[derive(Debug, Default)]
 pub struct Tokens {
     by_digest: HashMap<TokenDigest, Token>,
@@ -138,14 +143,14 @@ impl Tokens {
             .map(|(_, digest)| &self.by_digest[digest])
     }
 
-    /// Returns the tokens that were last renewed by entry `index` or an earlier one, for a login to
-    /// delete. The oldest come first, at most [`EXPIRED_TOKENS_PER_LOGIN`].
+    /// Returns the tokens that were last renewed by entry `index` or an earlier one, for an entry to
+    /// delete. The oldest come first, at most [`EXPIRED_TOKENS_PER_ENTRY`].
     pub fn renewed_until(&self, index: u64) -> Vec<ExpiredToken> {
         let old = self
             .by_age
             .iter()
             .take_while(|(renewed, _)| *renewed <= index)
-            .take(EXPIRED_TOKENS_PER_LOGIN);
+            .take(EXPIRED_TOKENS_PER_ENTRY);
         old.map(|(renewed, digest)| ExpiredToken {
             digest: Bytes::copy_from_slice(digest),
             renewed: *renewed,
@@ -169,7 +174,17 @@ impl Tokens {
         expired: &[ExpiredToken],
         out: &Generation,
     ) {
-        for named in expired.iter().take(EXPIRED_TOKENS_PER_LOGIN) {
+        self.delete_expired(expired, out);
+        if let Some(gone) = self.token_to_replace(&token.user) {
+            self.delete(&gone, out);
+        }
+        write(&digest, &token, out);
+        self.insert(digest, token);
+    }
+
+    /// Deletes those of these tokens that were not renewed meanwhile.
+    fn delete_expired(&mut self, expired: &[ExpiredToken], out: &Generation) {
+        for named in expired.iter().take(EXPIRED_TOKENS_PER_ENTRY) {
             let Ok(digest) = TokenDigest::try_from(named.digest.as_ref()) else {
                 continue;
             };
@@ -180,15 +195,11 @@ impl Tokens {
                 self.delete(&digest, out);
             }
         }
-        if let Some(gone) = self.token_to_replace(&token.user) {
-            self.delete(&gone, out);
-        }
-        write(&digest, &token, out);
-        self.insert(digest, token);
     }
 
-    /// Renews those tokens that still exist.
+    /// Deletes the expired tokens that a renewal names, and renews those others that still exist.
     pub(super) fn renew(&mut self, renewal: &TokenRenewal, index: u64, out: &Generation) {
+        self.delete_expired(&renewal.expired, out);
         for digest in &renewal.digests {
             let Ok(digest) = TokenDigest::try_from(digest.as_ref()) else {
                 continue;

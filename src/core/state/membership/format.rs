@@ -13,7 +13,9 @@ use quorate_storage::backend::{BackendError, Result};
 /// format. Members and states with a lower one are refused.
 pub const OLDEST_FORMAT: u32 = 6;
 /// The newest format that this build knows.
-pub const FORMAT: u32 = FORMAT_OF_MEMORY_LIMITS;
+pub const FORMAT: u32 = FORMAT_OF_TOKEN_DELETES;
+/// The first format in which a renewal of tokens may also delete expired ones.
+pub const FORMAT_OF_TOKEN_DELETES: u32 = 11;
 /// The first format in which a proposal may have a [`MemoryLimit`](crate::apply::MemoryLimit).
 pub const FORMAT_OF_MEMORY_LIMITS: u32 = 10;
 /// The first format in which a snapshot may be newer than the message that announces it.

@@ -61,7 +61,13 @@ fn a_renewal_creates_no_token() {
         .map(|letter| Bytes::copy_from_slice(&[letter; 32]))
         .to_vec();
     world
-        .as_user("", AuthCommand::TokenRenew(TokenRenewal { digests }))
+        .as_user(
+            "",
+            AuthCommand::TokenRenew(TokenRenewal {
+                digests,
+                ..Default::default()
+            }),
+        )
         .unwrap();
     let renewed = world.store.tokens().get(&[1; 32]).unwrap().clone();
     assert_eq!(
@@ -87,7 +93,13 @@ fn a_login_deletes_expired_tokens_unless_renewed() {
     });
     let digests = vec![Bytes::copy_from_slice(&[2; 32])];
     world
-        .as_user("", AuthCommand::TokenRenew(TokenRenewal { digests }))
+        .as_user(
+            "",
+            AuthCommand::TokenRenew(TokenRenewal {
+                digests,
+                ..Default::default()
+            }),
+        )
         .unwrap();
     let digest = Bytes::copy_from_slice(&[4; 32]);
     let revision = world.store.revision();

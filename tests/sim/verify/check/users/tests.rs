@@ -418,6 +418,7 @@ impl Scenario {
             EntryAuthor::default(),
             LoggedCommand::Renewal {
                 tokens: tokens.clone(),
+                over: Vec::new(),
             },
         );
         self.users.renew(index, &tokens);

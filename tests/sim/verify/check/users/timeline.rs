@@ -173,6 +173,11 @@ struct Replay<'a> {
 
 impl Replay<'_> {
     fn entry(&mut self, entry: &AppliedEntry) -> Verdict {
+        let expired = |(token, Token { renewed, .. })| ExpiredToken {
+            token,
+            renewed,
+            removed: entry.index,
+        };
         match &entry.decision {
             LoggedCommand::Nothing => Ok(()),
             LoggedCommand::LeaseEnds(id) => self
@@ -185,15 +190,12 @@ impl Replay<'_> {
                 over,
             } => {
                 let removed = self.users.login(entry.index, user, *revision, over)?;
-                let expired = |(token, Token { renewed, .. })| ExpiredToken {
-                    token,
-                    renewed,
-                    removed: entry.index,
-                };
                 self.expired_tokens.extend(removed.into_iter().map(expired));
                 Ok(())
             }
-            LoggedCommand::Renewal { tokens } => {
+            LoggedCommand::Renewal { tokens, over } => {
+                let removed = self.users.forget(over);
+                self.expired_tokens.extend(removed.into_iter().map(expired));
                 self.users.renew(entry.index, tokens);
                 Ok(())
             }

@@ -261,10 +261,7 @@ impl Users {
         if revision != self.revision {
             return Err(OLD_REVISION);
         }
-        let forgotten = self
-            .tokens
-            .extract_if(.., |index, token| over.contains(&(*index, token.renewed)))
-            .collect();
+        let forgotten = self.forget(over);
         self.tokens.insert(
             index,
             Token {
@@ -273,6 +270,13 @@ impl Users {
             },
         );
         Ok(forgotten)
+    }
+
+    /// Removes the tokens in `over`, except those renewed in the meantime, and returns them.
+    pub fn forget(&mut self, over: &[(u64, u64)]) -> BTreeMap<u64, Token> {
+        self.tokens
+            .extract_if(.., |index, token| over.contains(&(*index, token.renewed)))
+            .collect()
     }
 
     /// Renews the tokens that still exist.
