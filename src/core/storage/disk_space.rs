@@ -3,6 +3,7 @@
 use std::{
     io::Write,
     path::{Path, PathBuf},
+    sync::atomic::{AtomicBool, Ordering},
 };
 
 use rustix::fs::{StatVfs, statvfs};
@@ -22,6 +23,8 @@ const PROBE_BYTES: usize = 64 << 10;
 pub struct Disk {
     folder: PathBuf,
     zero_is_unset: bool,
+    /// Whether the folder was missing at the last measurement.
+    is_missing: AtomicBool,
 }
 
 impl Disk {
@@ -33,13 +36,25 @@ impl Disk {
         Self {
             folder: folder.to_owned(),
             zero_is_unset: seems_full && statvfs(folder).is_ok_and(has_zero) && probe().is_ok(),
+            is_missing: AtomicBool::new(false),
         }
     }
 
     /// Measures the space. `None` if the file system does not report it.
+    ///
+    /// A folder that was removed has no space. The member does not stop then, because its open
+    /// files may be the only copy of the data.
     pub fn space(&self) -> Option<DiskSpace> {
-        // No file can be created in a folder that was removed.
-        if !self.folder.exists() {
+        let is_missing = !self.folder.exists();
+        let was_missing = self.is_missing.swap(is_missing, Ordering::Relaxed);
+        if is_missing && !was_missing {
+            tracing::error!(
+                folder = %self.folder.display(),
+                "a folder of this member was removed or moved, and its data is lost when it stops; \
+                 run `quorate snapshot save` now, and then replace the member"
+            );
+        }
+        if is_missing {
             return Some(DiskSpace { free: 0, total: 0 });
         }
         let mut disk = statvfs(&self.folder).ok()?;
@@ -85,7 +100,7 @@ impl DiskSpace {
     pub fn usable(self, reusable: u64) -> u64 {
         let reserve = self.reserve();
         // The log cannot use pages of the state file, so a quarter of the reserve must be free.
-        if self.free < reserve / 4 {
+        if self.free <= reserve / 4 {
             0
         } else {
             self.free.saturating_add(reusable).saturating_sub(reserve)

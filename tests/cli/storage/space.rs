@@ -1,7 +1,12 @@
 //! A full quota or disk: clients delete half of the keys and can write again, without an operator.
 
+use std::fs;
+
 use crate::common::{
     Cluster,
+    http::metric,
+    installers::wait_for_log,
+    put,
     storage::{alarms, compact_all, delete_op, fill, put_batch, put_op, run, txn},
     wait_until,
 };
@@ -135,7 +140,35 @@ async fn quota_is_unused_after_all_keys_are_deleted() {
     compact_all(&mut clients).await;
     wait_until("the metric shows it", async || {
         let endpoint = cluster.members[0].endpoint();
-        crate::common::http::metric(&endpoint, "quorate_quota_used_percent").await < 10.0
+        metric(&endpoint, "quorate_quota_used_percent").await < 10.0
     })
     .await;
+}
+
+/// Regression: the unused pages of the removed file counted as space, and each put was confirmed.
+#[tokio::test]
+async fn member_whose_directory_was_removed_refuses_puts_and_can_be_saved() {
+    let cluster = Cluster::start(1, &["--compression=false"]).await;
+    let member = &cluster.members[0];
+    let mut clients = cluster.clients().await;
+    for _ in 0..8 {
+        put(&mut clients, "k", vec![b'v'; 1_000_000]).await;
+    }
+    put(&mut clients, "k", "last").await;
+    compact_all(&mut clients).await;
+
+    fs::remove_dir_all(&member.data_dir).unwrap();
+
+    wait_until("the member has no space", async || {
+        metric(&member.endpoint(), "quorate_disk_usable_bytes").await == 0.0
+    })
+    .await;
+    let refused = txn(&mut clients, [put_op("k", "lost")]).await.unwrap_err();
+    assert!(refused.message().contains("space exceeded"), "{refused}");
+    wait_for_log(member, "was removed or moved").await;
+    let backup = cluster.dir().join("rescued.db");
+    let save = format!("snapshot save {}", backup.display());
+    run(&cluster, &save).await.unwrap();
+    let saved = fs::read(backup).unwrap();
+    assert!(saved.windows(4).any(|bytes| bytes == b"last"));
 }
