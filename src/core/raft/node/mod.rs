@@ -119,6 +119,7 @@ pub struct Node {
     install: Option<PendingInstall>,
     /// Truncation of the log that is written with the next write.
     cut: Option<LogPoint>,
+    postponed_cut: Option<retention::PostponedCut>,
     /// Membership changes that are committed and not applied, by index.
     changes: BTreeMap<u64, MembershipChange>,
     /// The position of the last received snapshot. It contains all membership changes up to there.
@@ -209,6 +210,7 @@ impl Node {
             held_entries: VecDeque::new(),
             install: None,
             cut: None,
+            postponed_cut: None,
             changes: BTreeMap::new(),
             received: LogPoint::default(),
             deferred: DeferredMessages::default(),
@@ -250,6 +252,7 @@ impl Node {
         self.tick_succession();
         self.tick_marks();
         self.tick_timers();
+        self.tick_retention();
         if !self.is_leader() {
             let is_notice_due = self.removal_notice.tick(self.options.election_ticks);
             if is_notice_due {

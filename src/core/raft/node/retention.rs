@@ -6,6 +6,13 @@ use crate::{AppliedState, LogPoint};
 /// The log is kept for a follower until it has been silent for this many election timeouts.
 const LOG_KEPT_FOR_ELECTIONS: usize = 3;
 
+/// The arguments of the last [`Node::flushed`], while a follower lacks entries of that state.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PostponedCut {
+    flushed: u64,
+    keep: u64,
+}
+
 impl Node {
     /// Reports that `state` is durable in the backend, and truncates the log up to it. The last
     /// `keep` entries stay, and those that a lagging follower needs. A sole member keeps none.
@@ -15,6 +22,27 @@ impl Node {
         }
         let index = state.index;
         self.raw.mut_store().set_durable_state(state);
+        self.cut_log(index, keep);
+    }
+
+    /// Truncates the log that was kept for a follower, if that no longer needs it. In a quiet
+    /// cluster, no flush would do that.
+    pub(super) fn tick_retention(&mut self) {
+        if self.install.is_none()
+            && let Some(PostponedCut { flushed, keep }) = self.postponed_cut
+        {
+            self.cut_log(flushed, keep);
+        }
+    }
+
+    /// Truncates the log as far as the state up to `index` and the followers allow.
+    fn cut_log(&mut self, index: u64, keep: u64) {
+        let slowest = self.slowest_follower_index();
+        let is_postponed = slowest.is_some_and(|slowest| slowest < index);
+        self.postponed_cut = is_postponed.then_some(PostponedCut {
+            flushed: index,
+            keep,
+        });
         let Some(cut_index) = self.cut_index(index, keep) else {
             return;
         };

@@ -90,6 +90,24 @@ fn the_log_is_kept_for_a_recently_active_follower() {
     assert_eq!(node.log_span().0, last + 1);
 }
 
+/// Regression: an idle leader kept hundreds of megabytes, because only a flush truncated the log.
+#[test]
+fn the_log_is_truncated_when_the_follower_has_caught_up() {
+    let (mut node, log) = leader();
+    let last = node.status().last_index;
+    node.step(message(&node, 2, APPEND_RESPONSE_KIND, last));
+    node.step(message(&node, 3, APPEND_RESPONSE_KIND, 4));
+    settle(&mut node, &log);
+    node.flushed(flushed(&node), 0);
+    node.tick();
+    assert!(node.log_span().0 <= 5, "{:?}", node.log_span());
+
+    node.step(message(&node, 3, APPEND_RESPONSE_KIND, last));
+    node.tick();
+
+    assert_eq!(node.log_span().0, last + 1);
+}
+
 /// Regression: the leader read everything at once that a returning follower needed. Its clients
 /// waited for seconds.
 #[test]
