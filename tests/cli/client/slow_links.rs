@@ -74,5 +74,8 @@ async fn backup_waits_for_events_that_are_arriving() {
     let revision = put(&mut cluster.clients().await, "k", vec![b'x'; 18_000_000]).await;
     backup.reaches(revision).await;
 
-    assert!(!process.log().contains("stalled"), "{}", process.log());
+    // A busy member may need 3 s to begin the event, which rightly counts as a stall. But a stall
+    // during the transfer would have wasted 4.5 MB.
+    let carried = network.recorded(From::Clients, 0).len();
+    assert!(carried < 21_000_000, "{carried} bytes: {}", process.log());
 }

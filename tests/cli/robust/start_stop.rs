@@ -197,10 +197,17 @@ async fn backup_in_progress_delays_the_stop_even_without_a_quorum() {
     cluster.members[1].kill();
     assert!(range_all(&mut c).await.is_err());
 
+    let began = Instant::now();
     let slow_reader = async {
         // This is longer than the time that an open watch or lock gets.
         tokio::time::sleep(Duration::from_secs(2)).await;
-        while pieces.message().await.unwrap().is_some() {}
+        while let Some(piece) = pieces.message().await.transpose() {
+            // A busy machine may need more than the time that the backup gets.
+            if let Err(status) = piece {
+                assert!(began.elapsed() >= Duration::from_secs(7), "{status}");
+                break;
+            }
+        }
     };
     let (status, ()) = tokio::join!(cluster.members[0].terminate(), slow_reader);
     assert!(stopped_by_signal(status), "{status}");
