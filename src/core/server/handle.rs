@@ -26,7 +26,7 @@ use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, MemoryLimit, Proposal, Reply, SharedState},
     auth::Author,
-    membership::{FORMAT_OF_MEMORY_LIMITS, Member, MemberChange, Operation},
+    membership::{FORMAT_OF_MEMORY_LIMITS, Member, MemberChange, Membership, Operation},
     refusal::{MemoryRefusal, Refusal},
 };
 use scopeguard::ScopeGuard;
@@ -269,9 +269,11 @@ impl ServerHandle {
         counter.inc();
         let refusals = counter.get();
         if refusals.is_power_of_two() {
+            let (_, smallest) = self.smallest_member(&self.state.members.read());
             tracing::warn!(
                 %reason,
                 refusals,
+                smallest_member_id = %format!("{smallest:x}"),
                 "refused a write that needs more memory than a member has; delete large ranges \
                  in parts, attach fewer keys to leases, or give all members more memory"
             );
@@ -520,12 +522,20 @@ impl ServerHandle {
         {
             return MemoryLimit::NONE;
         }
+        let (bytes, _) = self.smallest_member(&members);
+        MemoryLimit::of_bytes(bytes)
+    }
+
+    /// Returns the least memory for a delete among this member and the voters, and whose it is.
+    fn smallest_member(&self, members: &Membership) -> (usize, u64) {
         let own = self.admission.memory.budget.shares.deleted_keys;
+        let reported = |id| Some((self.transport.delete_bytes_max_of(id)?, id));
         let others = members
             .voters()
             .filter(|it| it.id != self.identity.member_id);
-        let of_others = others.filter_map(|it| self.transport.delete_bytes_max_of(it.id));
-        MemoryLimit::of_bytes(of_others.fold(own, usize::min))
+        others
+            .filter_map(|it| reported(it.id))
+            .fold((own, self.identity.member_id), Ord::min)
     }
 
     /// Checks the size of an encoded proposal.

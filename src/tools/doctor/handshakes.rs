@@ -5,6 +5,7 @@
 
 use futures_util::future::join_all;
 use quorate_client::{Client, Error, call};
+use quorate_net::tls::connect::UrlRefused;
 use quorate_planner::view::{Answer, MemberView, View};
 use quorate_proto::storage::{Handshake, TryHandshakesRequest};
 
@@ -12,6 +13,8 @@ use super::finding::{Finding, Verdict};
 
 const REJECTED: &str = "Restart no member now: it could not connect again. Give each member a \
     bundle with the authorities of all members' certificates, and check its revocation list.";
+const LACKS_TLS: &str = "Other members use TLS on their peer ports. Restart this member with \
+    --peer-cert-file, --peer-key-file and --peer-trusted-ca-file.";
 const UNREACHABLE: &str = "Restart no member now. Check the peer URLs, DNS and the firewalls.";
 
 /// Returns a finding for each member of Quorate that has another member to connect to.
@@ -72,6 +75,8 @@ fn rate(
     let mut failures = Vec::new();
     let mut is_rejected = false;
     let mut is_cut = false;
+    let mut lacks_tls = false;
+    let needs_tls = UrlRefused::NeedsTls(String::new()).to_string();
     for handshake in handshakes {
         let Some(peer) = view
             .get(handshake.member)
@@ -86,8 +91,12 @@ fn rate(
                 "a new connection to {} fails: {}",
                 peer.name, handshake.problem
             ));
-            is_rejected |= handshake.is_rejected;
-            is_cut |= !connects_back(peer);
+            if handshake.problem.ends_with(&needs_tls) {
+                lacks_tls = true;
+            } else {
+                is_rejected |= handshake.is_rejected;
+                is_cut |= !connects_back(peer);
+            }
         }
     }
     if failures.is_empty() {
@@ -96,6 +105,7 @@ fn rate(
     }
     failures.sort();
     Verdict::ok(failures.join("; "))
+        .warning_if(lacks_tls, LACKS_TLS)
         .warning_if(is_cut, UNREACHABLE)
         .critical_if(is_rejected, REJECTED)
 }

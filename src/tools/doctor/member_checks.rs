@@ -110,8 +110,8 @@ fn space(member: &Facts) -> Option<Verdict> {
         &format!(
             "The member refuses writes, or will stop: the rest of the disk is a reserve for \
              deletes. Remove other files, or enlarge the disk. {first_steps}Or delete keys (see \
-             `quorate du`) and compact. Also check the free inodes, and that the data directory \
-             exists."
+             `quorate du`) and compact. Also check the free inodes. If the data directory was \
+             removed, run `quorate snapshot save` before any restart."
         ),
     )
     .critical_if(share >= 0.95, shrink)
@@ -164,7 +164,8 @@ fn lease_memory(member: &Facts) -> Option<Finding> {
     .warning_if(
         used >= 0.8,
         "Find the largest leases with `quorate client leases`, or give all members more memory. \
-         At 100 %, these leases get no further keys.",
+         At 100 %, these leases get no further keys. The limit is that of the smallest voter, even \
+         while it is down.",
     );
     Some(verdict.of("memory", Some(&member.name)))
 }

@@ -38,8 +38,8 @@ fn quotas(members: &[Facts]) -> Option<Finding> {
 fn memory(members: &[Facts]) -> Option<Finding> {
     let ((least, name), (most, _)) = extremes(members, "quorate_memory_bytes")?;
     let verdict = Verdict::ok(format!("a memory of {}", compared(least, most))).note(
-        "Give all members the same memory, or the same --memory-bytes. A delete that another \
-         member accepts can exhaust the memory of this one.",
+        "Give all members the same memory, or the same --memory-bytes. The smallest voter \
+         limits the size of deletes and leases in the whole cluster.",
     );
     Some(verdict.of("memory", Some(name)))
 }

@@ -157,6 +157,9 @@ pub(crate) async fn send(
             // long, if the quorum needs this peer.
             tokio::time::sleep(RETRY_PAUSE_MAX).await;
         }
+        Err(error @ SendError::Source(_)) if peer.warnings.is_due("ended snapshot") => {
+            warn!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer");
+        }
         Err(error) => {
             info!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer");
         }
