@@ -27,7 +27,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crossbeam_channel::{Receiver, Select};
+use crossbeam_channel::Receiver;
 use parking_lot::Mutex;
 use quorate_raft::{AppliedState, LogFault, LogPoint};
 use quorate_runtime::{background::return_free_memory, clock::Clock};
@@ -202,7 +202,8 @@ impl Flusher {
             self.sweep
                 .set_resting(on_disk.last_swept.is_some_and(is_recent));
             let entries_before = self.signal.replay().entries;
-            let request = self.wait_for_request();
+            // A timeout is the normal case: the interval has passed.
+            let request = self.woken.recv_timeout(CHECK_INTERVAL).ok();
             // A compaction that is not on the disk yet needs a flush before its sweep.
             let may_sweep = self.sweep.slice(i64::MAX).is_some()
                 && !self.must_sweep_wait()
@@ -218,15 +219,6 @@ impl Flusher {
             self.measure_disk()?;
             return_free_memory();
         }
-    }
-
-    /// Waits up to [`CHECK_INTERVAL`]. `recv_timeout` would yield the processor several times first,
-    /// which costs an idle member more than its check.
-    fn wait_for_request(&self) -> Option<Wake> {
-        let mut select = Select::new();
-        select.recv(&self.woken);
-        let ready = select.select_timeout(CHECK_INTERVAL).ok()?;
-        ready.recv(&self.woken).ok()
     }
 
     /// Describes the changes since the flush at `last`.
