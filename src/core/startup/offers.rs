@@ -87,17 +87,24 @@ impl Offers {
         if has_lost_cluster && self.is_requested() {
             return true;
         }
-        let offer = if has_lost_cluster {
-            self.own_offer().await
+        let (offer, advice) = if has_lost_cluster {
+            let (offer, advice) = self.own_offer().await;
+            (offer, Some(advice))
         } else {
-            other
+            (other, None)
         };
-        if offer == self.offered {
-            return self.is_requested();
+        let is_unchanged = offer == self.offered;
+        if !is_unchanged {
+            self.offered = offer;
+            self.write();
         }
-        self.offered = offer;
-        self.write();
-        false
+        // The advised command needs the file, so that comes first.
+        if let Some(advice) = advice
+            && self.repetition.is_due(&advice, self.server.clock.now())
+        {
+            tracing::error!("{advice}");
+        }
+        is_unchanged && self.is_requested()
     }
 
     fn is_requested(&self) -> bool {
@@ -135,8 +142,8 @@ impl Offers {
         has_data && (status.is_cut_off || now >= self.current_at + patience)
     }
 
-    /// Returns the offer of a standby or a stale member, and logs what an operator can do.
-    async fn own_offer(&mut self) -> Option<Offer> {
+    /// Returns the offer of a standby or a stale member, and what an operator can do.
+    async fn own_offer(&self) -> (Option<Offer>, String) {
         let (problem, loss) = if is_standby(self.server.identity.member_id) {
             ("this standby has lost its cluster", self.loss_of_standby())
         } else {
@@ -169,11 +176,7 @@ impl Offers {
                 (advice, Some(Offer { silent, loss }))
             }
         };
-        let text = format!("{problem}. {advice}");
-        if self.repetition.is_due(&text, self.server.clock.now()) {
-            tracing::error!("{text}");
-        }
-        offer
+        (offer, format!("{problem}. {advice}"))
     }
 
     /// Asks the other members with data for the end of their logs.
