@@ -15,10 +15,10 @@ use super::{
     super::{
         Table,
         pages::{PageLink, large_values_after, leaves_from},
-        table::FURTHER_RECORD_TREES,
     },
     environment::OpenFile,
     read_ahead::STEP_BYTES,
+    records::tree_names,
 };
 
 /// A scan requests leaves after it has read this many. So short scans make no system call.
@@ -133,12 +133,6 @@ impl OpenFile {
         }
         pages.len()
     }
-}
-
-/// Returns the names of the trees of a table.
-fn tree_names(table: Table) -> impl Iterator<Item = &'static str> {
-    let further = (table == Table::Record).then_some(FURTHER_RECORD_TREES);
-    std::iter::once(table.name()).chain(further.into_iter().flatten())
 }
 
 #[cfg(test)]

@@ -3,10 +3,10 @@
 //! New records are appended, so they never use the gaps of deleted ones. And LMDB merges pages only
 //! when they are three quarters empty.
 //!
-//! 1. After a tenth of the records were deleted, a scan measures how many pages they need.
+//! 1. After a tenth of the records were deleted, a sample shows how many pages they need.
 //! 2. If a sixth can be saved, all are moved to another tree; see [`super::records`].
 //!
-//! Both happen in small steps, and each step reuses the pages that earlier steps have freed. The
+//! They move in small steps, and each step reuses the pages that earlier steps have freed. The
 //! cost is proportional to the number of deleted records.
 //!
 //! A sweep that would thin out many pages moves the records itself; see [`super::packing_batch`].
@@ -18,12 +18,13 @@ use super::{
     environment::{Environment, OpenFile, fault},
     packing_batch::MOVED_BYTES_MAX,
     read::LmdbRead,
+    records::tree_names,
     rows::CHECKSUM_BYTES,
     write::LmdbBatch,
 };
 use crate::{disk_space::DiskSpace, revision::Revision};
 
-/// A measurement begins when one in this many records was deleted.
+/// The gaps are measured when one in this many records was deleted.
 const DELETED_PART: usize = 10;
 /// The records are moved if that saves more than one in this many pages.
 const SAVED_PART: usize = 6;
@@ -42,11 +43,10 @@ const KEPT_PART: usize = 4;
 const SWEEP_FREE_BYTES_MIN: u64 = 4 * MOVED_BYTES_MAX as u64;
 
 pub(crate) struct Packing {
-    /// Records that were deleted since the last measurement began.
+    /// Records that were deleted since the last measurement.
     pub deleted: usize,
     /// Whether the running sweep moves the records that it keeps.
     pub follows_sweep: bool,
-    measuring: Option<Measurement>,
 }
 
 impl Default for Packing {
@@ -54,19 +54,8 @@ impl Default for Packing {
         Self {
             deleted: DELETED_AT_START,
             follows_sweep: false,
-            measuring: None,
         }
     }
-}
-
-#[derive(Default)]
-struct Measurement {
-    /// The next key to measure.
-    next: Vec<u8>,
-    leaves: usize,
-    packed_leaves: usize,
-    /// Free bytes in the last packed leaf.
-    free: usize,
 }
 
 impl Packing {
@@ -87,13 +76,10 @@ impl Packing {
         self.follows_sweep = records.len() > thinned_max
             && free_bytes(environment) >= SWEEP_FREE_BYTES_MIN
             && thinned_pages(&disk, records, file.page_bytes)? > thinned_max;
-        if self.follows_sweep {
-            self.measuring = None;
-        }
         Ok(())
     }
 
-    /// Measures or moves about this many bytes, if needed. Returns whether there may be more to do.
+    /// Moves about this many bytes, if needed. Returns whether there may be more to do.
     pub(crate) fn step(&mut self, environment: &Environment, bytes_max: usize) -> Result<bool> {
         // Steps run only between sweeps.
         self.follows_sweep = false;
@@ -104,58 +90,30 @@ impl Packing {
         }
         // If several trees have records, an earlier packing continues without a measurement.
         if let [size] = sizes[..] {
-            if self.measuring.is_none() && self.deleted > size.entries / DELETED_PART {
-                self.deleted = 0;
-                self.measuring = Some(Measurement::default());
-            }
-            let Some(measuring) = &mut self.measuring else {
+            if self.deleted <= size.entries / DELETED_PART {
                 return Ok(false);
-            };
-            let Some(saved) = measuring.step(&disk, environment.file.page_bytes, bytes_max)? else {
-                return Ok(true);
-            };
-            self.measuring = None;
+            }
+            self.deleted = 0;
+            let saved = surplus_leaves(&environment.file, &disk)?;
             if saved <= (size.leaf_pages + size.overflow_pages) / SAVED_PART {
-                return Ok(true);
+                return Ok(false);
             }
         }
         move_records(environment, bytes_max)
     }
 }
 
-impl Measurement {
-    /// Measures whole leaves of about `bytes_max` bytes. After the last leaf of the tree, returns
-    /// the number of leaves that packing would save.
-    fn step(
-        &mut self,
-        disk: &LmdbRead,
-        page_bytes: usize,
-        bytes_max: usize,
-    ) -> Result<Option<usize>> {
-        let mut bytes = 0;
-        let mut leaf = 0;
-        for row in disk.scan(Table::Record, &self.next)? {
-            let (key, value) = row?;
-            // The key points into the memory map, so its address shows its leaf.
-            let page = key.as_ptr().addr() / page_bytes;
-            if page != leaf {
-                if bytes > bytes_max {
-                    key.clone_into(&mut self.next);
-                    return Ok(None);
-                }
-                leaf = page;
-                self.leaves += 1;
-            }
-            let needed = pages::bytes_in_leaf(key.len(), value.len() + CHECKSUM_BYTES, page_bytes);
-            if needed > self.free {
-                self.packed_leaves += 1;
-                self.free = page_bytes - pages::PAGE_HEAD;
-            }
-            self.free -= needed;
-            bytes += key.len() + value.len();
+/// Estimates the number of leaves that packing would save.
+fn surplus_leaves(file: &OpenFile, disk: &LmdbRead) -> Result<usize> {
+    let mut surplus = 0;
+    for name in tree_names(Table::Record) {
+        let tree = file.tree_records.get(disk.txn(), name.as_bytes());
+        if let Some(tree) = tree.map_err(fault(&file.place, "read"))? {
+            surplus += pages::surplus_leaves(&file.handle.file, file.page_bytes, tree)
+                .map_err(|error| pages::page_error(error, &file.place))?;
         }
-        Ok(Some(self.leaves.saturating_sub(self.packed_leaves)))
     }
+    Ok(surplus)
 }
 
 /// Returns the size of each tree that has records.
@@ -230,6 +188,45 @@ mod tests {
         backend::{Durable, Lmdb},
         memory_store::MemoryStore,
     };
+
+    #[test]
+    fn sample_predicts_what_packing_saves() {
+        const ROWS: u32 = 40_000;
+        fn random(row: u32) -> u32 {
+            crc32c::crc32c(&row.to_le_bytes())
+        }
+        let patterns: [fn(u32) -> bool; 4] = [
+            |_| false,
+            |row| random(row).is_multiple_of(3),
+            |row| row < ROWS / 3 && !random(row).is_multiple_of(7),
+            |row| row > ROWS / 10 * 9 && row.is_multiple_of(2),
+        ];
+        for is_deleted in patterns {
+            let dir = tempfile::tempdir().unwrap();
+            let lmdb = Lmdb::open_unsynced(&dir.path().join("state")).unwrap();
+            lmdb.commit(&mut |batch| {
+                for row in 0..ROWS {
+                    let value = vec![0; random(row) as usize % 1201];
+                    batch.append(Table::Record, &row.to_be_bytes(), &value)?;
+                }
+                let mut deleted = (0..ROWS).filter(|row| is_deleted(*row));
+                deleted.try_for_each(|row| batch.delete(Table::Record, &row.to_be_bytes()))
+            })
+            .unwrap();
+            let file = &lmdb.environment.file;
+            let read = || LmdbRead::begin(&lmdb.environment).unwrap();
+            let leaves = || used_tree_sizes(file, &read()).unwrap()[0].leaf_pages;
+
+            let before = leaves();
+            let predicted = surplus_leaves(file, &read()).unwrap();
+            move_records(&lmdb.environment, usize::MAX).unwrap();
+            let saved = before - leaves();
+            assert!(
+                predicted.abs_diff(saved) < before / 25,
+                "of {before} leaves, {saved} were saved and {predicted} predicted"
+            );
+        }
+    }
 
     #[test]
     fn packing_keeps_all_rows_beside_writes_and_restarts() {

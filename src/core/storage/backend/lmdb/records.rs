@@ -15,7 +15,7 @@
 use heed::RoTxn;
 
 use super::{
-    super::{Result, Table},
+    super::{Result, Table, table::FURTHER_RECORD_TREES},
     environment::{OpenFile, fault},
     raw::{LmdbTree, RawValue},
 };
@@ -102,4 +102,10 @@ impl OpenFile {
         trees.sort_by_key(|(first, _)| first.map(|(key, _)| key));
         Ok(trees.into_iter().map(|(_, tree)| tree).collect())
     }
+}
+
+/// Returns the names of the trees of a table.
+pub(super) fn tree_names(table: Table) -> impl Iterator<Item = &'static str> {
+    let further = (table == Table::Record).then_some(FURTHER_RECORD_TREES);
+    std::iter::once(table.name()).chain(further.into_iter().flatten())
 }

@@ -3,7 +3,7 @@
 use std::fs::File;
 
 use super::{
-    layout::{BRANCH, DEPTH_MAX, Page, Result, TREE_BYTES, TreeHeader, damage, number},
+    layout::{BRANCH, Page, Result, TreeHeader, damage},
     walk::read_at,
 };
 
@@ -32,10 +32,7 @@ pub(crate) fn leaves_from(
     tree: &[u8],
     key: &[u8],
 ) -> Result<Vec<PageLink>> {
-    let header = (tree.len() == TREE_BYTES).then(|| TreeHeader::read(tree));
-    let Some(header) = header.filter(|header| header.depth <= DEPTH_MAX) else {
-        return damage("the record of a tree is invalid".into());
-    };
+    let header = TreeHeader::read_checked(tree)?;
     if header.depth == 0 {
         return Ok(Vec::new());
     }
@@ -64,7 +61,7 @@ fn children_from(branch: &Page<'_>, mut end: Option<Vec<u8>>, key: &[u8]) -> Res
         let at = branch.row(row)?;
         let start = branch.key(at)?;
         children.push(PageLink {
-            page: number(&branch.bytes[at..at + 6]),
+            page: branch.child(at),
             end: end.replace(start.to_vec()),
         });
         // The key of the first child is not used.

@@ -142,6 +142,14 @@ impl TreeHeader {
             root: number(&bytes[40..48]),
         }
     }
+
+    /// Like [`Self::read`], but also checks the length of the record and the depth of the tree.
+    pub(super) fn read_checked(bytes: &[u8]) -> Result<Self> {
+        match (bytes.len() == TREE_BYTES).then(|| Self::read(bytes)) {
+            Some(header) if header.depth <= DEPTH_MAX => Ok(header),
+            _ => damage("the record of a tree is invalid".into()),
+        }
+    }
 }
 
 /// Returns the meta page of the last commit. Commits write to the two meta pages in turn.
@@ -201,6 +209,11 @@ impl<'a> Page<'a> {
             ));
         }
         Ok(at)
+    }
+
+    /// Returns the page to which a node of a branch leads.
+    pub(super) fn child(&self, at: usize) -> u64 {
+        number(&self.bytes[at..at + 6])
     }
 
     pub(super) fn key(&self, at: usize) -> Result<&'a [u8]> {

@@ -17,19 +17,25 @@ pub(crate) fn check_leaf(bytes: &[u8]) -> Result<()> {
     let mut borders = short(bytes, NODES_START_AT) ^ bytes.len();
     for row in 0..page.rows {
         let at = page.row(row)?;
-        let head = &bytes[at..at + ROW_HEAD];
-        let value_bytes = if short(head, NODE_KIND_AT) as u16 & BIG_VALUE == 0 {
-            short(head, 0) | short(head, 2) << 16
-        } else {
-            8
-        };
-        borders ^= at ^ (at + even(ROW_HEAD + short(head, KEY_LENGTH_AT) + value_bytes));
+        borders ^= at ^ (at + node_bytes(bytes, at));
     }
     if borders == 0 {
         Ok(())
     } else {
         damage(format!("the rows of page {} do not fill it", page.number))
     }
+}
+
+/// Returns the size of the node whose header is at `at` in a leaf.
+#[inline]
+pub(super) fn node_bytes(leaf: &[u8], at: usize) -> usize {
+    let head = &leaf[at..at + ROW_HEAD];
+    let value_bytes = if short(head, NODE_KIND_AT) as u16 & BIG_VALUE == 0 {
+        short(head, 0) | short(head, 2) << 16
+    } else {
+        8
+    };
+    even(ROW_HEAD + short(head, KEY_LENGTH_AT) + value_bytes)
 }
 
 /// Returns the overflow pages of each large value after `key` in a checked leaf.

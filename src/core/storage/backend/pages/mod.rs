@@ -35,6 +35,7 @@
 mod branch;
 pub(super) mod commits;
 mod file;
+mod gaps;
 mod layout;
 mod leaf;
 pub(super) mod salvage;
@@ -43,6 +44,7 @@ mod walk;
 pub(super) use branch::{PageLink, leaves_from};
 pub use file::is_state_file;
 pub(super) use file::{check, check_all, check_in_use};
+pub(super) use gaps::surplus_leaves;
 pub(super) use layout::{PAGE_HEAD, page_error};
 pub(super) use leaf::{
     bytes_in_leaf, check_large_value, check_leaf, large_values_after, page_number, row_before,
