@@ -66,6 +66,9 @@ impl Flush {
 }
 
 fn write_generation(batch: &mut dyn Batch, generation: &Generation) -> Result<()> {
+    // LMDB first reuses the scattered pages of replaced nodes. If the index takes those, the records
+    // of a growing store get adjacent pages, and a scan reads many at a time.
+    index::add_versions(batch, generation.sorted_versions())?;
     for row in generation.records(Revision::default()) {
         batch.append(
             Table::Record,
@@ -73,7 +76,6 @@ fn write_generation(batch: &mut dyn Batch, generation: &Generation) -> Result<()
             &row.record,
         )?;
     }
-    index::add_versions(batch, generation.sorted_versions())?;
     for ((table, key), value) in generation.small().iter() {
         match value {
             Some(value) => batch.put(*table, key, value)?,
@@ -94,4 +96,49 @@ fn write_sweep(batch: &mut dyn Batch, sweep: &SweepSlice) -> Result<()> {
         batch.put(Table::Meta, meta::SWEPT_REVISION, &end.to_le_bytes())?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_storage::backend::Lmdb;
+
+    use super::*;
+    use crate::{
+        apply::SharedState,
+        mvcc::{WriteTxn, WriterDisk},
+    };
+
+    /// Regression: the records took the pages that the index had freed all over the file.
+    #[test]
+    fn records_of_a_growing_store_lie_together() {
+        let page_bytes = rustix::param::page_size();
+        let folder = tempfile::tempdir().unwrap();
+        let lmdb = Arc::new(Lmdb::open_unsynced(&folder.path().join("db")).unwrap());
+        let backend = Arc::new(Backend::open(lmdb.clone()).unwrap());
+        let state = SharedState::load(Arc::clone(&backend)).unwrap();
+        let value = vec![1; page_bytes / 5];
+        for number in 1..=20_000_u32 {
+            let key = format!("{:08x}", crc32c::crc32c(&number.to_le_bytes())).repeat(8);
+            let mut disk = WriterDisk::default();
+            let mut txn = WriteTxn::begin(&state.store, &mut disk);
+            txn.put(&key.into(), &value, 0, None);
+            txn.end();
+            if number % 500 == 0 {
+                let generation = backend.rotate().unwrap();
+                let flush = Flush::new(backend.state(), generation, None);
+                flush.commit().unwrap();
+                flush.finish(&backend);
+            }
+        }
+
+        // A key points into the memory map, so its address shows its page.
+        let disk = lmdb.read().unwrap();
+        let rows = disk.scan(Table::Record, &[]).unwrap();
+        let mut pages: Vec<_> = rows
+            .map(|row| row.unwrap().0.as_ptr().addr() / page_bytes)
+            .collect();
+        pages.dedup();
+        let runs = pages.chunk_by(|page, next| *next == page + 1).count();
+        assert!(runs < pages.len() / 10, "{runs} runs of {}", pages.len());
+    }
 }
