@@ -7,7 +7,10 @@ use std::{
 };
 
 use quorate_state::etcd::{EtcdFileError, Users, check_version, revision_of_file};
-use quorate_storage::bbolt::{Database, digest};
+use quorate_storage::{
+    bbolt::{Database, digest},
+    writeback::PacedWriter,
+};
 
 use super::{
     copy::copy_plain,
@@ -56,10 +59,10 @@ impl Snapshot {
             )));
         }
         if !keys.is_empty() {
-            let mut encrypting = keys.encrypt(scratch_file()?)?;
+            let mut encrypting = keys.encrypt(PacedWriter::new(scratch_file()?))?;
             file.rewind()?;
             io::copy(&mut file, &mut encrypting)?;
-            file = encrypting.finish()?;
+            file = encrypting.finish()?.into_file()?;
         }
         let bytes = file.metadata()?.len();
         let object = Object {

@@ -3,19 +3,19 @@
 //! After a change of users, a snapshot is downloaded only for the hashes of their passwords, which
 //! no other request returns.
 
-use std::{io::Write, time::Duration};
+use std::{mem, time::Duration};
 
 use quorate_client::{Connection, Error as RpcError, Status};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use quorate_state::etcd::Users;
-use quorate_storage::writeback::Writeback;
+use quorate_storage::writeback::PacedWriter;
 use tokio::time::{Instant, timeout};
 
 use crate::{
     contents::{PublicKeys, Snapshot},
     error::{Error, Result},
     names::{Object, now},
-    store::{Upload, scratch_file},
+    store::{Upload, append, scratch_file},
 };
 
 /// By default, fewer bytes of changes cause no new snapshot.
@@ -25,6 +25,8 @@ const PAUSE_FACTOR: u32 = 10;
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(5);
 /// A server may read its whole database before the first bytes.
 const SILENCE_MAX: Duration = Duration::from_mins(10);
+/// The pieces of a snapshot have 32 KiB. This many are passed to a blocking thread at a time.
+const PIECES_PER_WRITE: usize = 32;
 
 pub(super) struct Schedule {
     every: Duration,
@@ -140,20 +142,23 @@ pub(super) async fn download(
     keys: PublicKeys,
 ) -> Result<Downloaded> {
     let began = Instant::now();
-    let mut file = scratch_file()?;
-    let mut writeback = Writeback::default();
+    let mut file = PacedWriter::new(scratch_file()?);
+    let mut unwritten = Vec::new();
     let mut first_bytes_at = None;
     let mut pieces = receive(connection.maintenance().snapshot(SnapshotRequest {}))
         .await?
         .into_inner();
     while let Some(piece) = receive(pieces.message()).await? {
         first_bytes_at.get_or_insert_with(now);
-        file.write_all(&piece.blob)?;
-        writeback.start(&file);
+        unwritten.push(piece.blob);
+        if unwritten.len() == PIECES_PER_WRITE {
+            file = append(file, mem::take(&mut unwritten)).await?;
+        }
     }
+    let file = append(file, unwritten).await?;
 
     let pack = move || {
-        let (snapshot, users) = Snapshot::received(file)?;
+        let (snapshot, users) = Snapshot::received(file.into_file()?)?;
         let time = first_bytes_at.expect("a valid snapshot is not empty");
         let upload = match need {
             Need::Upload => Some(snapshot.pack(&place, time, &keys)?),

@@ -5,7 +5,7 @@
 //! steady transfer.
 
 use std::{
-    fs::DirBuilder,
+    fs::{DirBuilder, File},
     io::{self, Read, Seek, Write},
     os::unix::fs::DirBuilderExt,
     path::PathBuf,
@@ -18,11 +18,17 @@ use futures_util::{StreamExt, TryStreamExt, stream::FuturesUnordered};
 use object_store::{
     MultipartUpload, ObjectStore, ObjectStoreExt, local::LocalFileSystem, path::Path,
 };
+use quorate_storage::writeback::PacedWriter;
+use tempfile::NamedTempFile;
+use tokio::{
+    task::spawn_blocking,
+    time::{Instant, sleep},
+};
 use url::Url;
 
 use super::{
     cloud::{self, with_root_cause},
-    scratch::Upload,
+    scratch::{Upload, append},
 };
 use crate::{
     error::{Error, Result},
@@ -33,6 +39,8 @@ use crate::{
 const PART_BYTES: u64 = 8 << 20;
 /// Parts that are uploaded at a time. More would share a slow link until each is too late.
 const PARTS_AT_A_TIME: usize = 2;
+/// The longest pause between two parts for a local folder.
+const PART_PAUSE_MAX: Duration = Duration::from_millis(200);
 /// How long a store may be silent. An upload gets further time for its bytes.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 const UPLOAD_BYTES_PER_SEC_MIN: u64 = 20_000;
@@ -197,6 +205,9 @@ impl Store {
                 .await
                 .map(drop);
         }
+        if let Some(folder) = self.folder.clone() {
+            return self.put_file(folder, path.as_ref(), contents, bytes).await;
+        }
         let mut upload = self.limited(0, self.retrying.put_multipart(&path)).await?;
         let sent = self.put_parts(&mut *upload, contents, bytes).await;
         if sent.is_err() {
@@ -205,6 +216,43 @@ impl Store {
             let _ = self.limited(0, upload.abort()).await;
         }
         sent
+    }
+
+    /// Writes a large object into a local folder. The library would pass all its bytes to the disk
+    /// at once, which stalls a member on that disk.
+    async fn put_file(
+        &self,
+        folder: PathBuf,
+        name: &str,
+        contents: &mut (dyn Read + Send),
+        bytes: u64,
+    ) -> Result<()> {
+        let path = folder.join(name);
+        // Like the library, it marks an unfinished file with this sign.
+        let prefix = format!("{name}#");
+        let create = {
+            let folder = folder.clone();
+            move || NamedTempFile::with_prefix_in(prefix, folder)
+        };
+        let creating = async { spawn_blocking(create).await? };
+        let (file, temporary) = self.limited(0, creating).await?.into_parts();
+
+        let mut file = PacedWriter::uncached(file);
+        for _ in 0..bytes.div_ceil(PART_BYTES) {
+            let began = Instant::now();
+            let appending = append(file, vec![read_part(contents)?]);
+            file = self.limited(PART_BYTES, appending).await?;
+            // A disk at its limit of throughput delays all requests. So this takes half of its time.
+            sleep(began.elapsed().min(PART_PAUSE_MAX)).await;
+        }
+
+        let complete = move || {
+            file.sync()?;
+            temporary.persist(path)?;
+            File::open(folder)?.sync_all()
+        };
+        let completing = async { spawn_blocking(complete).await? };
+        self.limited(bytes / 100, completing).await
     }
 
     /// Uploads `contents`, at most `PARTS_AT_A_TIME` parts at once, and completes the upload.
@@ -274,10 +322,10 @@ impl Store {
     }
 
     /// Runs a request that sends this many bytes, with a time limit.
-    async fn limited<T>(
+    async fn limited<T, E: std::error::Error + 'static>(
         &self,
         bytes: u64,
-        request: impl Future<Output = object_store::Result<T>>,
+        request: impl Future<Output = Result<T, E>>,
     ) -> Result<T> {
         let limit = SILENCE_MAX + Duration::from_secs(bytes / UPLOAD_BYTES_PER_SEC_MIN);
         let problem = match tokio::time::timeout(limit, request).await {

@@ -2,10 +2,13 @@
 
 use std::{
     fs::File,
-    io::{Read, Seek},
+    io::{self, Read, Seek, Write},
 };
 
+use bytes::Bytes;
+use quorate_storage::writeback::PacedWriter;
 use tempfile::SpooledTempFile;
+use tokio::task::spawn_blocking;
 
 use crate::{error::Result, names::Object};
 
@@ -27,6 +30,15 @@ pub(crate) fn spool() -> Spool {
 /// `Error::Scratch` if the folder does not exist, is not writable or is full.
 pub fn scratch_file() -> Result<File> {
     Ok(tempfile::tempfile()?)
+}
+
+/// Appends `pieces` on a blocking thread, so that a slow disk does not delay the recording of changes.
+pub(crate) async fn append(mut file: PacedWriter, pieces: Vec<Bytes>) -> io::Result<PacedWriter> {
+    let writing = spawn_blocking(move || {
+        pieces.iter().try_for_each(|piece| file.write_all(piece))?;
+        Ok(file)
+    });
+    writing.await?
 }
 
 /// A finished object that waits for its upload.

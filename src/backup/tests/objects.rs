@@ -128,6 +128,24 @@ fn segment_under_another_name_is_refused() {
 }
 
 #[tokio::test]
+async fn large_object_in_a_folder_is_complete_or_absent() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
+    let mut contents = std::io::Cursor::new(b"0123456".repeat(3_000_000));
+    std::fs::create_dir(folder.path().join("taken")).unwrap();
+    store.put("taken", &mut contents).await.unwrap_err();
+    assert_eq!(folder.path().read_dir().unwrap().count(), 1);
+
+    // The library escapes some characters of this name.
+    let name = "a [large] 100% object";
+    store.put(name, &mut contents).await.unwrap();
+    let mut found = Vec::new();
+    assert!(store.get(name, &mut found, &|_| true).await.unwrap());
+    assert!(found == *contents.get_ref());
+    assert_eq!(folder.path().read_dir().unwrap().count(), 2);
+}
+
+#[tokio::test]
 async fn each_attempt_has_a_new_name_and_a_second_delete_is_no_error() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();

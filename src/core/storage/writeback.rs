@@ -1,42 +1,119 @@
-//! Lets the disk write a large file while it is still being produced.
+//! Writes a large file at the pace of its disk.
 //!
-//! Otherwise the system keeps everything in memory until the final sync. That sync then takes
-//! seconds, and delays a member on the same disk.
+//! Otherwise the system collects gigabytes in memory, and then passes them to the disk at once. Each
+//! sync of a member on the same disk would wait behind them.
 
-use std::{fs::File, num::NonZero};
+use std::{
+    fs::File,
+    io::{self, BufWriter, Write},
+    num::NonZero,
+};
 
-/// The file is passed to the disk in multiples of this many bytes.
-const STEP_BYTES: u64 = 1 << 20;
-/// The disk has most likely written what lies this many bytes before the end.
-const WRITING_BYTES: u64 = 64 << 20;
+/// The disk gets this many bytes at a time. At 125 MB a second, a sync waits 34 ms for them.
+const STEP_BYTES: u64 = 4 << 20;
+/// Smaller writes are joined up to this size.
+const BUFFER_BYTES: usize = 256 << 10;
 
-/// How much of a growing file was passed to the disk.
-#[derive(Default)]
-pub struct Writeback {
+/// Fills an empty file. While the disk writes one step, the next one is collected.
+pub struct PacedWriter {
+    file: BufWriter<File>,
+    /// The bytes that it has accepted.
+    length: u64,
+    /// The end of the step that the disk is writing.
     started: u64,
-    released: u64,
+    stays_cached: bool,
 }
 
-impl Writeback {
-    /// Starts to write what was appended. Does not wait, and does not replace a sync.
-    pub fn start(&mut self, file: &File) {
-        let end = file
-            .metadata()
-            .map_or(0, |metadata| metadata.len() / STEP_BYTES * STEP_BYTES);
-        if let Some(bytes) = NonZero::new(end.saturating_sub(self.started)) {
-            quorate_platform::start_writing(file, self.started, bytes);
-            self.started = end;
+impl PacedWriter {
+    /// Returns a writer for a file that is read soon.
+    pub fn new(file: File) -> Self {
+        Self {
+            file: BufWriter::with_capacity(BUFFER_BYTES, file),
+            length: 0,
+            started: 0,
+            stays_cached: true,
         }
     }
 
-    /// Like [`Self::start`], for a file that is not read soon. Its written part leaves the system's
-    /// cache, where it would displace the state file of a member.
-    pub fn start_uncached(&mut self, file: &File) {
-        self.start(file);
-        let end = self.started.saturating_sub(WRITING_BYTES);
-        if let Some(bytes) = NonZero::new(end.saturating_sub(self.released)) {
-            quorate_platform::start_writing(file, self.released, bytes);
-            self.released = end;
+    /// Returns a writer whose bytes leave the system's cache, where they would displace the state
+    /// file of a member.
+    pub fn uncached(file: File) -> Self {
+        Self {
+            stays_cached: false,
+            ..Self::new(file)
+        }
+    }
+
+    /// Writes the buffered bytes, and syncs the file.
+    ///
+    /// # Errors
+    /// If the disk fails or is full.
+    pub fn sync(&mut self) -> io::Result<()> {
+        self.file.flush()?;
+        self.file.get_ref().sync_all()
+    }
+
+    /// Writes the buffered bytes, and returns the file. This is no sync.
+    ///
+    /// # Errors
+    /// If the disk fails or is full.
+    pub fn into_file(self) -> io::Result<File> {
+        Ok(self.file.into_inner()?)
+    }
+
+    /// Returns the file, which may lack buffered bytes.
+    pub fn file(&self) -> &File {
+        self.file.get_ref()
+    }
+
+    /// Waits for the previous step, and starts the next one.
+    fn start_step(&mut self) -> io::Result<()> {
+        self.file.flush()?;
+        quorate_platform::continue_writing(self.file())?;
+        let written = std::mem::replace(&mut self.started, self.length);
+        if let Some(written) = NonZero::new(written).filter(|_| !self.stays_cached) {
+            quorate_platform::remove_from_cache(self.file(), written);
+        }
+        Ok(())
+    }
+}
+
+impl Write for PacedWriter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.length == self.started + STEP_BYTES {
+            self.start_step()?;
+        }
+        let left_in_step = (self.started + STEP_BYTES - self.length) as usize;
+        let written = self.file.write(&bytes[..bytes.len().min(left_in_step)])?;
+        self.length += written as u64;
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Seek};
+
+    use super::*;
+
+    #[test]
+    fn writes_may_end_anywhere_in_a_step() {
+        let step = STEP_BYTES as usize;
+        let bytes: Vec<_> = (0..3 * step + 5).map(|at| (at % 251) as u8).collect();
+        for piece_bytes in [4099, step, 2 * step + 1] {
+            let mut writer = PacedWriter::uncached(tempfile::tempfile().unwrap());
+            for piece in bytes.chunks(piece_bytes) {
+                writer.write_all(piece).unwrap();
+            }
+            let mut file = writer.into_file().unwrap();
+            let mut found = Vec::new();
+            file.rewind().unwrap();
+            file.read_to_end(&mut found).unwrap();
+            assert!(found == bytes, "pieces of {piece_bytes} bytes");
         }
     }
 }

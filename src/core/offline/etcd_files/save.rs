@@ -12,7 +12,7 @@ use std::{
 
 use quorate_storage::{
     bbolt::digest::{DIGEST_BYTES, DigestWriter},
-    writeback::Writeback,
+    writeback::PacedWriter,
 };
 
 use crate::{
@@ -27,11 +27,10 @@ use crate::{
 pub struct IncomingBackup {
     path: PathBuf,
     temporary: PathBuf,
-    file: DigestWriter<File>,
+    file: DigestWriter<PacedWriter>,
     /// The newest piece. It is written only when the next one arrives, because it may be the
     /// digest, which must not be hashed.
     last: Vec<u8>,
-    writeback: Writeback,
 }
 
 impl IncomingBackup {
@@ -44,13 +43,12 @@ impl IncomingBackup {
         temporary.push(".part");
         let temporary = PathBuf::from(temporary);
         disk_space::check_file(path.parent().unwrap_or(path), expected)?;
-        let file = DigestWriter::new(create_locked(&temporary).map_err(io_at(&temporary))?);
+        let file = create_locked(&temporary).map_err(io_at(&temporary))?;
         Ok(Self {
             path: path.to_path_buf(),
             temporary,
-            file,
+            file: DigestWriter::new(PacedWriter::uncached(file)),
             last: Vec::new(),
-            writeback: Writeback::default(),
         })
     }
 
@@ -62,7 +60,6 @@ impl IncomingBackup {
         self.file
             .write_all(&self.last)
             .map_err(io_at(&self.temporary))?;
-        self.writeback.start_uncached(self.file.get_mut());
         piece.clone_into(&mut self.last);
         Ok(())
     }
@@ -81,7 +78,7 @@ impl IncomingBackup {
         }
         let file = self.file.get_mut();
         file.write_all(&self.last)
-            .and_then(|()| file.sync_all())
+            .and_then(|()| file.sync())
             .map_err(io_at(&self.temporary))?;
         fs::rename(&self.temporary, &self.path).map_err(io_at(&self.path))?;
         sync_folder(folder_of(&self.path))
@@ -126,7 +123,7 @@ fn has_name(file: &File, path: &Path) -> bool {
 
 impl Drop for IncomingBackup {
     fn drop(&mut self) {
-        if has_name(self.file.get_mut(), &self.temporary) {
+        if has_name(self.file.get_mut().file(), &self.temporary) {
             // If the removal fails, the next attempt replaces the file.
             let _ = fs::remove_file(&self.temporary);
         }

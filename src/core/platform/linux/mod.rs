@@ -48,11 +48,10 @@ pub fn start_reading(file: &File, offset: u64, bytes: NonZero<u64>) -> io::Resul
     Ok(fadvise(file, offset, Some(bytes), Advice::WillNeed)?)
 }
 
-/// Starts to write the changed pages in a part of a file, and removes the others from the system's
-/// cache. Does not wait.
-pub fn start_writing(file: &File, offset: u64, bytes: NonZero<u64>) {
-    // This is only advice. The next sync reports errors.
-    let _ = fadvise(file, offset, Some(bytes), Advice::DontNeed);
+/// Removes the first `bytes` of a file from the system's cache, as far as they are written.
+pub fn remove_from_cache(file: &File, bytes: NonZero<u64>) {
+    // This is only advice.
+    let _ = fadvise(file, 0, Some(bytes), Advice::DontNeed);
 }
 
 /// Tries to allocate disk space for a part of a file, which may lie beyond its end. The length stays.

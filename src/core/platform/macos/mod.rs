@@ -45,8 +45,8 @@ pub fn start_reading(file: &File, offset: u64, bytes: NonZero<u64>) -> io::Resul
     Ok(rustix::fs::fcntl_rdadvise(file, offset, bytes.get())?)
 }
 
-/// Does nothing, because macOS has no such advice. The next sync writes the pages.
-pub fn start_writing(_file: &File, _offset: u64, _bytes: NonZero<u64>) {}
+/// Does nothing, because macOS has no such advice.
+pub fn remove_from_cache(_file: &File, _bytes: NonZero<u64>) {}
 
 /// Does nothing. Later writes allocate the space.
 pub fn allocate(_file: &File, _offset: u64, _bytes: u64) {}

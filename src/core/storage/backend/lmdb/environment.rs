@@ -17,7 +17,7 @@ use super::{
     removal::GradualRemoval,
     rows::checked,
 };
-use crate::{directory_lock::DirectoryLock, disk_space::Disk, writeback::Writeback};
+use crate::{directory_lock::DirectoryLock, disk_space::Disk};
 
 /// With less free space than this, the disk counts as full. A flush needs more.
 const DISK_FULL_BYTES: u64 = 16 * 1024 * 1024;
@@ -29,8 +29,6 @@ pub(super) struct Environment {
     pub readers: Arc<Readers>,
     /// Locked during each write transaction.
     pub writing: Mutex<()>,
-    /// Present if commits are not synced.
-    pub writeback: Option<Mutex<Writeback>>,
 }
 
 impl Environment {
@@ -48,9 +46,6 @@ impl Environment {
                     .map_err(fault(&self.file.place, "commit"))
             })
             .map_err(|error| self.explain_write_error(error))?;
-        if let Some(writeback) = &self.writeback {
-            writeback.lock().start(&self.file.handle.file);
-        }
         self.readers.committed(allocated(&self.env));
         Ok(result)
     }

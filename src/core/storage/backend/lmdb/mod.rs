@@ -105,9 +105,7 @@ impl Lmdb {
     /// # Errors
     /// Those of [`Self::open`].
     pub fn open_unsynced(path: &Path) -> Result<Self> {
-        let mut lmdb = Self::open_for_writing(path, EnvFlags::NO_SYNC)?;
-        lmdb.environment.writeback = Some(Mutex::default());
-        Ok(lmdb)
+        Self::open_for_writing(path, EnvFlags::NO_SYNC)
     }
 
     fn open_for_writing(path: &Path, flags: EnvFlags) -> Result<Self> {
@@ -191,7 +189,6 @@ impl Lmdb {
             readers: Arc::new(Readers::new(&env)),
             file: Arc::new(file),
             writing: Mutex::default(),
-            writeback: None,
             env,
         };
         Ok(Self {
