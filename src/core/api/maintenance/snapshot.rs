@@ -17,7 +17,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures_util::stream;
+use futures_util::{Stream, StreamExt, future::ready, stream};
 use quorate_config::limits;
 use quorate_listener::counter::Counter;
 use quorate_peer::{SnapshotSource, SpaceCheck};
@@ -33,7 +33,7 @@ use tokio::{
     runtime::{Builder, Runtime},
     sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot},
 };
-use tokio_stream::{Stream, StreamExt, wrappers::ReceiverStream};
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tracing::{info, warn};
 
@@ -43,8 +43,11 @@ const QUEUE_TIMEOUT: Duration = Duration::from_hours(1);
 /// Bytes of the file in one message. Source: etcd 3.7,
 /// `server/etcdserver/api/v3rpc/maintenance.go`.
 const BLOB_BYTES: usize = 32 * 1024;
-/// Messages that may wait for a slow client.
-const BLOBS_AHEAD: usize = 16;
+/// Bytes whose messages are queued together. For single messages, the two threads would spend much
+/// of their time on waking each other.
+const BATCH_BYTES: usize = 8 * BLOB_BYTES;
+/// Batches that may wait for a slow client.
+const BATCHES_AHEAD: usize = 2;
 /// How long the queue of messages may stay full. A pause that does harm ends earlier, by the check
 /// of the space quota.
 const STALL_TIMEOUT: Duration = Duration::from_mins(10);
@@ -96,7 +99,7 @@ pub(crate) async fn send_snapshot(
 ) -> Result<Messages, Status> {
     let slot = slots.acquire().await?;
     let held = flushed_records(server).await?;
-    let (messages, stream) = mpsc::channel(BLOBS_AHEAD);
+    let (messages, stream) = mpsc::channel(BATCHES_AHEAD);
     let (fail, failed) = oneshot::channel();
     let on_thread = server.clone();
     let waiting = slots.waiting.clone();
@@ -131,8 +134,9 @@ pub(crate) async fn send_snapshot(
         ))
     })?;
     // The error comes after the messages, because their queue may be full.
-    let end = stream::once(failed).filter_map(|failed| failed.ok().map(Err));
-    Ok(Box::pin(ReceiverStream::new(stream).map(Ok).chain(end)))
+    let end = stream::once(failed).filter_map(|failed| ready(failed.ok().map(Err)));
+    let messages = ReceiverStream::new(stream).flat_map(stream::iter);
+    Ok(Box::pin(messages.map(Ok).chain(end)))
 }
 
 /// Flushes what is applied now, and keeps the records of the state file.
@@ -157,8 +161,18 @@ fn send_file(held: HeldRecords, mut blobs: Blobs) -> Result<(), EtcdFileError> {
     backup.write(&mut file)?;
     file.flush()?;
     let digest = file.digest();
-    file.get_mut().send(Bytes::copy_from_slice(&digest))?;
+    let last = message(Bytes::copy_from_slice(&digest), 0);
+    file.get_mut().send(vec![last])?;
     Ok(())
+}
+
+fn message(blob: Bytes, remaining_bytes: u64) -> SnapshotResponse {
+    SnapshotResponse {
+        header: None,
+        remaining_bytes,
+        blob,
+        version: limits::CLUSTER_VERSION.into(),
+    }
 }
 
 fn status_of(server: &ServerHandle, error: EtcdFileError) -> Status {
@@ -173,7 +187,7 @@ fn status_of(server: &ServerHandle, error: EtcdFileError) -> Status {
 
 /// Sends the bytes that are written to it. It blocks while the client reads slowly.
 struct Blobs {
-    messages: mpsc::Sender<SnapshotResponse>,
+    messages: mpsc::Sender<Vec<SnapshotResponse>>,
     buffer: Vec<u8>,
     /// Bytes of the file that are not sent yet.
     remaining: u64,
@@ -189,12 +203,12 @@ struct Blobs {
 impl Blobs {
     fn new(
         server: &ServerHandle,
-        messages: mpsc::Sender<SnapshotResponse>,
+        messages: mpsc::Sender<Vec<SnapshotResponse>>,
         waiting: Counter,
     ) -> io::Result<Self> {
         Ok(Self {
             messages,
-            buffer: Vec::with_capacity(BLOB_BYTES),
+            buffer: Vec::with_capacity(BATCH_BYTES),
             remaining: 0,
             runtime: Builder::new_current_thread().enable_time().build()?,
             check_space: BackendSnapshotSource::new(server).space_check(),
@@ -203,14 +217,8 @@ impl Blobs {
         })
     }
 
-    /// Queues one message. Fails if the client is gone or stalls, or if space runs out.
-    fn send(&mut self, blob: Bytes) -> io::Result<()> {
-        let message = SnapshotResponse {
-            header: None,
-            remaining_bytes: self.remaining,
-            blob,
-            version: limits::CLUSTER_VERSION.into(),
-        };
+    /// Queues a batch. Fails if the client is gone or stalls, or if space runs out.
+    fn send(&mut self, batch: Vec<SnapshotResponse>) -> io::Result<()> {
         let began = now();
         loop {
             if now() >= self.next_quota_check {
@@ -221,7 +229,7 @@ impl Blobs {
                 async { tokio::time::timeout(QUOTA_CHECK_INTERVAL, self.messages.reserve()).await };
             match self.runtime.block_on(reserving) {
                 Ok(Ok(slot)) => {
-                    slot.send(message);
+                    slot.send(batch);
                     return Ok(());
                 }
                 Ok(Err(_)) => {
@@ -248,9 +256,9 @@ impl Blobs {
 
 impl Write for Blobs {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let count = bytes.len().min(BLOB_BYTES - self.buffer.len());
+        let count = bytes.len().min(BATCH_BYTES - self.buffer.len());
         self.buffer.extend_from_slice(&bytes[..count]);
-        if self.buffer.len() == BLOB_BYTES {
+        if self.buffer.len() == BATCH_BYTES {
             self.flush()?;
         }
         Ok(count)
@@ -260,8 +268,13 @@ impl Write for Blobs {
         if self.buffer.is_empty() {
             return Ok(());
         }
-        self.remaining -= self.buffer.len() as u64;
-        let blob = std::mem::replace(&mut self.buffer, Vec::with_capacity(BLOB_BYTES));
-        self.send(blob.into())
+        let filled = std::mem::replace(&mut self.buffer, Vec::with_capacity(BATCH_BYTES));
+        let filled = Bytes::from(filled);
+        let mut batch = Vec::new();
+        for blob in filled.chunks(BLOB_BYTES) {
+            self.remaining -= blob.len() as u64;
+            batch.push(message(filled.slice_ref(blob), self.remaining));
+        }
+        self.send(batch)
     }
 }
