@@ -119,8 +119,13 @@ fn expire_requests(server: &ServerHandle) {
 /// also deletes expired ones, which a member would accept again after its start.
 async fn renew_tokens(server: &ServerHandle) {
     let due = server.auth.token_expiry.take_due();
+    // Without a quorum the proposal fails, and the client could not log in again either.
+    server
+        .auth
+        .token_expiry
+        .renew_here(&due, server.clock.now());
     if server.state.etcd_mode().issues_tokens_as_etcd {
-        return server.auth.token_expiry.renew_here(due, server.clock.now());
+        return;
     }
     let expired = tokens_to_delete(server);
     if due.is_empty() && expired.is_empty() {

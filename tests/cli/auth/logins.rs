@@ -12,6 +12,7 @@ use quorate_proto::{
         AuthDisableRequest, AuthRoleAddRequest, AuthUserChangePasswordRequest,
         AuthUserGrantRoleRequest, AuthenticateRequest, DeleteRangeRequest, LeaseGrantRequest,
         LeaseKeepAliveRequest, LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest,
+        RangeRequest,
     },
 };
 use tokio::{process::Command, task::JoinSet};
@@ -82,6 +83,28 @@ async fn expired_token_stays_invalid_after_a_restart() {
     let mut clients = cluster.clients().await;
     let outcome = clients.kv.put(with_token(&alice, put("a"))).await;
     assert_eq!(refused(outcome), BAD_TOKEN);
+}
+
+/// Regression: its renewal needed a quorum, and so did a new login.
+#[tokio::test]
+async fn token_in_use_stays_valid_without_a_quorum() {
+    let lifetime = Duration::from_secs(2 * SHORT_TTL_SECS as u64);
+    let flag = format!("--auth-token-ttl={}", lifetime.as_secs());
+    let mut cluster = cluster(2, &[&flag], &[(Type::Read, "a", "b")]).await;
+    let mut clients = Clients::to(&cluster.members[0].endpoint()).await;
+    let alice = log_in(&mut clients, "alice").await;
+    cluster.members[1].kill();
+
+    let began = Instant::now();
+    while began.elapsed() < 2 * lifetime {
+        let local = RangeRequest {
+            key: "a".into(),
+            serializable: true,
+            ..Default::default()
+        };
+        clients.kv.range(with_token(&alice, local)).await.unwrap();
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
 }
 
 #[tokio::test]

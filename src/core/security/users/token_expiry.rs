@@ -7,7 +7,7 @@
 //! - **Renewal.** A log entry renews a token if it is used and was last renewed before the newest
 //!   mark. So a token in use stays valid on all members. It causes at most one entry per quarter of
 //!   the lifetime.
-//!   In etcd mode there is no such entry, and each member renews tokens for itself.
+//!   Each member also renews tokens for itself. There is no entry in etcd mode, or without a quorum.
 //! - **Expiry.** Tokens that were renewed before a mark expire 5/4 lifetimes after it.
 //!
 //! An unused token expires after 1 to 1.5 lifetimes. The members' wall clocks need not agree. A
@@ -95,10 +95,10 @@ impl TokenExpiry {
     }
 
     /// Renews tokens without a log entry, as etcd does. They stay valid at this member.
-    pub fn renew_here(&self, tokens: BTreeSet<TokenDigest>, now: Instant) {
+    pub fn renew_here(&self, tokens: &BTreeSet<TokenDigest>, now: Instant) {
         self.write()
             .renewed_here
-            .extend(tokens.into_iter().map(|digest| (digest, now)));
+            .extend(tokens.iter().map(|digest| (*digest, now)));
     }
 
     /// Returns the last index whose tokens have expired, or 0.
