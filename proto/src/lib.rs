@@ -16,10 +16,12 @@
 pub mod json;
 mod member_kind;
 pub mod nested_txn;
+mod payload;
 pub mod tree_path;
 pub mod unary;
 
 pub use member_kind::{MemberKind, is_standby, is_witness};
+pub use payload::put_payload;
 pub use unary::Encoded;
 
 /// The error in a `Status` response, and in the health checks, of a member whose writes stall.

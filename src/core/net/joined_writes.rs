@@ -8,6 +8,7 @@ use std::{
 };
 
 use bytes::{Buf, BytesMut};
+use quorate_proto::put_payload;
 use tokio::io::AsyncWrite;
 
 /// Bytes of HTTP/2 frames that are joined into one write. Frames of half this size are not copied.
@@ -60,7 +61,7 @@ impl JoinedWrites {
         };
         self.bytes.reserve(capacity - self.bytes.len());
         for part in data {
-            self.bytes.extend_from_slice(part);
+            put_payload(&mut self.bytes, part);
         }
         Poll::Ready(Ok(length))
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::encoding::{encode_varint, encoded_len_varint};
+use quorate_proto::put_payload;
 use quorate_state::mvcc::{Change, ChangeKind, RevisionChanges};
 
 use super::{Events, History, HistoryError, WatchFault, delivery::EVENT_TAG, watcher::EventFormat};
@@ -173,7 +174,7 @@ fn write_event(out: &mut BytesMut, change: &Change, revision: i64, previous: Opt
 fn write_bytes(out: &mut BytesMut, tag: u8, bytes: &[u8]) {
     out.put_u8(tag);
     encode_varint(bytes.len() as u64, out);
-    out.put_slice(bytes);
+    put_payload(out, bytes);
 }
 
 /// Returns the size of a field with `len` bytes of content: its tag, its length and the content.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::{BufMut, Bytes};
 use prost::encoding::{encode_varint, encoded_len_varint};
-use quorate_proto::etcdserverpb::ResponseHeader;
+use quorate_proto::{etcdserverpb::ResponseHeader, put_payload};
 use quorate_server::{Account, Charge, Phase};
 use quorate_watch::{Delivery, Events, Notice, fragments};
 
@@ -161,7 +161,7 @@ impl WatchMessage {
         }
         if let Notice::Events(events) = &self.delivery.notice {
             for part in events.parts() {
-                out.put_slice(part);
+                put_payload(out, part);
             }
         }
     }

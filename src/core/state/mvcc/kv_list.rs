@@ -3,6 +3,7 @@
 use std::fmt;
 
 use prost::encoding::{WireType, decode_key, decode_varint, encode_key, encode_varint};
+use quorate_proto::put_payload;
 use quorate_storage::{
     backend::{DurableRead, Found, Result, Version, unpack_record_to, unpacked_len},
     revision::Revision,
@@ -60,7 +61,7 @@ impl KvList {
     }
 
     pub fn push(&mut self, record: &[u8]) {
-        self.begin(record.len()).extend_from_slice(record);
+        put_payload(self.begin(record.len()), record);
     }
 
     /// Appends a record that may be compressed.

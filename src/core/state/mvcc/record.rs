@@ -12,7 +12,7 @@ use prost::{
         skip_field,
     },
 };
-use quorate_proto::mvccpb::KeyValue;
+use quorate_proto::{mvccpb::KeyValue, put_payload};
 use quorate_storage::{
     backend::{BackendError, Table, Version},
     revision::Revision,
@@ -81,7 +81,7 @@ pub(super) fn write_record<B: BufMut>(
         if !data.is_empty() {
             out.put_u8(bytes_tag(field));
             encode_varint(data.len() as u64, out);
-            out.put_slice(data);
+            put_payload(out, data);
         }
     };
     let put_int = |out: &mut B, field: u8, int: i64| {
