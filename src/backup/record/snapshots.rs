@@ -3,13 +3,16 @@
 //! After a change of users, a snapshot is downloaded only for the hashes of their passwords, which
 //! no other request returns.
 
-use std::{mem, time::Duration};
+use std::{io, mem, time::Duration};
 
 use quorate_client::{Connection, Error as RpcError, Status};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use quorate_state::etcd::Users;
 use quorate_storage::writeback::PacedWriter;
-use tokio::time::{Instant, timeout};
+use tokio::{
+    task::spawn_blocking,
+    time::{Instant, timeout},
+};
 
 use crate::{
     contents::{PublicKeys, Snapshot},
@@ -142,7 +145,9 @@ pub(super) async fn download(
     keys: PublicKeys,
 ) -> Result<Downloaded> {
     let began = Instant::now();
-    let mut file = PacedWriter::new(scratch_file()?);
+    // A stalled disk must not stop the recording of changes.
+    let created = spawn_blocking(scratch_file).await;
+    let mut file = PacedWriter::new(created.map_err(io::Error::from)??);
     let mut unwritten = Vec::new();
     let mut first_bytes_at = None;
     let mut pieces = receive(connection.maintenance().snapshot(SnapshotRequest {}))
@@ -170,7 +175,7 @@ pub(super) async fn download(
             began,
         })
     };
-    tokio::task::spawn_blocking(pack)
+    spawn_blocking(pack)
         .await
         .map_err(|error| Error::Received(error.to_string()))?
 }

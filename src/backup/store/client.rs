@@ -5,9 +5,9 @@
 //! steady transfer.
 
 use std::{
-    fs::{DirBuilder, File},
+    fs::{DirBuilder, File, Permissions},
     io::{self, Read, Seek, Write},
-    os::unix::fs::DirBuilderExt,
+    os::unix::fs::{DirBuilderExt, PermissionsExt},
     path::PathBuf,
     sync::Arc,
     time::Duration,
@@ -125,14 +125,12 @@ impl Store {
     fn open_folder(place: &str, folder: PathBuf, create: bool) -> Result<Self> {
         let failed = |error: io::Error| Error::store(place, error);
         if create {
-            DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(&folder)
-                .map_err(failed)?;
+            create_folder(&folder).map_err(failed)?;
         }
         // The library's own error for an unreadable folder hides the cause.
         folder.read_dir().map_err(failed)?;
+        // The library resolves links only once, and all objects must stay together.
+        let folder = folder.canonicalize().map_err(failed)?;
         let files = LocalFileSystem::new_with_prefix(&folder)
             .map_err(|error| Error::store(place, error))?;
         let files = Arc::new(files.with_fsync(true));
@@ -228,11 +226,9 @@ impl Store {
         bytes: u64,
     ) -> Result<()> {
         let path = folder.join(name);
-        // Like the library, it marks an unfinished file with this sign.
-        let prefix = format!("{name}#");
         let create = {
             let folder = folder.clone();
-            move || NamedTempFile::with_prefix_in(prefix, folder)
+            move || unfinished_file(&folder)
         };
         let creating = async { spawn_blocking(create).await? };
         let (file, temporary) = self.limited(0, creating).await?.into_parts();
@@ -335,6 +331,20 @@ impl Store {
         };
         Err(Error::store(&self.url, problem))
     }
+}
+
+fn create_folder(folder: &std::path::Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(folder)
+}
+
+/// Creates a temporary file as the library does: its name has a `#`, the umask or the folder's ACL
+/// sets its permissions, and a removed folder is created again.
+fn unfinished_file(folder: &std::path::Path) -> io::Result<NamedTempFile> {
+    create_folder(folder)?;
+    tempfile::Builder::new()
+        .prefix("unfinished#")
+        .permissions(Permissions::from_mode(0o666))
+        .tempfile_in(folder)
 }
 
 fn read_part(contents: &mut (dyn Read + Send)) -> io::Result<Bytes> {

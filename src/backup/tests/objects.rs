@@ -146,6 +146,27 @@ async fn large_object_in_a_folder_is_complete_or_absent() {
 }
 
 #[tokio::test]
+async fn large_and_small_objects_get_the_same_folder_and_permissions() {
+    let root = tempfile::tempdir().unwrap();
+    let folder = root.path().join("store");
+    let link = root.path().join("link");
+    std::fs::create_dir(&folder).unwrap();
+    std::os::unix::fs::symlink(&folder, &link).unwrap();
+    let store = Store::open(link.to_str().unwrap(), false).unwrap();
+    std::fs::remove_file(&link).unwrap();
+
+    let name = "n".repeat(250);
+    let mut permissions = Vec::new();
+    for bytes in [1, 9 << 20] {
+        std::fs::remove_dir_all(&folder).unwrap();
+        let mut contents = std::io::Cursor::new(vec![0; bytes]);
+        store.put(&name, &mut contents).await.unwrap();
+        permissions.push(folder.join(&name).metadata().unwrap().permissions());
+    }
+    assert_eq!(permissions[0], permissions[1]);
+}
+
+#[tokio::test]
 async fn each_attempt_has_a_new_name_and_a_second_delete_is_no_error() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
