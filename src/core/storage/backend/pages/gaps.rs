@@ -3,7 +3,10 @@
 //! The sample is spread evenly over the children of each branch. A leaf below a full branch stands
 //! for more leaves than one below a nearly empty branch, so each has a weight.
 
-use std::fs::File;
+use std::{
+    fs::File,
+    hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
+};
 
 use super::{
     layout::{BRANCH, LEAF, PAGE_HEAD, Page, Result, TreeHeader},
@@ -53,9 +56,12 @@ impl Sample<'_> {
         let branch = Page::read(&bytes, page, BRANCH)?;
         let parts = branch.rows.min(leaves);
         for part in 0..parts {
-            let middle = (2 * part + 1) * branch.rows / (2 * parts);
-            let child = branch.child(branch.row(middle)?);
-            let child_weight = weight * branch.rows as f64 / parts as f64;
+            let first = part * branch.rows / parts;
+            let children = (part + 1) * branch.rows / parts - first;
+            // A fixed position in each part would miss gaps that recur at the same distance.
+            let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one((page, part));
+            let child = branch.child(branch.row(first + hash as usize % children)?);
+            let child_weight = weight * children as f64;
             self.add_subtree(child, depth - 1, leaves.div_ceil(parts), child_weight)?;
         }
         Ok(())
