@@ -119,11 +119,6 @@ fn expire_requests(server: &ServerHandle) {
 /// also deletes expired ones, which a member would accept again after its start.
 async fn renew_tokens(server: &ServerHandle) {
     let due = server.auth.token_expiry.take_due();
-    // Without a quorum the proposal fails, and the client could not log in again either.
-    server
-        .auth
-        .token_expiry
-        .renew_here(&due, server.clock.now());
     if server.state.etcd_mode().issues_tokens_as_etcd {
         return;
     }

@@ -88,7 +88,7 @@ async fn expired_token_stays_invalid_after_a_restart() {
 /// Regression: its renewal needed a quorum, and so did a new login.
 #[tokio::test]
 async fn token_in_use_stays_valid_without_a_quorum() {
-    let lifetime = Duration::from_secs(2 * SHORT_TTL_SECS as u64);
+    let lifetime = Duration::from_secs(SHORT_TTL_SECS as u64);
     let flag = format!("--auth-token-ttl={}", lifetime.as_secs());
     let mut cluster = cluster(2, &[&flag], &[(Type::Read, "a", "b")]).await;
     let mut clients = Clients::to(&cluster.members[0].endpoint()).await;

@@ -94,13 +94,6 @@ impl TokenExpiry {
         self.write().ended_until = index;
     }
 
-    /// Renews tokens without a log entry, as etcd does. They stay valid at this member.
-    pub fn renew_here(&self, tokens: &BTreeSet<TokenDigest>, now: Instant) {
-        self.write()
-            .renewed_here
-            .extend(tokens.iter().map(|digest| (*digest, now)));
-    }
-
     /// Returns the last index whose tokens have expired, or 0.
     pub fn expired_index(&self, now: Instant) -> u64 {
         self.expired_in(&self.read(), now)
@@ -120,13 +113,20 @@ impl TokenExpiry {
     /// is the index of the entry that issued or last renewed it.
     pub fn use_token(&self, digest: TokenDigest, renewed: u64, now: Instant) -> bool {
         let state = self.read();
-        if renewed <= self.expired_in(&state, now) && !state.renewed_here.contains_key(&digest) {
+        let renewed_here = state.renewed_here.get(&digest);
+        if renewed <= self.expired_in(&state, now) && renewed_here.is_none() {
             return false;
         }
-        let is_due = state.marks.back().is_some_and(|mark| renewed <= mark.index);
-        let has_capacity = state.in_use.len() < RENEWED_MAX;
-        if is_due && has_capacity && !state.in_use.contains(&digest) {
-            drop(state);
+        let Some(mark) = state.marks.back().filter(|mark| renewed <= mark.index) else {
+            return true;
+        };
+        let is_due_here = renewed_here.is_none_or(|at| *at < mark.at);
+        let must_queue = state.in_use.len() < RENEWED_MAX && !state.in_use.contains(&digest);
+        drop(state);
+        if is_due_here {
+            self.write().renewed_here.insert(digest, now);
+        }
+        if must_queue {
             self.write().in_use.insert(digest);
         }
         true
@@ -200,9 +200,19 @@ mod tests {
                 .expired_index(fixture.began + Duration::from_secs(149)),
             10
         );
-        assert_eq!(fixture.use_token(149, 15), (true, true));
         assert_eq!(fixture.use_token(150, 15), (false, false));
         assert_eq!(fixture.use_token(150, 21), (true, true));
+    }
+
+    #[test]
+    fn token_without_an_entry_is_valid_here_while_it_is_used() {
+        let fixture = Fixture::new();
+        for secs in (0..=500).step_by(25) {
+            fixture.mark(secs, 10);
+            assert_eq!(fixture.use_token(secs + 1, 7), (true, true));
+        }
+        fixture.mark(650, 10);
+        assert_eq!(fixture.use_token(650, 7), (false, false));
     }
 
     #[test]
