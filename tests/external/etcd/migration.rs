@@ -1,6 +1,10 @@
 //! Data moves between a real etcd 3.5.1 and quorate, in both directions, and stays the same.
 
-use std::path::PathBuf;
+use std::{
+    fs::File,
+    io::Write,
+    path::{Path, PathBuf},
+};
 
 use quorate_proto::{
     authpb::permission::Type,
@@ -9,6 +13,8 @@ use quorate_proto::{
         alarm_request::AlarmAction,
     },
 };
+use quorate_state::etcd::{RecordExport, copy};
+use quorate_storage::bbolt::{Database, digest::DigestWriter, write_with_large_leaves};
 
 use crate::{
     common::{
@@ -112,6 +118,16 @@ async fn real_etcd_gets_back_the_data_that_it_gave() {
     .await;
     drop(restored);
 
+    // The same in the layout that a very large store gets.
+    let large = with_large_leaves(&snapshot);
+    run(&etcdutl, &["snapshot", "status", text(&large)]);
+    let restored = check(&etcd, 1, &expected, |member| {
+        let restore = ["snapshot", "restore", text(&large)];
+        run(&etcdutl, &member.creation_flags(&restore));
+    })
+    .await;
+    rewrite(restored).await;
+
     // A running member.
     let live = ["migrate", "export", "--endpoints", &endpoint, &log_in];
     let exported = check(&etcd, 1, &expected, |member| make_dir(&live, member)).await;
@@ -176,6 +192,18 @@ async fn real_etcd_grows_after_an_export_and_its_killed_leader_is_imported() {
             .count,
         2
     );
+}
+
+/// Copies a snapshot into a file with large leaves and free pages, and returns its path.
+fn with_large_leaves(snapshot: &Path) -> PathBuf {
+    let from = Database::open(File::open(snapshot).unwrap()).unwrap();
+    let path = snapshot.with_extension("large");
+    let mut file = DigestWriter::new(File::create(&path).unwrap());
+    let bucket = RecordExport::BUCKET;
+    write_with_large_leaves(&mut file, from.bytes(), bucket, |to| copy(&from, to)).unwrap();
+    let digest = file.digest();
+    file.write_all(&digest).unwrap();
+    path
 }
 
 /// Deletes, compacts and writes, so that etcd changes and frees most pages of the file. Then

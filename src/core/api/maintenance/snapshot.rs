@@ -155,7 +155,7 @@ async fn flushed_records(server: &ServerHandle) -> Result<HeldRecords, Status> {
 
 /// Sends the state as a file of etcd, and then its digest.
 fn send_file(held: HeldRecords, mut blobs: Blobs) -> Result<(), EtcdFileError> {
-    let backup = BackupFile::measure(held)?;
+    let backup = BackupFile::prepare(held)?;
     blobs.remaining = backup.bytes;
     let mut file = DigestWriter::new(blobs);
     backup.write(&mut file)?;

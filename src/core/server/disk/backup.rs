@@ -9,12 +9,15 @@
 //!  records | records | last records, other tables ; other tables | records | records |
 //!                    └───────────── one transaction ─────────────┘
 //! ```
+//!
+//! In a very large store, the first pass over the records would take minutes. So it is left out, and
+//! the sum of their sizes gives an upper limit for the file.
 
 use std::io::Write;
 
 use quorate_state::etcd::{EtcdFileError, RecordExport, export_without_records};
 use quorate_storage::{
-    backend::{BackendError, Table},
+    backend::{BackendError, DurableRead, Table},
     bbolt::{self, Buckets},
 };
 
@@ -22,60 +25,103 @@ use super::sweep_progress::HeldRecords;
 
 /// Stored bytes of the records that are read in one transaction.
 const STEP_BYTES: usize = if cfg!(test) { 64 << 10 } else { 4 << 20 };
+/// More bytes of records are read only once. This is the most that etcd recommends, so any backup of
+/// such a size has the layout of etcd, and does not grow there. Source: etcd 3.7,
+/// `server/storage/quota.go`.
+const MEASURED_BYTES_MAX: u64 = 8 << 30;
 
 type Result<T> = std::result::Result<T, EtcdFileError>;
 
-/// A backup that is measured, and not written yet.
+/// A backup whose commit and size are known, and that is not written yet.
 pub struct BackupFile {
     held: HeldRecords,
-    /// The end of the first pass over the records.
-    measured: RecordExport,
+    /// The last key and the number of its records.
+    records: RecordExport,
+    has_large_leaves: bool,
     /// The size of the file.
     pub bytes: u64,
 }
 
 impl BackupFile {
-    /// Reads all rows, and chooses the commit. That has at least what the file had at this call.
+    /// Chooses the commit, which has at least what the state file had at this call.
     ///
     /// # Errors
     /// [`EtcdFileError::Backend`] if the state file cannot be read or is damaged.
-    pub fn measure(mut held: HeldRecords) -> Result<Self> {
-        let mut measured = RecordExport::default();
+    pub fn prepare(mut held: HeldRecords) -> Result<Self> {
+        match held.read()?.etcd_size()? {
+            Some(record_bytes) if record_bytes > MEASURED_BYTES_MAX => {
+                Self::estimate(held, record_bytes)
+            }
+            _ => Self::measure(held),
+        }
+    }
+
+    /// Reads all rows, so that the file gets etcd's own layout.
+    fn measure(mut held: HeldRecords) -> Result<Self> {
+        let mut records = RecordExport::default();
         let bytes = bbolt::measure(|file| {
             // Steps up to the newest record of each commit might never catch up with the writes.
-            let last = held.read()?.last(Table::Record)?;
-            let last_key = last.map_or_else(Vec::new, |(key, _)| key.to_vec());
-            measured = export_in_steps(&mut held, &last_key, file)?;
+            let last_key = last_key(held.read()?)?;
+            records = export_in_steps(&mut held, &last_key, file)?;
             let disk = held.read()?;
-            measured.add_rest(disk, file)?;
-            disk.check_row_count(Table::Record, measured.rows)?;
+            records.add_rest(disk, file)?;
+            disk.check_row_count(Table::Record, records.rows)?;
             export_without_records(disk, file)
         })?;
         Ok(Self {
             held,
-            measured,
+            records,
+            has_large_leaves: false,
             bytes,
+        })
+    }
+
+    /// Reads all rows except for the records, whose size in the open transaction is `record_bytes`.
+    pub(super) fn estimate(mut held: HeldRecords, record_bytes: u64) -> Result<Self> {
+        let disk = held.read()?;
+        let rows = disk.row_count(Table::Record)?;
+        let records = RecordExport {
+            last_key: last_key(disk)?,
+            rows: rows.expect("a file that adds up its records also counts them"),
+        };
+        let other_bytes = bbolt::measure(|file| export_without_records(disk, file))?;
+        Ok(Self {
+            held,
+            records,
+            has_large_leaves: true,
+            bytes: other_bytes + bbolt::large_leaves_bytes_max(record_bytes),
         })
     }
 
     /// Writes the file.
     ///
     /// # Errors
-    /// Those of [`Self::measure`], and [`EtcdFileError::File`] if `out` cannot be written.
+    /// Those of [`Self::prepare`], and [`EtcdFileError::File`] if `out` cannot be written.
     pub fn write(mut self, out: &mut dyn Write) -> Result<()> {
-        bbolt::write(out, self.bytes, |file| {
+        let fill = |file: &mut dyn Buckets| {
             export_without_records(self.held.read()?, file)?;
-            let written = export_in_steps(&mut self.held, &self.measured.last_key, file)?;
-            if written.rows == self.measured.rows {
+            let written = export_in_steps(&mut self.held, &self.records.last_key, file)?;
+            if written.rows == self.records.rows {
                 return Ok(());
             }
             Err(EtcdFileError::Backend(BackendError::RowCount {
                 table: Table::Record.name(),
-                counted: self.measured.rows,
+                counted: self.records.rows,
                 found: written.rows,
             }))
-        })
+        };
+        if self.has_large_leaves {
+            bbolt::write_with_large_leaves(out, self.bytes, RecordExport::BUCKET, fill)
+        } else {
+            bbolt::write(out, self.bytes, fill)
+        }
     }
+}
+
+/// Returns the key of the newest record, or an empty one.
+fn last_key(disk: &dyn DurableRead) -> Result<Vec<u8>> {
+    let last = disk.last(Table::Record)?;
+    Ok(last.map_or_else(Vec::new, |(key, _)| key.to_vec()))
 }
 
 /// Begins the bucket of the records, and adds those up to `last_key`.

@@ -173,6 +173,9 @@ pub struct RecordExport {
 }
 
 impl RecordExport {
+    /// The name of the bucket.
+    pub const BUCKET: &[u8] = KEY;
+
     /// Begins the bucket.
     ///
     /// # Errors

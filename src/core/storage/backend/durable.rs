@@ -132,6 +132,15 @@ pub trait DurableRead: Send {
         Ok(None)
     }
 
+    /// Returns the sum of [`etcd_record_bytes`](super::etcd_record_bytes) over all records, if it
+    /// was kept during writes.
+    ///
+    /// # Errors
+    /// [`BackendError::Lmdb`] if LMDB cannot read the sum.
+    fn etcd_size(&self) -> Result<Option<u64>> {
+        Ok(None)
+    }
+
     /// Checks that a copy has got all rows. A damaged link between pages may hide some, and no
     /// later check of the copy would show that.
     ///

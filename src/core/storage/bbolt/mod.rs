@@ -11,7 +11,7 @@
 //!
 //! - [`layout`] has the bytes of pages
 //! - [`reader`] reads a file, and reports damage with its place
-//! - [`size`] divides rows into leaves as etcd does
+//! - [`size`] divides rows into leaves, and computes their size
 //! - [`writer`] writes a file as a stream
 //! - [`digest`] is the SHA-256 that follows a backup's last page
 //!
@@ -31,4 +31,5 @@ mod tests;
 pub use error::{BboltError, Result};
 pub use reader::{Cursor, Database, ReadAt};
 pub(crate) use size::BucketSize;
-pub use writer::{Buckets, measure, write};
+pub use size::large_leaves_bytes_max;
+pub use writer::{Buckets, measure, write, write_with_large_leaves};

@@ -16,6 +16,17 @@ pub(super) const CHILDREN: usize = 50;
 const LEAF_ROWS_MIN: usize = 2;
 /// Further rows are added while the leaf stays within this size.
 const LEAF_FILL_BYTES: usize = PAGE_BYTES * 9 / 10;
+/// A large leaf ends with the row that brings it to this size. It wastes less than one of its 64 pages.
+pub(super) const LARGE_LEAF_BYTES: usize = 64 * PAGE_BYTES;
+
+/// Returns the most space that a bucket with large leaves needs, in bytes. Its keys must be
+/// revisions. `body_bytes` is at least the size of all its keys and values, plus 16 for each row.
+pub fn large_leaves_bytes_max(body_bytes: u64) -> u64 {
+    let leaves = body_bytes / (LARGE_LEAF_BYTES - HEADER_BYTES) as u64 + 1;
+    let full_pages = (body_bytes + leaves * HEADER_BYTES as u64) / PAGE_BYTES as u64;
+    let branches = leaves.div_ceil(CHILDREN as u64 - 1);
+    (full_pages + leaves + branches) * PAGE_BYTES as u64
+}
 
 /// The rows of one leaf, as numbers.
 #[derive(Clone, Copy, Debug, Default)]

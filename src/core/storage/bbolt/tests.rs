@@ -5,23 +5,28 @@ use std::{collections::BTreeMap, io};
 use super::{
     BboltError, BucketSize, Database, Result,
     digest::{DigestWriter, verify},
-    layout::{BRANCH, Meta, PAGE_BYTES, PageHeader},
-    measure, write,
+    large_leaves_bytes_max,
+    layout::{BRANCH, ELEMENT_BYTES, Meta, PAGE_BYTES, PageHeader},
+    measure,
+    size::LARGE_LEAF_BYTES,
+    write, write_with_large_leaves,
 };
 
 type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 type Contents = BTreeMap<Vec<u8>, Rows>;
 
+fn add(contents: &Contents, file: &mut dyn super::Buckets) -> io::Result<()> {
+    for (name, rows) in contents {
+        file.bucket(name)?;
+        rows.iter()
+            .try_for_each(|(key, value)| file.row(key, value))?;
+    }
+    Ok(())
+}
+
 /// Writes a file with these contents and its digest.
 fn written(contents: &Contents) -> Vec<u8> {
-    let fill = |file: &mut dyn super::Buckets| -> io::Result<()> {
-        for (name, rows) in contents {
-            file.bucket(name)?;
-            rows.iter()
-                .try_for_each(|(key, value)| file.row(key, value))?;
-        }
-        Ok(())
-    };
+    let fill = |file: &mut dyn super::Buckets| add(contents, file);
     let size = measure(fill).unwrap();
     let mut out = DigestWriter::new(Vec::new());
     write(&mut out, size, fill).unwrap();
@@ -71,6 +76,44 @@ fn written_files_read_back() {
         verify(&file.as_slice()).unwrap();
         assert!(read(&file).unwrap() == contents, "{count} rows");
     }
+}
+
+#[test]
+fn large_leaves_fit_into_their_limit() {
+    // A leaf with one such row wastes all but one byte of a page.
+    let most_wasteful = LARGE_LEAF_BYTES + 1 - 2 * ELEMENT_BYTES - 17;
+    let few = [0, 1, 2].map(|count| (count, 3200));
+    let many = [(60_000, 0), (3000, 3200), (3, 1 << 20)];
+    let wasteful = [1, 2, 99, 100, 150].map(|count| (count, most_wasteful));
+    for (count, length) in few.into_iter().chain(many).chain(wasteful) {
+        let mut contents = of(&[("alarm", rows(2, 4, 0)), ("meta", rows(300, 8, 8))]);
+        let other_bytes = measure(|file| add(&contents, file)).unwrap();
+        contents.insert(b"key".into(), rows(count, 17, length));
+        let body_bytes = u64::from(count) * (ELEMENT_BYTES + 17 + length) as u64;
+        let limit = large_leaves_bytes_max(body_bytes);
+        assert!(limit <= body_bytes + body_bytes / 50 + 2 * PAGE_BYTES as u64);
+
+        let mut file = Vec::new();
+        let bytes = other_bytes + limit;
+        write_with_large_leaves(&mut file, bytes, b"key", |file| add(&contents, file)).unwrap();
+        assert_eq!(file.len() as u64, bytes);
+        assert!(read(&file).unwrap() == contents, "{count} of {length}");
+    }
+}
+
+#[test]
+fn rows_beyond_the_size_of_the_file_are_refused() {
+    let contents = of(&[("key", rows(100, 17, 3200))]);
+    let fitting = |pages: &usize| {
+        let mut file = Vec::new();
+        let bytes = pages * PAGE_BYTES;
+        let fill = |file: &mut dyn super::Buckets| add(&contents, file);
+        let written = write_with_large_leaves(&mut file, bytes as u64, b"key", fill);
+        assert!(file.len() <= bytes);
+        written.is_ok() && read(&file).unwrap() == contents
+    };
+    // The meta pages, two leaves, their branch and the root.
+    assert_eq!((3..100).find(fitting), Some(2 + 65 + 15 + 1 + 1));
 }
 
 /// Each leaf has two rows here, so that few rows give a tree of several levels.

@@ -1,10 +1,11 @@
 //! Writes a bbolt file from rows in order. Memory holds a few pages for each level of a tree.
 //!
 //! The first page of the file names its root page and its number of pages. So the rows are needed
-//! twice: [`measure`] counts the pages, and [`write()`] writes them.
+//! twice: [`measure`] counts the pages, and [`write()`] writes them. With
+//! [`write_with_large_leaves`], the total size of the rows is enough for one bucket.
 //!
 //! ```text
-//!  meta, meta, pages of the first bucket, pages of the second bucket, .., root page
+//!  meta, meta, pages of the first bucket, pages of the second bucket, .., free pages, root page
 //! ```
 //!
 //! A page is written when it is full, so children come before their parents.
@@ -19,7 +20,7 @@ use super::{
         BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, Meta, PAGE_BYTES,
         PageHeader,
     },
-    size::{CHILDREN, LeafSize},
+    size::{CHILDREN, LARGE_LEAF_BYTES, LeafSize},
 };
 
 /// Pages before the first bucket.
@@ -55,7 +56,7 @@ pub trait Buckets {
 pub fn measure<E: From<io::Error>>(
     fill: impl FnOnce(&mut dyn Buckets) -> Result<(), E>,
 ) -> Result<u64, E> {
-    let mut file = FileWriter::new(None);
+    let mut file = FileWriter::new(None, u64::MAX);
     fill(&mut file)?;
     Ok(file.finish()? * PAGE_BYTES as u64)
 }
@@ -73,20 +74,34 @@ pub fn write<E: From<io::Error>>(
     bytes: u64,
     fill: impl FnOnce(&mut dyn Buckets) -> Result<(), E>,
 ) -> Result<(), E> {
-    let pages = bytes / PAGE_BYTES as u64;
-    for txid in [2, 1] {
-        let meta = Meta {
-            page_bytes: PAGE_BYTES as u32,
-            root: pages - 1,
-            pages,
-            txid,
-        };
-        out.write_all(&meta.encode_page())?;
-    }
-    let mut file = FileWriter::new(Some(out));
+    let mut file = FileWriter::begin(out, bytes)?;
     fill(&mut file)?;
-    let written = file.finish()?;
-    assert_eq!(written, pages, "both passes see the same rows");
+    let written = file.finish()? * PAGE_BYTES as u64;
+    assert_eq!(written, bytes, "both passes see the same rows");
+    Ok(())
+}
+
+/// Like [`write()`], but the rows of one `bucket` need not be measured. They get large leaves, which
+/// waste little space in any order of the rows. Free pages fill the rest of the file.
+///
+/// `bytes` is the result of [`measure`] without that bucket, plus
+/// [`large_leaves_bytes_max`](super::large_leaves_bytes_max).
+///
+/// # Errors
+/// Those of [`write()`], and [`io::ErrorKind::InvalidInput`] if the rows do not fit. `out` never gets
+/// more than `bytes`.
+pub fn write_with_large_leaves<E: From<io::Error>>(
+    out: &mut dyn Write,
+    bytes: u64,
+    bucket: &'static [u8],
+    fill: impl FnOnce(&mut dyn Buckets) -> Result<(), E>,
+) -> Result<(), E> {
+    let mut file = FileWriter::begin(out, bytes)?;
+    file.bucket_with_large_leaves = Some(bucket);
+    fill(&mut file)?;
+    file.close_bucket()?;
+    file.pages.skip_to_root()?;
+    file.finish()?;
     Ok(())
 }
 
@@ -96,18 +111,37 @@ struct FileWriter<'a> {
     roots: BTreeMap<Vec<u8>, u64>,
     /// The name and tree of the bucket that is being written.
     open: Option<(Vec<u8>, BucketBuilder)>,
+    bucket_with_large_leaves: Option<&'static [u8]>,
 }
 
 impl<'a> FileWriter<'a> {
-    fn new(out: Option<&'a mut dyn Write>) -> Self {
+    fn new(out: Option<&'a mut dyn Write>, root: u64) -> Self {
         Self {
             pages: Pages {
                 out,
                 next: META_PAGES,
+                root,
             },
             roots: BTreeMap::new(),
             open: None,
+            bucket_with_large_leaves: None,
         }
+    }
+
+    /// Writes the meta pages of a file with this many `bytes`.
+    fn begin(out: &'a mut dyn Write, bytes: u64) -> io::Result<Self> {
+        let pages = bytes / PAGE_BYTES as u64;
+        let root = pages - 1;
+        for txid in [2, 1] {
+            let meta = Meta {
+                page_bytes: PAGE_BYTES as u32,
+                root,
+                pages,
+                txid,
+            };
+            out.write_all(&meta.encode_page())?;
+        }
+        Ok(Self::new(Some(out), root))
     }
 
     fn close_bucket(&mut self) -> io::Result<()> {
@@ -146,7 +180,8 @@ impl<'a> FileWriter<'a> {
 impl Buckets for FileWriter<'_> {
     fn bucket(&mut self, name: &[u8]) -> io::Result<()> {
         self.close_bucket()?;
-        self.open = Some((name.to_vec(), BucketBuilder::new()));
+        let has_large_leaves = self.bucket_with_large_leaves == Some(name);
+        self.open = Some((name.to_vec(), BucketBuilder::new(has_large_leaves)));
         Ok(())
     }
 
@@ -165,15 +200,35 @@ struct Pages<'a> {
     out: Option<&'a mut dyn Write>,
     /// Id of the next page.
     next: u64,
+    /// Id of the last page of the file.
+    root: u64,
 }
 
 impl Pages<'_> {
+    /// Fills the file with zeros up to its last page. bbolt takes all pages for free to which no
+    /// other page refers.
+    fn skip_to_root(&mut self) -> io::Result<()> {
+        while let Some(out) = &mut self.out
+            && self.next < self.root
+        {
+            out.write_all(&[0; PAGE_BYTES])?;
+            self.next += 1;
+        }
+        Ok(())
+    }
+
     /// Writes a page, and returns its id. `body` is what follows the header. It may be empty if
     /// there is no output.
     fn write(&mut self, flags: u16, count: usize, bytes: usize, body: &[&[u8]]) -> io::Result<u64> {
         let id = self.next;
         let pages = bytes.div_ceil(PAGE_BYTES);
         self.next += pages as u64;
+        if self.next - 1 > self.root {
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                "the rows need more pages than the file has",
+            ));
+        }
         let Some(out) = &mut self.out else {
             return Ok(id);
         };
@@ -200,18 +255,25 @@ struct BucketBuilder {
     leaf: Leaf,
     /// Children of the branch pages that are not written yet, for each level from the leaves up.
     levels: Vec<Vec<Child>>,
+    has_large_leaves: bool,
 }
 
 impl BucketBuilder {
-    fn new() -> Self {
+    fn new(has_large_leaves: bool) -> Self {
         Self {
             leaf: Leaf::new(0),
             levels: Vec::new(),
+            has_large_leaves,
         }
     }
 
     fn row(&mut self, key: &[u8], value: &[u8], pages: &mut Pages<'_>) -> io::Result<()> {
-        if self.leaf.size.is_full_for(key.len() + value.len()) {
+        let is_full = if self.has_large_leaves {
+            self.leaf.size.bytes() >= LARGE_LEAF_BYTES
+        } else {
+            self.leaf.size.is_full_for(key.len() + value.len())
+        };
+        if is_full {
             self.close_leaf(pages)?;
         }
         self.leaf.push(key, value, pages.out.is_some())

@@ -34,6 +34,8 @@ const EMPTY_FILE_BYTES: u64 = 13 * 4096;
 /// Estimates the space of a record in etcd's file, rather too low than too high. `stored` may be
 /// compressed.
 ///
+/// It is never below the size of the record's element, key and value. Large backups rely on that.
+///
 /// etcd fills its pages to nine tenths. Source: etcd 3.7, `server/storage/backend/batch_tx.go`.
 pub fn etcd_record_bytes(key: &[u8], stored: &[u8]) -> u64 {
     let bytes = ELEMENT_BYTES + (key.len() + unpacked_len(stored)) as u64;
@@ -51,7 +53,7 @@ pub(super) fn row_bytes(key: &[u8], row: &[u8]) -> u64 {
 
 impl OpenFile {
     /// Returns the sum. `None` in a new file, and if its row is damaged.
-    fn etcd_size(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
+    pub(super) fn etcd_size(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
         let row = self
             .etcd_size
             .get(txn, KEY)

@@ -160,6 +160,10 @@ impl DurableRead for LmdbRead {
         ))
     }
 
+    fn etcd_size(&self) -> Result<Option<u64>> {
+        self.file.etcd_size(self.txn())
+    }
+
     fn row_count(&self, table: Table) -> Result<Option<u64>> {
         let mut rows = 0;
         for tree in self.file.trees_of(table) {

@@ -72,7 +72,9 @@ impl<F: FnMut()> Write for Receiver<F> {
 fn receive(backup: BackupFile, meanwhile: impl FnMut()) -> Contents {
     let file = Vec::new();
     let mut receiver = Receiver { file, meanwhile };
+    let announced = backup.bytes;
     backup.write(&mut receiver).unwrap();
+    assert_eq!(receiver.file.len() as u64, announced);
     contents(&receiver.file)
 }
 
@@ -85,7 +87,7 @@ fn writes_during_a_backup_reuse_pages_and_are_not_in_it() {
     let before = world.hooked.sizes().unwrap().allocated;
     let expected = on_disk_now(&world);
     let mut indexes = NEXT..;
-    let backup = BackupFile::measure(hold(&world)).unwrap();
+    let backup = BackupFile::prepare(hold(&world)).unwrap();
     let received = receive(backup, || {
         let updates = indexes.by_ref().take(100);
         world.apply(updates.map(|index| put(index, &scattered(index % KEYS))));
@@ -108,9 +110,28 @@ fn backup_is_the_last_commit_that_was_measured() {
         writer.apply([put(NEXT, "between two steps")]);
         flusher.flush(&mut on_disk).unwrap();
     }));
-    let received = receive(BackupFile::measure(held).unwrap(), || {});
+    let received = receive(BackupFile::prepare(held).unwrap(), || {});
     assert_eq!(records(&world), 2 * KEYS + 1);
     assert!(received == on_disk_now(&world));
+}
+
+#[test]
+fn estimated_backup_is_the_commit_at_its_beginning() {
+    let world = World::new();
+    let (flusher, mut on_disk) = overwritten(&world, KEYS);
+    while flusher.flush(&mut on_disk).unwrap() {}
+    let expected = on_disk_now(&world);
+    let mut held = hold(&world);
+    let record_bytes = held.read().unwrap().etcd_size().unwrap().unwrap();
+    let mut indexes = NEXT..;
+    let backup = BackupFile::estimate(held, record_bytes).unwrap();
+    let received = receive(backup, || {
+        let updates = indexes.by_ref().take(100);
+        world.apply(updates.map(|index| put(index, &scattered(index % KEYS))));
+        flusher.flush(&mut on_disk).unwrap();
+    });
+    assert!(received == expected);
+    assert!(indexes.start > NEXT + 1000);
 }
 
 #[test]
@@ -126,7 +147,7 @@ fn sweep_waits_for_one_backup_but_not_for_the_next() {
     drop(first);
     flusher.flush(&mut on_disk).unwrap();
     assert!(records(&world) < 2 * KEYS);
-    assert!(receive(BackupFile::measure(second).unwrap(), || {}) == expected);
+    assert!(receive(BackupFile::prepare(second).unwrap(), || {}) == expected);
 }
 
 /// Regression: a paused backup kept a deleted half of the store, until writes were refused.
@@ -163,7 +184,7 @@ fn awaited_sweep_and_defragmentation_take_nothing_from_a_backup() {
     flusher.flush(&mut on_disk).unwrap();
     let expected = on_disk_now(&world);
     let mut parts = 0;
-    let received = receive(BackupFile::measure(hold(&world)).unwrap(), || {
+    let received = receive(BackupFile::prepare(hold(&world)).unwrap(), || {
         parts += 1;
         match parts {
             1 => {
@@ -201,5 +222,5 @@ fn backup_begins_after_a_slice_that_is_being_deleted() {
     let flushing = flusher.begin(&on_disk).unwrap().unwrap();
     let held = holding.now_or_never().unwrap();
     flusher.commit(&flushing).unwrap();
-    assert!(receive(BackupFile::measure(held).unwrap(), || {}) == expected);
+    assert!(receive(BackupFile::prepare(held).unwrap(), || {}) == expected);
 }
