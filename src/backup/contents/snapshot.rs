@@ -2,7 +2,7 @@
 
 use std::{
     fs::File,
-    io::{self, Read, Seek},
+    io::{self, Read, Seek, SeekFrom, Write},
     os::unix::fs::FileExt,
 };
 
@@ -19,13 +19,12 @@ use super::{
 use crate::{
     error::{Error, Result},
     names::{Millis, Object},
-    store::{Upload, scratch_file},
+    store::{SnapshotFile, Upload, scratch_file},
 };
 
 /// A snapshot file whose SHA-256 is right. All its methods read the whole file.
 pub(crate) struct Snapshot {
     pub(crate) database: Database<File>,
-    file: File,
     pub(crate) revision: i64,
     /// The first 8 bytes of its SHA-256.
     digest: u64,
@@ -33,24 +32,27 @@ pub(crate) struct Snapshot {
 
 impl Snapshot {
     /// Checks the snapshot that a server has sent, and returns it with its users.
-    pub(crate) fn received(file: File) -> Result<(Self, Users)> {
+    pub(crate) fn received(file: &SnapshotFile) -> Result<(Self, Users)> {
         let unusable = |error: EtcdFileError| Error::Received(error.to_string());
-        let snapshot = Self::open(file).map_err(unusable)?;
+        let snapshot = Self::open(file.handle()?).map_err(unusable)?;
         let users = Users::read(&snapshot.database).map_err(unusable)?;
         Ok((snapshot, users))
     }
 
-    /// Makes the object. `place` is the open segment from before the
-    /// request, and `time` is when the first bytes arrived.
+    /// Makes the object from the `file` that was received. `place` is the open segment from before
+    /// the request, and `time` is when the first bytes arrived.
     ///
     /// # Errors
     /// If the snapshot lacks revisions that were recorded before the request.
-    pub(crate) fn pack(self, place: &Object, time: Millis, keys: &PublicKeys) -> Result<Upload> {
+    pub(crate) fn pack(
+        self,
+        mut file: SnapshotFile,
+        place: &Object,
+        time: Millis,
+        keys: &PublicKeys,
+    ) -> Result<Upload> {
         let Self {
-            mut file,
-            revision,
-            digest,
-            ..
+            revision, digest, ..
         } = self;
         if revision < place.last {
             return Err(Error::Received(format!(
@@ -59,12 +61,14 @@ impl Snapshot {
             )));
         }
         if !keys.is_empty() {
-            let mut encrypting = keys.encrypt(PacedWriter::new(scratch_file()?))?;
+            let encrypted = SnapshotFile::create()?;
+            let mut encrypting = keys.encrypt(PacedWriter::new(encrypted.handle()?))?;
             file.rewind()?;
             io::copy(&mut file, &mut encrypting)?;
-            file = encrypting.finish()?.into_file()?;
+            encrypting.finish()?.flush()?;
+            file = encrypted;
         }
-        let bytes = file.metadata()?.len();
+        let bytes = file.seek(SeekFrom::End(0))?;
         let object = Object {
             is_snapshot: true,
             witness: 0,
@@ -103,12 +107,11 @@ impl Snapshot {
             &mut digest,
             file.metadata()?.len() - digest::DIGEST_BYTES as u64,
         )?;
-        let database = Database::open(file.try_clone()?)?;
+        let database = Database::open(file)?;
         check_version(&database)?;
         Ok(Self {
             revision: revision_of_file(&database)?,
             database,
-            file,
             digest: u64::from_be_bytes(digest),
         })
     }

@@ -3,7 +3,11 @@
 //! After a change of users, a snapshot is downloaded only for the hashes of their passwords, which
 //! no other request returns.
 
-use std::{io, mem, time::Duration};
+use std::{
+    io::{self, Write},
+    mem,
+    time::Duration,
+};
 
 use quorate_client::{Connection, Error as RpcError, Status};
 use quorate_proto::etcdserverpb::SnapshotRequest;
@@ -18,7 +22,7 @@ use crate::{
     contents::{PublicKeys, Snapshot},
     error::{Error, Result},
     names::{Object, now},
-    store::{Upload, append, scratch_file},
+    store::{SnapshotFile, Upload, append},
 };
 
 /// By default, fewer bytes of changes cause no new snapshot.
@@ -146,8 +150,9 @@ pub(super) async fn download(
 ) -> Result<Downloaded> {
     let began = Instant::now();
     // A stalled disk must not stop the recording of changes.
-    let created = spawn_blocking(scratch_file).await;
-    let mut file = PacedWriter::new(created.map_err(io::Error::from)??);
+    let created = spawn_blocking(SnapshotFile::create).await;
+    let file = created.map_err(io::Error::from)??;
+    let mut writer = PacedWriter::new(file.handle()?);
     let mut unwritten = Vec::new();
     let mut first_bytes_at = None;
     let mut pieces = receive(connection.maintenance().snapshot(SnapshotRequest {}))
@@ -157,16 +162,17 @@ pub(super) async fn download(
         first_bytes_at.get_or_insert_with(now);
         unwritten.push(piece.blob);
         if unwritten.len() == PIECES_PER_WRITE {
-            file = append(file, mem::take(&mut unwritten)).await?;
+            writer = append(writer, mem::take(&mut unwritten)).await?;
         }
     }
-    let file = append(file, unwritten).await?;
+    let mut writer = append(writer, unwritten).await?;
 
     let pack = move || {
-        let (snapshot, users) = Snapshot::received(file.into_file()?)?;
+        writer.flush()?;
+        let (snapshot, users) = Snapshot::received(&file)?;
         let time = first_bytes_at.expect("a valid snapshot is not empty");
         let upload = match need {
-            Need::Upload => Some(snapshot.pack(&place, time, &keys)?),
+            Need::Upload => Some(snapshot.pack(file, &place, time, &keys)?),
             Need::PasswordsOnly => None,
         };
         Ok(Downloaded {

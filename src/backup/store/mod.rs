@@ -12,4 +12,4 @@ mod scratch;
 
 pub use client::Store;
 pub use scratch::scratch_file;
-pub(crate) use scratch::{BUFFER_BYTES, Spool, Upload, append, spool};
+pub(crate) use scratch::{BUFFER_BYTES, SnapshotFile, Spool, Upload, append, spool};

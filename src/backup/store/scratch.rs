@@ -2,11 +2,11 @@
 
 use std::{
     fs::File,
-    io::{self, Read, Seek, Write},
+    io::{self, Read, Seek, SeekFrom, Write},
 };
 
 use bytes::Bytes;
-use quorate_storage::writeback::PacedWriter;
+use quorate_storage::writeback::{PacedWriter, empty_in_steps};
 use tempfile::SpooledTempFile;
 use tokio::task::spawn_blocking;
 
@@ -30,6 +30,40 @@ pub(crate) fn spool() -> Spool {
 /// `Error::Scratch` if the folder does not exist, is not writable or is full.
 pub fn scratch_file() -> Result<File> {
     Ok(tempfile::tempfile()?)
+}
+
+/// A temporary file for a snapshot of a running cluster. When it is dropped, it is emptied in steps,
+/// because a member may share its disk. Its other handles are useless from then on.
+pub(crate) struct SnapshotFile(File);
+
+impl SnapshotFile {
+    /// Creates it as [`scratch_file`] does.
+    pub(crate) fn create() -> Result<Self> {
+        scratch_file().map(Self)
+    }
+
+    /// Returns another handle, with the same position.
+    pub(crate) fn handle(&self) -> io::Result<File> {
+        self.0.try_clone()
+    }
+}
+
+impl Read for SnapshotFile {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.read(buffer)
+    }
+}
+
+impl Seek for SnapshotFile {
+    fn seek(&mut self, position: SeekFrom) -> io::Result<u64> {
+        self.0.seek(position)
+    }
+}
+
+impl Drop for SnapshotFile {
+    fn drop(&mut self) {
+        empty_in_steps(&self.0);
+    }
 }
 
 /// Appends `pieces` on a blocking thread, so that a slow disk does not delay the recording of changes.

@@ -145,6 +145,22 @@ async fn large_object_in_a_folder_is_complete_or_absent() {
     assert_eq!(folder.path().read_dir().unwrap().count(), 2);
 }
 
+/// Regression: the end of an upload freed 10 GB at once, and a member's writes waited for a second.
+#[tokio::test]
+async fn temporary_snapshot_is_emptied_before_its_last_handle_is_closed() {
+    let file = crate::store::SnapshotFile::create().unwrap();
+    let handle = file.handle().unwrap();
+    handle.set_len(20 << 20).unwrap();
+    drop(file);
+    let emptied = async {
+        while handle.metadata().unwrap().len() > 0 {
+            tokio::task::yield_now().await;
+        }
+    };
+    let limit = std::time::Duration::from_secs(30);
+    tokio::time::timeout(limit, emptied).await.unwrap();
+}
+
 #[tokio::test]
 async fn large_and_small_objects_get_the_same_folder_and_permissions() {
     let root = tempfile::tempdir().unwrap();

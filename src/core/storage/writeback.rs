@@ -1,18 +1,42 @@
-//! Writes a large file at the pace of its disk.
+//! Writes and frees a large file at the pace of its disk.
 //!
-//! Otherwise the system collects gigabytes in memory, and then passes them to the disk at once. Each
-//! sync of a member on the same disk would wait behind them.
+//! Otherwise the system collects gigabytes in memory, and then passes them to the disk at once. It
+//! also frees all blocks of a removed file when that is closed. Each sync of a member on the same
+//! disk would wait behind them.
 
 use std::{
     fs::File,
     io::{self, BufWriter, Write},
     num::NonZero,
+    thread,
+    time::Duration,
 };
 
 /// The disk gets this many bytes at a time. At 125 MB a second, a sync waits 34 ms for them.
-const STEP_BYTES: u64 = 4 << 20;
+pub(crate) const STEP_BYTES: u64 = 4 << 20;
 /// Smaller writes are joined up to this size.
 const BUFFER_BYTES: usize = 256 << 10;
+/// The pause after each step that shortens a file.
+const FREEING_PAUSE: Duration = Duration::from_millis(4);
+
+/// Empties a file on a new thread. It must have no name, and must not be read any more.
+pub fn empty_in_steps(file: &File) {
+    // After an error the file is closed, which frees it at once.
+    let _ = file.try_clone().and_then(|file| {
+        thread::Builder::new()
+            .name("remove".into())
+            .spawn(move || shrink(&file))
+    });
+}
+
+#[expect(clippy::disallowed_methods, reason = "the simulator has no files")]
+fn shrink(file: &File) -> io::Result<()> {
+    for steps in (0..file.metadata()?.len() / STEP_BYTES).rev() {
+        file.set_len(steps * STEP_BYTES)?;
+        thread::sleep(FREEING_PAUSE);
+    }
+    Ok(())
+}
 
 /// Fills an empty file. While the disk writes one step, the next one is collected.
 pub struct PacedWriter {
@@ -51,14 +75,6 @@ impl PacedWriter {
     pub fn sync(&mut self) -> io::Result<()> {
         self.file.flush()?;
         self.file.get_ref().sync_all()
-    }
-
-    /// Writes the buffered bytes, and returns the file. This is no sync.
-    ///
-    /// # Errors
-    /// If the disk fails or is full.
-    pub fn into_file(self) -> io::Result<File> {
-        Ok(self.file.into_inner()?)
     }
 
     /// Returns the file, which may lack buffered bytes.
@@ -109,7 +125,8 @@ mod tests {
             for piece in bytes.chunks(piece_bytes) {
                 writer.write_all(piece).unwrap();
             }
-            let mut file = writer.into_file().unwrap();
+            writer.flush().unwrap();
+            let mut file = writer.file();
             let mut found = Vec::new();
             file.rewind().unwrap();
             file.read_to_end(&mut found).unwrap();

@@ -1,25 +1,18 @@
 //! Frees the space of a removed state file in small steps.
 //!
-//! A file system frees all blocks when the file is closed. Syncs of the raft log would wait for
-//! that.
-//!
 //! A file is emptied only if this process has removed it. A count of 0 hard links is no proof,
 //! because some file systems report that for every file. A higher count keeps the file intact.
 
 use std::{
     fs::File,
-    io,
     os::unix::fs::MetadataExt,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    thread,
-    time::Duration,
 };
 
-const STEP_BYTES: u64 = 4 << 20;
-const PAUSE: Duration = Duration::from_millis(4);
+use crate::writeback::{STEP_BYTES, empty_in_steps};
 
 /// Tells an open state file that this process has removed or replaced it.
 #[derive(Clone, Default)]
@@ -60,23 +53,9 @@ impl GradualRemoval {
 impl Drop for GradualRemoval {
     fn drop(&mut self) {
         if self.may_shrink() {
-            // After an error the file is closed, which frees it at once.
-            let _ = self.file.try_clone().and_then(|file| {
-                thread::Builder::new()
-                    .name("remove".into())
-                    .spawn(move || shrink(&file))
-            });
+            empty_in_steps(&self.file);
         }
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "the simulator has no files")]
-fn shrink(file: &File) -> io::Result<()> {
-    for steps in (0..file.metadata()?.len() / STEP_BYTES).rev() {
-        file.set_len(steps * STEP_BYTES)?;
-        thread::sleep(PAUSE);
-    }
-    Ok(())
 }
 
 #[cfg(test)]
