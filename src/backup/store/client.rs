@@ -5,7 +5,7 @@
 //! steady transfer.
 
 use std::{
-    fs::{DirBuilder, File, Permissions},
+    fs::{self, DirBuilder, DirEntry, File, Permissions},
     io::{self, Read, Seek, Write},
     os::unix::fs::{DirBuilderExt, PermissionsExt},
     path::PathBuf,
@@ -41,6 +41,10 @@ const PART_BYTES: u64 = 8 << 20;
 const PARTS_AT_A_TIME: usize = 2;
 /// The longest pause between two parts for a local folder.
 const PART_PAUSE_MAX: Duration = Duration::from_millis(200);
+/// The name of a large file in a local folder begins with this until the file is complete.
+const UNFINISHED: &str = "unfinished#";
+/// Such a file is abandoned if it has not changed for this long.
+const ABANDONED_AFTER: Duration = Duration::from_hours(24);
 /// How long a store may be silent. An upload gets further time for its bytes.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 const UPLOAD_BYTES_PER_SEC_MIN: u64 = 20_000;
@@ -251,6 +255,16 @@ impl Store {
         self.limited(bytes / 100, completing).await
     }
 
+    /// Deletes the files that killed processes have left in a local folder. Each may have the size
+    /// of a snapshot.
+    pub(crate) async fn delete_abandoned_files(&self) -> Result<()> {
+        let Some(folder) = self.folder.clone() else {
+            return Ok(());
+        };
+        let deleting = async { spawn_blocking(move || delete_abandoned(&folder)).await? };
+        self.limited(0, deleting).await
+    }
+
     /// Uploads `contents`, at most `PARTS_AT_A_TIME` parts at once, and completes the upload.
     async fn put_parts(
         &self,
@@ -342,9 +356,30 @@ fn create_folder(folder: &std::path::Path) -> io::Result<()> {
 fn unfinished_file(folder: &std::path::Path) -> io::Result<NamedTempFile> {
     create_folder(folder)?;
     tempfile::Builder::new()
-        .prefix("unfinished#")
+        .prefix(UNFINISHED)
         .permissions(Permissions::from_mode(0o666))
         .tempfile_in(folder)
+}
+
+fn delete_abandoned(folder: &std::path::Path) -> io::Result<()> {
+    let delete_if_old = |file: DirEntry| {
+        let age = file.metadata()?.modified()?.elapsed();
+        if age.is_ok_and(|age| age > ABANDONED_AFTER) {
+            fs::remove_file(file.path())?;
+        }
+        Ok::<_, io::Error>(())
+    };
+    for file in folder.read_dir()? {
+        let file = file?;
+        if file.file_name().to_string_lossy().starts_with(UNFINISHED) {
+            // Another process may complete or delete it meanwhile.
+            match delete_if_old(file) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                other => other?,
+            }
+        }
+    }
+    Ok(())
 }
 
 fn read_part(contents: &mut (dyn Read + Send)) -> io::Result<Bytes> {

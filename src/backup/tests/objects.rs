@@ -145,6 +145,24 @@ async fn large_object_in_a_folder_is_complete_or_absent() {
     assert_eq!(folder.path().read_dir().unwrap().count(), 2);
 }
 
+/// Regression: each killed upload left a file of up to the snapshot's size for ever.
+#[tokio::test]
+async fn prune_deletes_only_old_unfinished_files() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
+    let names = ["unfinished#recent", "unfinished#old", "of the operator#1"];
+    for (name, hours) in names.into_iter().zip([23, 25, 25]) {
+        let file = std::fs::File::create(folder.path().join(name)).unwrap();
+        let age = std::time::Duration::from_hours(hours);
+        file.set_modified(std::time::SystemTime::now() - age)
+            .unwrap();
+    }
+    let catalog = Catalog::read(&store).await.unwrap();
+    store.prune(&catalog, |_| 0).await.unwrap();
+    let remains = names.map(|name| folder.path().join(name).exists());
+    assert_eq!(remains, [true, false, true]);
+}
+
 /// Regression: the end of an upload freed 10 GB at once, and a member's writes waited for a second.
 #[tokio::test]
 async fn temporary_snapshot_is_emptied_before_its_last_handle_is_closed() {
