@@ -13,12 +13,12 @@
 //! In a very large store, the first pass over the records would take minutes. So it is left out, and
 //! the sum of their sizes gives an upper limit for the file.
 
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 
 use quorate_state::etcd::{EtcdFileError, RecordExport, export_without_records};
 use quorate_storage::{
     backend::{BackendError, DurableRead, Table},
-    bbolt::{self, Buckets},
+    bbolt::{self, BboltError, Buckets},
 };
 
 use super::sweep_progress::HeldRecords;
@@ -97,6 +97,7 @@ impl BackupFile {
     ///
     /// # Errors
     /// Those of [`Self::prepare`], and [`EtcdFileError::File`] if `out` cannot be written.
+    /// After [`EtcdFileError::WrongSum`], the next backups read the records twice.
     pub fn write(mut self, out: &mut dyn Write) -> Result<()> {
         let fill = |file: &mut dyn Buckets| {
             export_without_records(self.held.read()?, file)?;
@@ -110,10 +111,17 @@ impl BackupFile {
                 found: written.rows,
             }))
         };
-        if self.has_large_leaves {
-            bbolt::write_with_large_leaves(out, self.bytes, RecordExport::BUCKET, fill)
-        } else {
-            bbolt::write(out, self.bytes, fill)
+        if !self.has_large_leaves {
+            return bbolt::write(out, self.bytes, fill);
+        }
+        match bbolt::write_with_large_leaves(out, self.bytes, RecordExport::BUCKET, fill) {
+            Err(EtcdFileError::File(BboltError::Io(error)))
+                if error.kind() == ErrorKind::FileTooLarge =>
+            {
+                self.held.read()?.discard_etcd_size();
+                Err(EtcdFileError::WrongSum)
+            }
+            written => written,
         }
     }
 }

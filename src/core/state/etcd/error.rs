@@ -38,6 +38,11 @@ pub enum EtcdFileError {
     ForeignLog(u64),
     #[error("the converted data has the hash {found}, but etcd's has {expected}; check the disk")]
     OtherHash { found: u32, expected: u32 },
+    #[error(
+        "the state file has a wrong sum of its records, so this snapshot is incomplete. Save it \
+         again. `quorate defrag` corrects the sum; also check the disk"
+    )]
+    WrongSum,
     #[error("revision {asked} is above the last one, {current}")]
     FutureRevision { asked: i64, current: i64 },
     #[error("revision {asked} is below the compact revision, {compact}")]

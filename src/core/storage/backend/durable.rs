@@ -141,6 +141,10 @@ pub trait DurableRead: Send {
         Ok(None)
     }
 
+    /// Makes [`Self::etcd_size`] return `None` while this file is open. The sum can be wrong, because
+    /// a sweep subtracts the length of a record without reading all of it for its checksum.
+    fn discard_etcd_size(&self) {}
+
     /// Checks that a copy has got all rows. A damaged link between pages may hide some, and no
     /// later check of the copy would show that.
     ///

@@ -88,7 +88,7 @@ pub fn write<E: From<io::Error>>(
 /// [`large_leaves_bytes_max`](super::large_leaves_bytes_max).
 ///
 /// # Errors
-/// Those of [`write()`], and [`io::ErrorKind::InvalidInput`] if the rows do not fit. `out` never gets
+/// Those of [`write()`], and [`io::ErrorKind::FileTooLarge`] if the rows do not fit. `out` never gets
 /// more than `bytes`.
 pub fn write_with_large_leaves<E: From<io::Error>>(
     out: &mut dyn Write,
@@ -225,7 +225,7 @@ impl Pages<'_> {
         self.next += pages as u64;
         if self.next - 1 > self.root {
             return Err(io::Error::new(
-                io::ErrorKind::InvalidInput,
+                io::ErrorKind::FileTooLarge,
                 "the rows need more pages than the file has",
             ));
         }

@@ -87,6 +87,8 @@ pub(super) struct OpenFile {
     /// The other trees of [`Table::Record`].
     pub further_records: Vec<LmdbTree>,
     pub etcd_size: LmdbTree,
+    /// Whether a backup has found more bytes of records than that tree has counted.
+    pub is_etcd_size_wrong: AtomicBool,
     /// LMDB's main tree, which has a record of each other tree under its name.
     pub tree_records: LmdbTree,
     pub page_bytes: usize,

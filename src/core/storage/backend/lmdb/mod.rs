@@ -177,6 +177,7 @@ impl Lmdb {
             trees,
             further_records,
             etcd_size: open_tree(Some(ETCD_SIZE_TREE))?,
+            is_etcd_size_wrong: false.into(),
             tree_records: open_tree(None)?,
             page_bytes,
             dictionaries: Dictionaries::default(),

@@ -161,7 +161,14 @@ impl DurableRead for LmdbRead {
     }
 
     fn etcd_size(&self) -> Result<Option<u64>> {
+        if self.file.is_etcd_size_wrong.load(Ordering::Relaxed) {
+            return Ok(None);
+        }
         self.file.etcd_size(self.txn())
+    }
+
+    fn discard_etcd_size(&self) {
+        self.file.is_etcd_size_wrong.store(true, Ordering::Relaxed);
     }
 
     fn row_count(&self, table: Table) -> Result<Option<u64>> {

@@ -3,7 +3,7 @@
 use std::{io::Write, pin::pin};
 
 use futures_util::FutureExt;
-use quorate_state::etcd::export;
+use quorate_state::etcd::{EtcdFileError, export};
 use quorate_storage::bbolt::{self, Database};
 
 use super::*;
@@ -132,6 +132,18 @@ fn estimated_backup_is_the_commit_at_its_beginning() {
     });
     assert!(received == expected);
     assert!(indexes.start > NEXT + 1000);
+}
+
+/// Regression: after a sweep had deleted a record with a damaged length, all large backups failed.
+#[test]
+fn sum_that_is_too_low_serves_no_further_backup() {
+    let world = World::new();
+    let _flushing = overwritten(&world, KEYS);
+    let sum = || hold(&world).read().unwrap().etcd_size().unwrap();
+    let backup = BackupFile::estimate(hold(&world), sum().unwrap() / 2).unwrap();
+    let error = backup.write(&mut io::sink()).unwrap_err();
+    assert!(matches!(error, EtcdFileError::WrongSum), "{error}");
+    assert_eq!(sum(), None);
 }
 
 #[test]
