@@ -67,8 +67,9 @@ async fn tokens_survive_restarts_and_elections() {
 async fn expired_token_stays_invalid_after_a_restart() {
     let ttl = format!("--auth-token-ttl={SHORT_TTL_SECS}");
     let mut cluster = cluster(1, &[&ttl], &[(Type::Readwrite, "a", "b")]).await;
-    // After this, only the deletion of a token adds an entry.
+    // After these, only the deletion of a token adds an entry.
     wait_for_log(&cluster.members[0], "raised the format").await;
+    wait_for_log(&cluster.members[0], "set cluster version").await;
     let alice = log_in(&mut cluster.clients().await, "alice").await;
     let issued_at: f64 = alice.rsplit_once('.').unwrap().1.parse().unwrap();
     let endpoint = cluster.members[0].endpoint();
