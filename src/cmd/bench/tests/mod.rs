@@ -218,7 +218,6 @@ async fn a_connection_error_names_the_endpoint() {
     let address = listener.local_addr().unwrap();
     let closes_at_once = tokio::spawn(async move {
         drop(listener.accept().await.unwrap());
-        listener
     });
     let error = format!("{:#}", bench(address, "put --total=1").await.unwrap_err());
     assert!(
@@ -227,7 +226,12 @@ async fn a_connection_error_names_the_endpoint() {
         )),
         "{error}"
     );
-    drop(closes_at_once.await.unwrap());
+    closes_at_once.await.unwrap();
+
+    // A closed listener may still be open in a process that another test is starting.
+    let never_listens = tokio::net::TcpSocket::new_v4().unwrap();
+    never_listens.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let address = never_listens.local_addr().unwrap();
     let error = format!("{:#}", bench(address, "put --total=1").await.unwrap_err());
     assert!(
         error.starts_with(&format!("cannot connect to {address}: Connection refused")),
