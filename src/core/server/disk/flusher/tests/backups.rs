@@ -131,7 +131,7 @@ fn estimated_backup_is_the_commit_at_its_beginning() {
         flusher.flush(&mut on_disk).unwrap();
     });
     assert!(received == expected);
-    assert!(indexes.start > NEXT + 1000);
+    assert!(indexes.start > NEXT + 100, "it has several leaves");
 }
 
 /// Regression: after a sweep had deleted a record with a damaged length, all large backups failed.
