@@ -46,9 +46,7 @@ impl Store {
     /// # Errors
     /// `Error::Store` if an object cannot be deleted. Other objects may already be deleted then.
     pub async fn prune(&self, catalog: &Catalog, cutoff: impl Fn(u64) -> Millis) -> Result<usize> {
-        let deleted = self.delete_all(catalog.unneeded(cutoff)).await?;
-        self.delete_abandoned_files().await?;
-        Ok(deleted)
+        self.delete_all(catalog.unneeded(cutoff)).await
     }
 
     /// Deletes all objects of a timeline, and returns their number.

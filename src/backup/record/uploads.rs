@@ -157,6 +157,9 @@ async fn prune_regularly(store: Store, keep: Duration, metrics: Arc<Metrics>) {
             Ok(count) => metrics.log(&format!("deleted {count} old objects")),
             Err(error) => metrics.failed(&format!("cannot delete old objects: {error}")),
         }
+        if let Err(error) = store.delete_abandoned_files().await {
+            metrics.log(&format!("cannot delete an unfinished upload: {error}"));
+        }
         sleep(PRUNE_INTERVAL_MAX.min(keep / 2)).await;
     }
 }

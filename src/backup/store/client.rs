@@ -361,25 +361,28 @@ fn unfinished_file(folder: &std::path::Path) -> io::Result<NamedTempFile> {
         .tempfile_in(folder)
 }
 
+/// Goes on after a file that cannot be deleted, and returns the last such error.
 fn delete_abandoned(folder: &std::path::Path) -> io::Result<()> {
-    let delete_if_old = |file: DirEntry| {
+    let delete_if_old = |file: &DirEntry| {
         let age = file.metadata()?.modified()?.elapsed();
         if age.is_ok_and(|age| age > ABANDONED_AFTER) {
             fs::remove_file(file.path())?;
         }
         Ok::<_, io::Error>(())
     };
+    let mut result = Ok(());
     for file in folder.read_dir()? {
         let file = file?;
-        if file.file_name().to_string_lossy().starts_with(UNFINISHED) {
-            // Another process may complete or delete it meanwhile.
-            match delete_if_old(file) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                other => other?,
-            }
+        let name = file.file_name().to_string_lossy().into_owned();
+        // Another process may complete or delete it meanwhile.
+        if name.starts_with(UNFINISHED)
+            && let Err(error) = delete_if_old(&file)
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            result = Err(io::Error::other(format!("{name}: {error}")));
         }
     }
-    Ok(())
+    result
 }
 
 fn read_part(contents: &mut (dyn Read + Send)) -> io::Result<Bytes> {

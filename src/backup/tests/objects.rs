@@ -147,7 +147,7 @@ async fn large_object_in_a_folder_is_complete_or_absent() {
 
 /// Regression: each killed upload left a file of up to the snapshot's size for ever.
 #[tokio::test]
-async fn prune_deletes_only_old_unfinished_files() {
+async fn only_old_unfinished_files_are_deleted() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
     let names = ["unfinished#recent", "unfinished#old", "of the operator#1"];
@@ -157,8 +157,13 @@ async fn prune_deletes_only_old_unfinished_files() {
         file.set_modified(std::time::SystemTime::now() - age)
             .unwrap();
     }
-    let catalog = Catalog::read(&store).await.unwrap();
-    store.prune(&catalog, |_| 0).await.unwrap();
+    let undeletable = folder.path().join("unfinished#folder");
+    std::fs::create_dir(&undeletable).unwrap();
+    let undeletable = std::fs::File::open(undeletable).unwrap();
+    undeletable.set_modified(std::time::UNIX_EPOCH).unwrap();
+
+    let error = store.delete_abandoned_files().await.unwrap_err();
+    assert!(error.to_string().contains("unfinished#folder"), "{error}");
     let remains = names.map(|name| folder.path().join(name).exists());
     assert_eq!(remains, [true, false, true]);
 }
