@@ -1,7 +1,7 @@
 //! Encodes events as `events` fields of a `WatchResponse`, from stored records and without decoding
 //! them.
 
-use std::collections::BTreeMap;
+use std::{borrow::Borrow, collections::BTreeMap};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::encoding::{encode_varint, encoded_len_varint};
@@ -119,6 +119,19 @@ pub(super) fn append_event(
     let previous = previous(history, change, revision, format.prev_kv)?;
     write_event(out, change, revision, previous.as_ref());
     Ok(())
+}
+
+/// Announces the previous values of these changes, each of which has its revision. If the store
+/// exceeds the cache, the thread would otherwise wait for the disk at each event.
+pub(super) fn expect_previous<C: Borrow<Change>>(
+    history: &dyn History,
+    changes: impl Iterator<Item = (i64, C)>,
+) -> Result<(), WatchFault> {
+    let mut keys = changes.filter_map(|(revision, change)| {
+        let Change { key, creates, .. } = change.borrow();
+        (!creates).then(|| (key.clone(), revision))
+    });
+    history.expect_previous(&mut keys)
 }
 
 /// The previous record, if it is requested, exists and is not compacted.

@@ -84,6 +84,15 @@ impl Groups {
         &mut self.groups[id]
     }
 
+    /// Calls `found` with the synced watchers of each group that has this key.
+    pub(crate) fn search_synced(&self, key: &Bytes, mut found: impl FnMut(&[usize])) {
+        if let Some(&id) = self.by_key.get(key) {
+            found(&self.groups[id].synced);
+        }
+        self.by_range
+            .search(key, |id| found(&self.groups[id].synced));
+    }
+
     /// Fills `matched` of every group that has synced watchers and one of the changed keys. Adds
     /// these groups to `touched`. In a revision with many changes, those with few matches come first.
     ///

@@ -60,6 +60,15 @@ pub trait History: Send + Sync + 'static {
     /// # Errors
     /// [`HistoryError::Fault`] if the state file cannot be read or is damaged.
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError>;
+    /// Announces calls of [`Self::previous`] with these keys and revisions, so that a disk can read
+    /// their records together. It need not use `changes`.
+    ///
+    /// # Errors
+    /// If the state file cannot be read or is damaged.
+    fn expect_previous(
+        &self,
+        changes: &mut dyn Iterator<Item = (Bytes, i64)>,
+    ) -> Result<(), WatchFault>;
 }
 
 /// The backend failed. The member is about to stop, and no watcher may be sent anything further.

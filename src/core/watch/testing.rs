@@ -17,7 +17,7 @@ use quorate_state::{
     mvcc::{Change, ChangeKind, RevisionChanges, RevisionPart, Revisions},
 };
 
-use super::{Delivery, Full, History, HistoryError, Notice, Outlet, Reservation};
+use super::{Delivery, Full, History, HistoryError, Notice, Outlet, Reservation, WatchFault};
 
 /// A history in memory.
 #[derive(Default)]
@@ -34,6 +34,8 @@ struct Inner {
     reads: usize,
     /// A revision with more changes is large. `None` if no revision is.
     changes_max: Option<usize>,
+    /// The keys and revisions whose previous values were announced.
+    expected: Vec<(Bytes, i64)>,
 }
 
 /// A change to commit.
@@ -104,6 +106,11 @@ fn changes_in<'a>(keys: &KeyRange, changes: impl Iterator<Item = Cow<'a, Change>
 }
 
 impl MemoryHistory {
+    /// Removes and returns the keys and revisions whose previous values were announced.
+    pub fn take_expected(&self) -> Vec<(Bytes, i64)> {
+        std::mem::take(&mut self.0.lock().expected)
+    }
+
     /// Commits the operations as one revision, which is readable at once. The caller may pass it to
     /// the hub or not.
     pub fn commit(&self, ops: &[Op]) -> Arc<RevisionChanges> {
@@ -270,6 +277,14 @@ impl History for MemoryHistory {
         Ok(inner
             .latest(key, before)
             .map(|record| record.encode_to_vec().into()))
+    }
+
+    fn expect_previous(
+        &self,
+        changes: &mut dyn Iterator<Item = (Bytes, i64)>,
+    ) -> Result<(), WatchFault> {
+        self.0.lock().expected.extend(changes);
+        Ok(())
     }
 }
 

@@ -60,6 +60,10 @@ impl EventFormat {
             ChangeKind::Delete => !self.filters.no_delete,
         }
     }
+
+    pub(crate) fn wants_previous(self, kind: ChangeKind) -> bool {
+        self.prev_kv && self.wants(kind)
+    }
 }
 
 /// What watchers must have in common to get the same bytes from history.

@@ -8,7 +8,7 @@ use quorate_state::{
     mvcc::{MvccStore, Revision, RevisionPart, Revisions},
 };
 use quorate_storage::backend::BackendError;
-use quorate_watch::{History, HistoryError};
+use quorate_watch::{History, HistoryError, WatchFault};
 
 /// Gives the watch hub access to the store.
 pub struct StoreHistory(pub Arc<MvccStore>);
@@ -76,5 +76,13 @@ impl History for StoreHistory {
             Err(HistoryError::Compacted { .. }) => Ok(None),
             read => read,
         }
+    }
+
+    fn expect_previous(
+        &self,
+        changes: &mut dyn Iterator<Item = (Bytes, i64)>,
+    ) -> Result<(), WatchFault> {
+        let expected = self.0.expect_previous(changes);
+        expected.map_err(|error| WatchFault(error.to_string()))
     }
 }

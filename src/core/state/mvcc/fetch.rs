@@ -74,12 +74,14 @@ impl View {
             records.push(Cow::Borrowed(record.as_deref().unwrap_or_default()));
         }
         to_read.sort_unstable();
+        let disk = self.disk()?;
+        let revisions: Vec<_> = to_read.iter().map(|(revision, _)| *revision).collect();
+        disk.expect_records(&revisions)?;
         for (revision, at) in to_read {
             records[at] = self.stored_record(revision, false)?;
         }
         let lengths = records.iter().map(|record| unpacked_len(record));
         list.reserve(lengths.map(frame_len).sum());
-        let disk = self.disk()?;
         for ((revision, _), record) in wanted.iter().zip(&records) {
             list.push_stored(disk, *revision, record)?;
         }

@@ -30,6 +30,9 @@ const CHANGES_MAX: usize = 1000;
 /// [`LARGE_BYTES`] of records. It is read only in parts.
 const LARGE_CHANGES: u32 = 10_000;
 const LARGE_BYTES: usize = 2 * 1024 * 1024;
+/// Previous values of about this size are requested together. More might displace each other from
+/// the cache.
+const EXPECTED_BYTES_MAX: usize = 16 << 20;
 
 /// Whole revisions in order.
 pub type Revisions = Vec<Arc<RevisionChanges>>;
@@ -150,6 +153,36 @@ impl MvccStore {
         view.get(&Bytes::copy_from_slice(key))?
             .map(|found| view.record(&found))
             .transpose()
+    }
+
+    /// Announces calls of [`Self::previous`] with these keys and main revisions. If this thread has
+    /// recently waited for the disk, their records are requested together. Otherwise `changes` is
+    /// not used.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or its index is damaged.
+    pub fn expect_previous(&self, changes: impl Iterator<Item = (Bytes, i64)>) -> Result<()> {
+        // The revision is read first, so that the state has everything up to it.
+        let current = self.current_revision();
+        let view = View::new(self.backend().state(), current);
+        let disk = view.disk()?;
+        if !disk.has_waited() {
+            return Ok(());
+        }
+        let mut revisions = Vec::new();
+        let mut bytes = 0;
+        for (key, before) in changes {
+            let found = view.get_at(&key, before - 1)?;
+            if let Some(on_disk) = found.filter(|found| found.record.is_none()) {
+                revisions.push(on_disk.revision);
+                bytes += on_disk.version.value_bytes as usize;
+            }
+            if bytes > EXPECTED_BYTES_MAX {
+                break;
+            }
+        }
+        revisions.sort_unstable();
+        disk.expect_records(&revisions)
     }
 }
 

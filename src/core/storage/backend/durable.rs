@@ -111,6 +111,18 @@ pub trait DurableRead: Send {
     fn request(&self, _table: Table, _key: &[u8]) -> Result<()> {
         Ok(())
     }
+    /// Announces that the puts of these ascending revisions are read next. If their records are not
+    /// cached, it starts to read them all together.
+    ///
+    /// # Errors
+    /// [`BackendError::Lmdb`] if LMDB cannot read the table.
+    fn expect_records(&self, _revisions: &[Revision]) -> Result<()> {
+        Ok(())
+    }
+    /// Returns whether this thread has waited for the disk since its last call.
+    fn has_waited(&self) -> bool {
+        false
+    }
     /// Returns all rows from `from` on.
     ///
     /// # Errors

@@ -20,7 +20,7 @@ use quorate_state::mvcc::{Change, RevisionChanges, Revisions};
 use super::WatchHub;
 use crate::{
     Events, Full, HistoryError, WatchFault,
-    encode::append_event,
+    encode::{append_event, expect_previous},
     group::GroupId,
     ranges::Keys,
     watcher::{Audience, State},
@@ -268,7 +268,14 @@ impl WatchHub {
         let mut encoded = BytesMut::new();
         // The revision that is being encoded, and the bytes and the number of the events before it.
         let (mut current, mut bytes_before, mut count_before) = (0, 0, 0);
-        for (revision, change) in slice.of_keys(&self.groups.get(group).keys) {
+        let changes = slice.of_keys(&self.groups.get(group).keys);
+        if format.prev_kv {
+            let wanted = changes
+                .clone()
+                .filter(|(at, it)| *at >= from && format.wants(it.kind));
+            expect_previous(self.history.as_ref(), wanted)?;
+        }
+        for (revision, change) in changes {
             share.changes += 1;
             if revision < from || !format.wants(change.kind) {
                 continue;
@@ -366,7 +373,7 @@ impl<'a> Slice<'a> {
     }
 
     /// Returns the changes of these keys, in order.
-    fn of_keys(&self, keys: &Keys) -> impl Iterator<Item = (i64, &Change)> {
+    fn of_keys(&self, keys: &Keys) -> impl Iterator<Item = (i64, &Change)> + Clone {
         let first = self
             .by_key
             .partition_point(|&at| self.changes[at].1.key < keys.start());

@@ -12,8 +12,10 @@ use quorate_state::{key_range::KeyRange, mvcc::Change};
 
 use super::WatchHub;
 use crate::{
-    Events, Full, History, HistoryError, Notice, WatchFault, encode::append_event,
-    held::HeldRevisions, watcher::Audience,
+    Events, Full, History, HistoryError, Notice, WatchFault,
+    encode::{append_event, expect_previous},
+    held::HeldRevisions,
+    watcher::Audience,
 };
 
 /// A step ends when it has encoded this many bytes.
@@ -202,6 +204,10 @@ impl Encoding {
             };
             self.read = part.changes.into();
             self.unread_from = part.next_sub;
+            let changes = self.read.iter();
+            let wanted = changes.filter(|change| format.wants_previous(change.kind));
+            expect_previous(history, wanted.map(|change| (from, change)))
+                .map_err(|fault| HistoryError::Fault(fault.0))?;
         }
 
         let mut encoded = BytesMut::new();

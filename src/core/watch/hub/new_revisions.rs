@@ -1,19 +1,25 @@
 //! Sends each new revision to the synced watchers whose keys it changes.
 
-use std::sync::Arc;
+use std::{cell::Cell, ops::RangeInclusive, sync::Arc};
 
-use quorate_state::mvcc::RevisionChanges;
+use quorate_state::mvcc::{Change, RevisionChanges};
 
 use super::WatchHub;
 use crate::{
     WatchFault,
-    encode::{RevisionEvents, Selection},
+    encode::{RevisionEvents, Selection, expect_previous},
     group::GroupId,
     watcher::{EventFormat, State},
 };
 
 /// A group keeps the memory for this many matches between revisions.
 const MATCHED_CAPACITY_MAX: usize = 128;
+/// The previous values of up to this many revisions are announced together.
+const EXPECTED_REVISIONS_MAX: usize = 256;
+/// So are those of this many changes. If the thread waits for each of fewer, more arrive meanwhile.
+const EXPECTED_CHANGES: RangeInclusive<usize> = 32..=4096;
+/// The search for them ends after this many groups and watchers.
+const EXPECTED_STEPS_MAX: usize = 500_000;
 
 impl WatchHub {
     /// Distributes new revisions, in order. Revisions that the hub already has are skipped.
@@ -24,16 +30,45 @@ impl WatchHub {
         if self.watchers.is_empty() {
             return Ok(());
         }
-        for changes in revisions {
-            if changes.revision > self.revision + 1 {
-                self.fall_behind();
-            }
-            if changes.revision == self.revision + 1 {
-                self.deliver(changes)?;
+        for revisions in revisions.chunks(EXPECTED_REVISIONS_MAX) {
+            self.expect_previous(revisions)?;
+            for changes in revisions {
+                if changes.revision > self.revision + 1 {
+                    self.fall_behind();
+                }
+                if changes.revision == self.revision + 1 {
+                    self.deliver(changes)?;
+                }
             }
         }
         self.answer_waiting_progress();
         Ok(())
+    }
+
+    /// Announces the previous values that synced watchers get with these revisions, if they are many.
+    fn expect_previous(&self, revisions: &[Arc<RevisionChanges>]) -> Result<(), WatchFault> {
+        let count: usize = revisions.iter().map(|one| one.changes.count()).sum();
+        if count < *EXPECTED_CHANGES.start() {
+            return Ok(());
+        }
+        let changes = revisions
+            .iter()
+            .flat_map(|one| one.changes.iter().map(|change| (one.revision, change)));
+        let steps = Cell::new(0);
+        let is_wanted = |change: &Change| {
+            let wants = |index: &usize| self.watchers[*index].format.wants_previous(change.kind);
+            let mut is_wanted = false;
+            self.groups.search_synced(&change.key, |synced| {
+                steps.update(|steps| steps + 1 + synced.len());
+                is_wanted |= synced.iter().any(wants);
+            });
+            is_wanted
+        };
+        let wanted = changes
+            .take(*EXPECTED_CHANGES.end())
+            .take_while(|_| steps.get() < EXPECTED_STEPS_MAX)
+            .filter(|(_, change)| is_wanted(change));
+        expect_previous(self.history.as_ref(), wanted)
     }
 
     /// Reports that revisions were lost, or that a snapshot has replaced the store. The synced

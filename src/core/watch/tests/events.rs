@@ -174,3 +174,25 @@ fn synced_watchers_share_encoded_events() {
     assert_eq!(parts.len(), 2);
     assert_eq!(parts[0], parts[1]);
 }
+
+#[test]
+fn only_previous_values_that_watchers_get_are_announced() {
+    let with_previous = |spec| WatchSpec {
+        prev_kv: true,
+        ..spec
+    };
+    let mut rig = Rig::with_stream();
+    rig.hub.create(0, with_previous(on("a")));
+    rig.hub.create(0, on("b"));
+    let commit = |_| rig.history.commit(&[put("a", "1"), put("b", "1")]);
+    let revisions: Vec<_> = (0..20).map(commit).collect();
+    rig.feed(&revisions);
+    // Revision 2 has created the keys.
+    let expected: Vec<_> = (3..22).map(|revision| ("a".into(), revision)).collect();
+    assert_eq!(rig.history.take_expected(), expected);
+
+    rig.hub.create(0, with_previous(since(10, on("a"))));
+    rig.hub.create(0, since(2, on("b")));
+    rig.catch_up();
+    assert_eq!(rig.history.take_expected(), expected[7..]);
+}

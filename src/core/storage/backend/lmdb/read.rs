@@ -4,18 +4,31 @@
 //! checks the layout of each leaf, and the row before its start.
 
 use std::{
-    cell::RefCell,
+    cell::{Cell, RefCell},
+    hint::black_box,
     sync::{Arc, atomic::Ordering},
 };
+
+use quorate_platform::major_page_faults;
 
 use super::{
     super::{BackendError, Dictionaries, DurableRead, NodeCache, Result, Row, Rows, Table, pages},
     environment::{Commit, Environment, OpenFile, Readers, fault},
     leaf_requests::LeafRequests,
     raw::{LmdbTree, MappedRow, MappedRows, RawValue, ReadTxn},
-    read_ahead::{AROUND_NODE_BYTES, AROUND_RECORD_BYTES, ListReadAhead, ReadAhead, read_around},
+    read_ahead::{
+        AROUND_NODE_BYTES, AROUND_RECORD_BYTES, ListReadAhead, ReadAhead, read_around,
+        request_values,
+    },
     rows::{checked_joined_row, checked_row},
 };
+use crate::revision::Revision;
+
+/// Of this many records that are read together, one at most shows whether they are cached. Fewer
+/// are read one by one, so short lists make no system call.
+const RECORDS_PER_SAMPLE: usize = 32;
+/// About this many samples suffice for any number of records.
+const SAMPLES_MAX: usize = 8;
 
 pub(super) struct LmdbRead {
     /// `None` only while this is dropped.
@@ -69,6 +82,46 @@ impl LmdbRead {
             Table::Node if is_preloading() => read_around(value, AROUND_NODE_BYTES),
             _ => {}
         }
+    }
+
+    /// Returns the stored bytes of a put, without reading or checking them.
+    fn unchecked_record(&self, revision: Revision) -> Result<Option<&[u8]>> {
+        let key = revision.record_key(false);
+        for tree in self.file.trees_of(Table::Record) {
+            let found = RawValue::get(self.txn(), tree, key.as_ref());
+            if let Some(value) = found.map_err(fault(&self.file.place, "read"))? {
+                return Ok(Some(value.bytes()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Reads a few of these records, and returns whether one of them had to wait for the disk.
+    fn are_records_cold(&self, revisions: &[Revision]) -> Result<bool> {
+        let faults = major_page_faults();
+        let distance = RECORDS_PER_SAMPLE.max(revisions.len() / SAMPLES_MAX);
+        for revision in revisions.iter().step_by(distance) {
+            let record = self.unchecked_record(*revision)?;
+            black_box(record.and_then(<[u8]>::first).copied());
+            if major_page_faults() > faults {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Requests the leaves of these records, and then the pages of those that are too large for a
+    /// leaf.
+    fn request_records(&self, revisions: &[Revision]) -> Result<()> {
+        let keys: Vec<_> = revisions.iter().map(|at| at.record_key(false)).collect();
+        self.file.request_records(self.txn(), &keys);
+        let mut large = Vec::new();
+        for revision in revisions {
+            let record = self.unchecked_record(*revision)?;
+            large.extend(record.filter(|record| record.len() > self.file.page_bytes / 3));
+        }
+        request_values(&large);
+        Ok(())
     }
 
     /// Returns the rows of one tree from `from` on.
@@ -146,6 +199,19 @@ impl DurableRead for LmdbRead {
             }
         }
         Ok(())
+    }
+
+    fn expect_records(&self, revisions: &[Revision]) -> Result<()> {
+        if revisions.len() >= RECORDS_PER_SAMPLE && self.are_records_cold(revisions)? {
+            self.request_records(revisions)?;
+        }
+        Ok(())
+    }
+
+    fn has_waited(&self) -> bool {
+        thread_local!(static FAULTS: Cell<u64> = const { Cell::new(0) });
+        let faults = major_page_faults();
+        FAULTS.replace(faults) < faults
     }
 
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {

@@ -111,6 +111,31 @@ pub(super) fn read_around(bytes: &[u8], block_bytes: usize) {
 }
 
 /// Asks the system to read mapped pages, without waiting for them.
+/// Requests these values of the memory map, with one request for neighbours.
+pub(super) fn request_values(values: &[&[u8]]) {
+    let places = values.iter().map(|it| (it.as_ptr().addr(), it.len()));
+    for run in runs_of_pages(places.collect(), rustix::param::page_size()) {
+        for start in run.clone().step_by(STEP_BYTES) {
+            request(start, STEP_BYTES.min(run.end - start));
+        }
+    }
+}
+
+/// Returns the addresses that cover values, each of which has an address and a length.
+fn runs_of_pages(mut values: Vec<(usize, usize)>, page_bytes: usize) -> Vec<Range<usize>> {
+    values.sort_unstable();
+    let mut runs = Vec::<Range<usize>>::new();
+    for (at, bytes) in values {
+        // The length is not checked yet, and may be damaged.
+        let end = at + bytes.min(AHEAD_BYTES_MAX);
+        match runs.last_mut() {
+            Some(run) if at <= run.end + GAP_BYTES_MAX => run.end = run.end.max(end),
+            _ => runs.push(at - at % page_bytes..end),
+        }
+    }
+    runs
+}
+
 fn request(address: usize, bytes: usize) {
     // SAFETY: this advice changes no memory. If it fails, reads are only slower.
     #[expect(unsafe_code, reason = "other kinds of advice are unsafe")]
@@ -126,6 +151,24 @@ fn request(address: usize, bytes: usize) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn neighbouring_values_share_a_request() {
+        let values = [
+            (409_616, 5000),
+            (4112, 3000),
+            (12_304, 3000),
+            (1 << 30, 1 << 31),
+        ];
+        assert_eq!(
+            runs_of_pages(values.into(), 4096),
+            [
+                4096..15_304,
+                409_600..414_616,
+                1 << 30..(1 << 30) + AHEAD_BYTES_MAX
+            ]
+        );
+    }
 
     #[test]
     fn only_long_sequential_scans_read_ahead() {
