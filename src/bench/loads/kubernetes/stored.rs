@@ -59,6 +59,8 @@ pub struct ObjectsLoad {
     pub objects: StoredObjects,
     /// Watchers of all objects during [`ObjectsOperation::Update`].
     pub watchers: usize,
+    /// Whether they also get the previous values, as an API server does.
+    pub prev_kv: bool,
     /// Compactions during [`ObjectsOperation::Update`].
     pub compaction: Compaction,
 }
@@ -148,6 +150,10 @@ impl ObjectsLoad {
                 || (self.watchers == 0 && self.compaction.interval.is_zero()),
             "--watchers and --compact-interval work only with the operation `update`"
         );
+        ensure!(
+            self.watchers > 0 || !self.prev_kv,
+            "--prev-kv needs --watchers"
+        );
         if operation != ObjectsOperation::Create {
             objects
                 .write_missing(pool)
@@ -210,6 +216,7 @@ impl ObjectsLoad {
             let everything = WatchCreateRequest {
                 key,
                 range_end,
+                prev_kv: self.prev_kv,
                 ..WatchCreateRequest::default()
             };
             stream.create(everything).await?;

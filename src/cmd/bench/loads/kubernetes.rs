@@ -65,6 +65,9 @@ pub(crate) struct StoredArgs {
     /// Watchers of all objects, during `update`
     #[arg(long, default_value_t = 0)]
     watchers: usize,
+    /// Those watchers also get the previous values, as an API server does
+    #[arg(long)]
+    prev_kv: bool,
     #[command(flatten)]
     compaction: CompactArgs,
 }
@@ -75,6 +78,7 @@ impl From<StoredArgs> for quorate_bench::ObjectsLoad {
             operation: args.operation.into(),
             objects: args.objects.into(),
             watchers: args.watchers,
+            prev_kv: args.prev_kv,
             compaction: args.compaction.into(),
         }
     }
