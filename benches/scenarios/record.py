@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Runs one member with far more data than memory, under steady writes, compactions, three watchers,
-paged lists and a continuous backup. It then copies the file, saves a snapshot, defragments, adds a
+paged lists and a continuous backup. It then copies the file, saves snapshots, defragments, adds a
 member, deletes a tenth of the keys and restarts, all under those writes. It prints a Markdown table
 and plots the run.
 
@@ -29,7 +29,7 @@ SAMPLE_SECONDS = 5
 LIST_SECONDS = 30
 # A new member that has not caught up in this time is given up.
 CATCH_UP_SECONDS_MAX = 900
-STEPS = ["steady", "copy", "snapshot", "defragment", "catch-up", "delete", "revoke", "restart"]
+STEPS = ["steady", "copy", "native-snapshot", "snapshot", "defragment", "catch-up", "delete", "revoke", "restart"]
 
 
 class Run:
@@ -84,6 +84,8 @@ class Run:
         load = (f"objects update {self.objects} --watchers 3 --clients 1000 --connections 4 "
                 f"--rate {self.args.rate} --duration 24h --seed {len(self.marks) + 1} "
                 f"--compact-interval {interval}s --compact-index-delta {interval * self.args.rate}")
+        if self.args.prev_kv:
+            load += " --prev-kv"
         stop, failures = threading.Event(), []
         threads = [threading.Thread(target=self.sample, args=[stop, failures]),
                    threading.Thread(target=self.list_folders, args=[stop, failures])]
@@ -107,6 +109,8 @@ class Run:
         yield f"{title}: failed requests", report["errors"] + len(failures)
         yield f"{title}: p99 of writes in ms", report["latency_us"]["p99"] / 1000
         yield f"{title}: slowest write in ms", report["latency_us"]["max"] / 1000
+        [events] = report["parts"]
+        yield f"{title}: p99 of the delay of events in ms", events["latency_us"]["p99"] / 1000
         if title == "steady":
             yield "steady: CPU of the member per write in µs", report["server_cpu_us_per_request"]
             yield "steady: CPU of the load per write in µs", report["generator_cpu_us_per_request"]
@@ -115,6 +119,8 @@ class Run:
         with lab.scratch(self.args.backup_store) as store, contextlib.ExitStack() as stack:
             if self.args.backup:
                 command = [self.args.quorate, "--endpoints", self.member.url, "backup", "run", store]
+                if self.args.native_backup:
+                    command.append("--native")
                 backup = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL))
                 stack.callback(backup.terminate)
             yield from self.under_load("steady", lambda: time.sleep(60 * self.args.minutes))
@@ -134,11 +140,20 @@ class Run:
             copy = ["dd", f"if={state}", f"of={folder}/copy", "bs=1M", "conv=fsync"]
             yield from self.under_load("copy", lambda: lab.run(*copy))
 
-    def snapshot(self):
+    def save(self, title, *flags):
+        """Saves a snapshot beside the writes, and restores it without them."""
         with lab.scratch() as folder:
             saved = folder / "snapshot"
-            yield from self.under_load("snapshot", lambda: self.member.ctl("snapshot", "save", saved))
-            yield "snapshot: its size in GB", saved.stat().st_size / 1e9
+            yield from self.under_load(title, lambda: self.member.ctl("snapshot", "save", *flags, saved))
+            yield f"{title}: its size in GB", saved.stat().st_size / 1e9
+            restore = [self.args.quorate, "snapshot", "restore", saved, "--data-dir", folder / "restored"]
+            yield f"{title}: its restore in seconds", lab.seconds(lambda: lab.run(*restore))
+
+    def snapshot(self):
+        yield from self.save("snapshot")
+
+    def native_snapshot(self):
+        yield from self.save("native snapshot", "--native")
 
     def defragment(self):
         yield from self.under_load("defragment", lambda: self.member.ctl("defrag"))
@@ -213,11 +228,13 @@ def main():
     parser.add_argument("--server", type=shlex.split, help="measure this command, such as etcd, instead")
     parser.add_argument("--objects", type=int, default=10_000_000)
     parser.add_argument("--encrypted", action="store_true", help="use values that do not compress")
+    parser.add_argument("--prev-kv", action="store_true", help="the watchers also get the previous values")
     parser.add_argument("--memory", type=float, default=8, help="limit of the member in GB")
     parser.add_argument("--rate", type=int, default=8000, help="writes per second")
     parser.add_argument("--minutes", type=float, default=30, help="length of the steady load")
     parser.add_argument("--compact-seconds", type=int, default=300, help="interval and age of compactions")
     parser.add_argument("--backup-store", default=".", help="a folder for the backup, best on another disk")
+    parser.add_argument("--native-backup", action="store_true", help="the backup saves native snapshots")
     parser.add_argument("--no-backup", dest="backup", action="store_false")
     parser.add_argument("--steps", nargs="+", choices=STEPS, default=STEPS)
     args = parser.parse_args()

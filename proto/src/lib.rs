@@ -72,6 +72,9 @@ pub mod metadata {
     /// response, it is `true` if that member was removed, else `false`. Both are UTF-8. etcd
     /// ignores it.
     pub const WAS_REMOVED: &str = "quorate-was-removed-bin";
+    /// Present in a `Snapshot` request for a native backup. etcd ignores it, and sends its own
+    /// format.
+    pub const NATIVE_SNAPSHOT: &str = "quorate-native-snapshot";
     /// Present in a `Status` response while the cluster is in etcd mode.
     pub const ETCD_MODE: &str = "quorate-etcd-mode";
     /// Present in every `Status` response of Quorate, which otherwise reports etcd's version. Its

@@ -4,9 +4,9 @@ use std::{pin::pin, time::Duration};
 
 use quorate_proto::{
     etcdserverpb::{
-        StatusRequest, StatusResponse, auth_client::AuthClient, cluster_client::ClusterClient,
-        kv_client::KvClient, lease_client::LeaseClient, maintenance_client::MaintenanceClient,
-        watch_client::WatchClient,
+        SnapshotRequest, StatusRequest, StatusResponse, auth_client::AuthClient,
+        cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
+        maintenance_client::MaintenanceClient, watch_client::WatchClient,
     },
     storage::storage_client::StorageClient,
     unary::RequestBytes,
@@ -172,6 +172,14 @@ pub(crate) fn announce_version<T>(request: &mut Request<T>) {
         "client-api-version",
         MetadataValue::from_static(API_VERSION),
     );
+}
+
+/// Makes Quorate send a native snapshot. etcd sends its own format all the same.
+pub fn ask_for_native_snapshot(request: &mut Request<SnapshotRequest>) {
+    let value = MetadataValue::from_static("true");
+    request
+        .metadata_mut()
+        .insert(quorate_proto::metadata::NATIVE_SNAPSHOT, value);
 }
 
 /// Makes the server refuse the stream while it has no leader. So a stream to a partitioned member

@@ -64,7 +64,7 @@ pub mod watcher;
 
 pub use address::address;
 pub use client::{Client, Retry};
-pub use connection::{BeforeSending, Connection, require_leader};
+pub use connection::{BeforeSending, Connection, ask_for_native_snapshot, require_leader};
 pub use error::{Diagnosis, Error, Stage};
 pub use http_page::fetch_page;
 pub use lease::Lease;
@@ -74,5 +74,5 @@ pub use observed::Traffic;
 pub use options::{Credentials, Options};
 pub use quorate_net::tls::{ClientTlsSettings, IdentityFiles};
 pub use quorate_proto as proto;
-pub use tonic::{Code, Status};
+pub use tonic::{Code, Request, Status};
 pub use watcher::{Watch, WatchId, Watcher};

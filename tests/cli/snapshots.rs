@@ -1,6 +1,7 @@
-//! Snapshots in etcd's file format: saved from a running member, restored to new clusters.
+//! Snapshots in etcd's file format and native ones: saved from a running member, restored to new
+//! clusters.
 
-use std::{io::Read, path::Path};
+use std::{fs, io::Read, path::Path};
 
 use flate2::read::GzDecoder;
 use quorate_proto::etcdserverpb::{
@@ -9,6 +10,7 @@ use quorate_proto::etcdserverpb::{
 
 use crate::common::{
     Clients, Cluster, Member, ServerCommand,
+    auth::{self, PASSWORD},
     blocking::{make_dir, quorate},
     put, range_all,
     storage::run,
@@ -30,7 +32,17 @@ pub async fn restored(snapshot: &Path, size: usize) -> Cluster {
 }
 
 #[tokio::test]
-pub(crate) async fn restored_clusters_have_the_data_of_the_snapshot() {
+async fn restored_clusters_have_the_data_of_the_snapshot() {
+    save_and_restore("--native=false").await;
+}
+
+#[tokio::test]
+async fn restored_clusters_have_the_data_of_a_native_snapshot() {
+    save_and_restore("--native").await;
+}
+
+/// Saves a snapshot with this flag, and compares it and clusters of one and three with its source.
+async fn save_and_restore(format: &str) {
     let cluster = Cluster::single().await;
     let mut clients = cluster.clients().await;
     clients
@@ -81,6 +93,7 @@ pub(crate) async fn restored_clusters_have_the_data_of_the_snapshot() {
         &cluster.endpoints()[0],
         "snapshot",
         "save",
+        format,
         path.to_str().unwrap(),
     ]);
     assert_eq!(
@@ -90,6 +103,8 @@ pub(crate) async fn restored_clusters_have_the_data_of_the_snapshot() {
             path.display()
         )
     );
+    let is_native = fs::read(&path).unwrap().starts_with(b"quorate snapshot");
+    assert_eq!(is_native, format == "--native");
     let status: serde_json::Value = serde_json::from_str(&quorate(&[
         "etcdutl",
         "snapshot",
@@ -146,7 +161,7 @@ async fn snapshot_of_etcd_can_be_restored() {
     GzDecoder::new(&include_bytes!("data/etcd/plain-snapshot.db.gz")[..])
         .read_to_end(&mut bytes)
         .unwrap();
-    std::fs::write(&path, bytes).unwrap();
+    fs::write(&path, bytes).unwrap();
     let restored = restored(&path, 1).await;
     let mut clients = restored.clients().await;
     // What etcd answered.
@@ -155,13 +170,79 @@ async fn snapshot_of_etcd_can_be_restored() {
 }
 
 #[tokio::test]
+async fn native_snapshot_keeps_users_but_not_their_tokens() {
+    let cluster = auth::cluster(1, &[], &[]).await;
+    let old_token = auth::log_in(&mut cluster.clients().await, "root").await;
+    let path = cluster.dir().join("native.db");
+    let save = |user| {
+        format!(
+            "snapshot save --native {} --user={user}:{PASSWORD}",
+            path.display()
+        )
+    };
+    let refusal = run(&cluster, &save("alice")).await.unwrap_err();
+    assert!(refusal.contains("permission denied"), "{refusal}");
+    run(&cluster, &save("root")).await.unwrap();
+
+    let restored = restored(&path, 1).await;
+    let mut clients = restored.clients().await;
+    let new_token = auth::log_in(&mut clients, "root").await;
+    let put_with = |token| auth::with_token(token, auth::put("key"));
+    clients.kv.put(put_with(&new_token)).await.unwrap();
+    let refusal = auth::refused(clients.kv.put(put_with(&old_token)).await);
+    assert!(refusal.contains("invalid auth token"), "{refusal}");
+}
+
+#[tokio::test]
+async fn changed_native_snapshot_is_refused_by_all_commands() {
+    let cluster = Cluster::single().await;
+    put(&mut cluster.clients().await, "key", "value").await;
+    let [path, to] = ["native.db", "restored"].map(|name| cluster.dir().join(name));
+    run(
+        &cluster,
+        &format!("snapshot save --native {}", path.display()),
+    )
+    .await
+    .unwrap();
+    let saved = fs::read(&path).unwrap();
+    let mut changed = saved.clone();
+    changed[saved.len() - 40] ^= 1;
+
+    let data_dir = format!("--data-dir={}", to.display());
+    for contents in [&changed, &saved[..saved.len() - 1], &saved[..20]] {
+        fs::write(&path, contents).unwrap();
+        for command in [
+            "snapshot status",
+            "snapshot hashkv",
+            "diff --from-snapshot",
+            &format!("snapshot restore {data_dir} --skip-hash-check"),
+            &format!("migrate export {data_dir}-etcd"),
+        ] {
+            let line = format!("{command} {}", path.display());
+            let refusal = run(&cluster, &line).await.unwrap_err();
+            assert!(refusal.contains("does not match its checksum"), "{refusal}");
+        }
+    }
+    assert!(!to.exists());
+}
+
+#[tokio::test]
 async fn backup_keeps_prefix_quotas_and_a_raised_revision() {
+    keep_prefix_quotas_and_a_raised_revision("snapshot save").await;
+}
+
+#[tokio::test]
+async fn native_backup_keeps_prefix_quotas_and_a_raised_revision() {
+    keep_prefix_quotas_and_a_raised_revision("snapshot save --native").await;
+}
+
+async fn keep_prefix_quotas_and_a_raised_revision(save: &str) {
     let first = Cluster::single().await;
     let revision = put(&mut first.clients().await, "/a/1", "v").await;
     run(&first, "quota set /a/ --keys=2").await.unwrap();
     run(&first, "quota set --name=ann --rate=7").await.unwrap();
     let path = first.dir().join("first.db");
-    run(&first, &format!("snapshot save {}", path.display()))
+    run(&first, &format!("{save} {}", path.display()))
         .await
         .unwrap();
 
@@ -178,7 +259,7 @@ async fn backup_keeps_prefix_quotas_and_a_raised_revision() {
     );
     second.members[0].restart().await;
     let path = first.dir().join("second.db");
-    run(&second, &format!("snapshot save {}", path.display()))
+    run(&second, &format!("{save} {}", path.display()))
         .await
         .unwrap();
     let status: serde_json::Value = serde_json::from_str(&quorate(&[

@@ -21,4 +21,4 @@ pub(crate) use digest::EventDigest;
 pub use encryption::{PublicKeys, SecretKeys};
 #[cfg(not(feature = "encryption"))]
 use no_encryption as encryption;
-pub(crate) use snapshot::Snapshot;
+pub(crate) use snapshot::{Received, Snapshot};

@@ -1,14 +1,17 @@
-//! The snapshots of a backup: etcd's snapshot files, only encrypted.
+//! The snapshots of a backup: the files of `snapshot save`, only encrypted.
 
 use std::{
     fs::File,
-    io::{self, Read, Seek, SeekFrom, Write},
+    io::{self, BufWriter, Read, Seek, SeekFrom, Write},
     os::unix::fs::FileExt,
 };
 
-use quorate_state::etcd::{EtcdFileError, Users, check_version, revision_of_file};
+use quorate_state::etcd::{
+    EtcdFileError, NativeBackup, Users, check_version, export, revision_of_file,
+};
 use quorate_storage::{
-    bbolt::{Database, digest},
+    backend::{BackendError, Durable, Lmdb},
+    bbolt::{self, BboltError, Buckets, Database, digest},
     writeback::PacedWriter,
 };
 
@@ -19,24 +22,42 @@ use super::{
 use crate::{
     error::{Error, Result},
     names::{Millis, Object},
-    store::{SnapshotFile, Upload, scratch_file},
+    store::{BUFFER_BYTES, SnapshotFile, Upload, scratch_file},
 };
 
-/// A snapshot file whose SHA-256 is right. All its methods read the whole file.
-pub(crate) struct Snapshot {
-    pub(crate) database: Database<File>,
-    pub(crate) revision: i64,
-    /// The first 8 bytes of its SHA-256.
+/// A snapshot that a server has sent, and whose checksum is right.
+pub(crate) struct Received {
+    revision: i64,
+    /// See [`Snapshot::digest`].
     digest: u64,
 }
 
-impl Snapshot {
-    /// Checks the snapshot that a server has sent, and returns it with its users.
-    pub(crate) fn received(file: &SnapshotFile) -> Result<(Self, Users)> {
+/// A checked snapshot in etcd's format.
+pub(crate) struct Snapshot {
+    pub(crate) database: Database<File>,
+    pub(crate) revision: i64,
+    /// The first 8 bytes of its SHA-256, or the checksum of the native snapshot that it is made of.
+    digest: u64,
+}
+
+impl Received {
+    /// Reads a whole snapshot to check it, and returns it with its users.
+    pub(crate) fn check(file: &SnapshotFile) -> Result<(Self, Users)> {
         let unusable = |error: EtcdFileError| Error::Received(error.to_string());
-        let snapshot = Self::open(file.handle()?).map_err(unusable)?;
-        let users = Users::read(&snapshot.database).map_err(unusable)?;
-        Ok((snapshot, users))
+        if let Some(mut native) = NativeBackup::open(file.handle()?).map_err(unusable)? {
+            let received = Self {
+                revision: native.status.revision,
+                digest: native.status.hash.into(),
+            };
+            return Ok((received, native.users().map_err(unusable)?));
+        }
+        let Snapshot {
+            database,
+            revision,
+            digest,
+        } = Snapshot::open(file.handle()?).map_err(unusable)?;
+        let users = Users::read(&database).map_err(unusable)?;
+        Ok((Self { revision, digest }, users))
     }
 
     /// Makes the object from the `file` that was received. `place` is the open segment from before
@@ -51,9 +72,7 @@ impl Snapshot {
         time: Millis,
         keys: &PublicKeys,
     ) -> Result<Upload> {
-        let Self {
-            revision, digest, ..
-        } = self;
+        let Self { revision, digest } = self;
         if revision < place.last {
             return Err(Error::Received(format!(
                 "it has revision {revision}, but {} was recorded before",
@@ -85,19 +104,52 @@ impl Snapshot {
             contents: Box::new(file),
         })
     }
+}
 
-    /// Decrypts and checks a stored snapshot.
+impl Snapshot {
+    /// Decrypts and checks a stored snapshot. A native one is converted.
     pub(crate) fn unpack(object: &Object, mut file: File, keys: &SecretKeys) -> Result<Self> {
         if object.is_encrypted {
             file.rewind()?;
             let stored = std::mem::replace(&mut file, scratch_file()?);
             copy_plain(object, keys.decrypt(object, stored)?.by_ref(), &mut file)?;
         }
-        let snapshot = Self::open(file).map_err(|error| object.damaged(error))?;
+        let damaged = |error| object.damaged(error);
+        let snapshot = match NativeBackup::open(file.try_clone()?).map_err(damaged)? {
+            Some(native) => Self::convert(native).map_err(|error| match error {
+                EtcdFileError::File(BboltError::Io(error)) => Error::Scratch(error),
+                EtcdFileError::Backend(
+                    error @ (BackendError::DiskFull { .. }
+                    | BackendError::Io { .. }
+                    | BackendError::Lmdb { .. }),
+                ) => Error::Scratch(io::Error::other(error)),
+                error => damaged(error),
+            })?,
+            None => Self::open(file).map_err(damaged)?,
+        };
         if snapshot.revision != object.last || snapshot.digest != object.digest {
             return Err(object.damaged("it has the contents of another object"));
         }
         Ok(snapshot)
+    }
+
+    /// Writes the data of a native snapshot to a temporary file in etcd's format.
+    fn convert(mut native: NativeBackup<File>) -> Result<Self, EtcdFileError> {
+        let folder = tempfile::tempdir()?;
+        let state = Lmdb::open_unsynced(&folder.path().join("state.mdb"))?;
+        // Without its name, nothing remains of the state after a kill.
+        drop(folder);
+        native.copy_to(&state, &mut |_| {})?;
+
+        let disk = state.read()?;
+        let fill = |file: &mut dyn Buckets| export(disk.as_ref(), file);
+        let mut file = BufWriter::with_capacity(BUFFER_BYTES, tempfile::tempfile()?);
+        bbolt::write(&mut file, bbolt::measure(fill)?, fill)?;
+        Ok(Self {
+            database: Database::open(file.into_inner().map_err(io::Error::from)?)?,
+            revision: native.status.revision,
+            digest: native.status.hash.into(),
+        })
     }
 
     fn open(file: File) -> Result<Self, EtcdFileError> {

@@ -40,6 +40,7 @@ const WAITING_POLLS_MAX: usize = 3600;
 /// Where segments and snapshots go. It outlasts connections and timelines.
 pub(super) struct Destination {
     pub keys: PublicKeys,
+    pub has_native_snapshots: bool,
     pub uploads: Uploads,
     pub schedule: Schedule,
     pub hash_pause: Rc<HashPause>,
@@ -141,7 +142,9 @@ impl<'a> Session<'a> {
                         if let Some(need) = self.needed_download() {
                             let place = *self.recorder.place();
                             let keys = self.destination.keys.clone();
-                            downloading.set(download(connection.clone(), need, place, keys).fuse());
+                            let is_native = self.destination.has_native_snapshots;
+                            let next = download(connection.clone(), need, is_native, place, keys);
+                            downloading.set(next.fuse());
                         } else if self.may_stop() {
                             return Ok(());
                         }

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_client::{Connection, Error as RpcError, Status};
+use quorate_client::{Connection, Error as RpcError, Request, Status, ask_for_native_snapshot};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use quorate_state::etcd::Users;
 use quorate_storage::writeback::PacedWriter;
@@ -19,7 +19,7 @@ use tokio::{
 };
 
 use crate::{
-    contents::{PublicKeys, Snapshot},
+    contents::{PublicKeys, Received},
     error::{Error, Result},
     names::{Object, now},
     store::{SnapshotFile, Upload, append},
@@ -139,12 +139,14 @@ impl Schedule {
     }
 }
 
-/// Downloads a snapshot to a temporary file. `place` is the open segment.
+/// Downloads a snapshot to a temporary file. `place` is the open segment. Only an upload needs
+/// etcd's format, unless it `is_native`.
 ///
 /// The download never waits for the store, because the server cannot reuse its pages meanwhile.
 pub(super) async fn download(
     connection: Connection,
     need: Need,
+    is_native: bool,
     place: Object,
     keys: PublicKeys,
 ) -> Result<Downloaded> {
@@ -155,7 +157,11 @@ pub(super) async fn download(
     let mut writer = PacedWriter::new(file.handle()?);
     let mut unwritten = Vec::new();
     let mut first_bytes_at = None;
-    let mut pieces = receive(connection.maintenance().snapshot(SnapshotRequest {}))
+    let mut request = Request::new(SnapshotRequest {});
+    if is_native || matches!(need, Need::PasswordsOnly) {
+        ask_for_native_snapshot(&mut request);
+    }
+    let mut pieces = receive(connection.maintenance().snapshot(request))
         .await?
         .into_inner();
     while let Some(piece) = receive(pieces.message()).await? {
@@ -169,7 +175,7 @@ pub(super) async fn download(
 
     let pack = move || {
         writer.flush()?;
-        let (snapshot, users) = Snapshot::received(&file)?;
+        let (snapshot, users) = Received::check(&file)?;
         let time = first_bytes_at.expect("a valid snapshot is not empty");
         let upload = match need {
             Need::Upload => Some(snapshot.pack(file, &place, time, &keys)?),

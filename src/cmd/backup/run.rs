@@ -51,6 +51,11 @@ pub(crate) struct Args {
     #[arg(long, value_name = "SIZE")]
     snapshot_after: Option<ByteSize>,
 
+    /// Save native snapshots, which are much smaller and faster for a large store; etcd's tools
+    /// cannot read them
+    #[arg(long)]
+    native: bool,
+
     /// Serve /metrics for Prometheus and /health at this address, such as :2382
     #[arg(long, value_name = "HOST:PORT")]
     metrics_addr: Option<String>,
@@ -69,6 +74,7 @@ impl Args {
             keep: self.keep,
             snapshot_every: self.snapshot_every,
             snapshot_after_bytes: self.snapshot_after.map(|size| size.as_u64()),
+            has_native_snapshots: self.native,
         };
         let mut follower = Follower::new(client, store, settings).await?;
         if self.recipient.is_empty() {

@@ -11,7 +11,7 @@ use quorate_core::offline::{
 };
 
 use crate::cmd::{
-    snapshot::{NewMemberArgs, save},
+    snapshot::{Format, NewMemberArgs, save},
     support::{
         backup::{failure, one_path},
         context::Context,
@@ -71,7 +71,7 @@ impl Args {
             let existing_parent = data_dir.ancestors().skip(1).find(|path| path.is_dir());
             scratch = tempfile::tempdir_in(existing_parent.unwrap_or(".".as_ref()))?;
             let path = scratch.path().join("snapshot.db");
-            save(context, &path).await?;
+            save(context, &path, Format::Etcd).await?;
             Export::Backup(path)
         } else {
             let path = one_path("migrate export", &self.args)?;

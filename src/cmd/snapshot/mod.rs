@@ -7,7 +7,7 @@ mod save;
 pub(crate) mod status;
 
 pub(crate) use new_member::NewMemberArgs;
-pub(crate) use save::save;
+pub(crate) use save::{Format, save};
 
 use super::support::{context::Context, error::CliError};
 

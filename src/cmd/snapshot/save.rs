@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, path::Path};
 
-use quorate_client::{Retry, rpc_error};
+use quorate_client::{Retry, ask_for_native_snapshot, rpc_error};
 use quorate_command_line::Personality;
 use quorate_core::offline::{OfflineError, etcd_files::IncomingBackup};
 use quorate_proto::etcdserverpb::SnapshotRequest;
@@ -20,15 +20,27 @@ use crate::cmd::support::{
 
 /// Save a snapshot of one member to a file
 ///
-/// The file has the format of etcd's snapshots: it can be restored by quorate and by etcd. It gets
-/// its name when it is complete. With several endpoints, quorate asks the healthy member that has
-/// applied the most; etcdctl needs a single endpoint.
+/// Without --native, the file has the format of etcd's snapshots: it can be restored by quorate and
+/// by etcd. It gets its name when it is complete. With several endpoints, quorate asks the healthy
+/// member that has applied the most; etcdctl needs a single endpoint.
 #[derive(Clone, Debug, clap::Args)]
-#[command(override_usage = "quorate snapshot save <filename>")]
+#[command(override_usage = "quorate snapshot save [options] <filename>")]
 pub(crate) struct Args {
     /// File to write, or a URL that begins with s3://, gs:// or az://
     #[arg(value_name = "FILE", num_args = 0..)]
     args: Vec<OsString>,
+
+    /// Keep the data as the member stores it, which is much smaller and faster for a large store;
+    /// etcd cannot read such a file
+    #[arg(long)]
+    native: bool,
+}
+
+/// The format of a snapshot file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Format {
+    Etcd,
+    Native,
 }
 
 impl Args {
@@ -43,7 +55,12 @@ impl Args {
             );
             return Err(interrupted(text));
         }
-        let saving = async { save_anywhere(&with_one_member(context).await?, &path).await };
+        let format = if self.native {
+            Format::Native
+        } else {
+            Format::Etcd
+        };
+        let saving = async { save_anywhere(&with_one_member(context).await?, &path, format).await };
         let version = until_signal(Box::pin(saving)).await?;
         if context.global.output.is_some() {
             return context
@@ -91,14 +108,14 @@ async fn with_one_member(context: &Context) -> Result<Context, CliError> {
 }
 
 /// Like [`save`], where `path` may be a URL. Only a complete and checked file is uploaded.
-async fn save_anywhere(context: &Context, path: &Path) -> Result<String, CliError> {
+async fn save_anywhere(context: &Context, path: &Path, format: Format) -> Result<String, CliError> {
     let Some((store, name)) = object_at(path)? else {
-        return save(context, path).await;
+        return save(context, path, format).await;
     };
     restrict_new_files();
     let folder = tempfile::tempdir().map_err(quorate_backup::Error::Scratch)?;
     let local = folder.path().join("snapshot.db");
-    let version = save(context, &local).await?;
+    let version = save(context, &local, format).await?;
     store
         .put(
             &name,
@@ -113,7 +130,11 @@ async fn save_anywhere(context: &Context, path: &Path) -> Result<String, CliErro
 ///
 /// # Errors
 /// If the server cannot be reached or sends no complete backup, or the file cannot be written.
-pub(crate) async fn save(context: &Context, path: &Path) -> Result<String, CliError> {
+pub(crate) async fn save(
+    context: &Context,
+    path: &Path,
+    format: Format,
+) -> Result<String, CliError> {
     let client = context.global.client()?;
     let deadline = context
         .line
@@ -123,7 +144,10 @@ pub(crate) async fn save(context: &Context, path: &Path) -> Result<String, CliEr
         deadline,
         Retry::Idempotent,
         SnapshotRequest {},
-        async |connection, request| {
+        async |connection, mut request| {
+            if format == Format::Native {
+                ask_for_native_snapshot(&mut request);
+            }
             // The request may be repeated until the first piece has arrived.
             let mut pieces = connection
                 .maintenance()
@@ -136,27 +160,24 @@ pub(crate) async fn save(context: &Context, path: &Path) -> Result<String, CliEr
             )))
         },
     );
-    let (mut piece, mut pieces) = call.await.map_err(|error| interrupted(error.to_string()))?;
+    let (first, mut pieces) = call.await.map_err(|error| interrupted(error.to_string()))?;
     let saving = async {
-        let total = piece.remaining_bytes + piece.blob.len() as u64;
-        let mut file = IncomingBackup::create(path, total).map_err(failure)?;
+        let total = first.remaining_bytes + first.blob.len() as u64;
+        let mut file = IncomingBackup::create(path, total, &first.blob).map_err(failure)?;
+        if format == Format::Native && !file.is_native() {
+            note("Warning: this server sends no native snapshots, so the file has etcd's format");
+        }
         let bar = progress_bar("Saving");
         bar.set_length(total);
-        loop {
+        bar.inc(first.blob.len() as u64);
+        let failed = |status| interrupted(rpc_error::text(&status));
+        while let Some(piece) = pieces.message().await.map_err(failed)? {
             file.add(&piece.blob).map_err(failure)?;
             bar.inc(piece.blob.len() as u64);
-            match pieces
-                .message()
-                .await
-                .map_err(|status| interrupted(rpc_error::text(&status)))?
-            {
-                Some(next) => piece = next,
-                None => break,
-            }
         }
         file.finish().map_err(failure)?;
         bar.finish_and_clear();
-        Ok(piece.version)
+        Ok(first.version)
     };
     match deadline {
         Some(deadline) => timeout_at(deadline, saving)

@@ -96,9 +96,9 @@ pub enum OfflineError {
          error for the revisions that are left out"
     )]
     BumpAlone,
-    #[error("the snapshot has no SHA-256 at its end: the server has not sent all of it")]
+    #[error("the snapshot has no checksum at its end: the server has not sent all of it")]
     Unfinished,
-    #[error("the snapshot was damaged in transit: its SHA-256 is wrong; try again")]
+    #[error("the snapshot was damaged in transit: its checksum is wrong; try again")]
     DamagedInTransit,
     #[error(transparent)]
     EtcdLog(#[from] EtcdLogError),

@@ -1,24 +1,32 @@
 //! `snapshot restore` and `migrate import`: create the data directory of one member of a new
-//! cluster from etcd's data.
+//! cluster from a backup or from etcd's data.
 //!
 //! The database is imported into a new state file, and the rest of etcd's log is applied if there
-//! is one. `support/new_directory.rs` builds the directory around that file.
+//! is one. The rows of a native backup are only copied. `support/new_directory.rs` builds the
+//! directory around that file.
 
-use std::{path::Path, sync::Arc};
+use std::{fs::File, path::Path, sync::Arc};
 
 use quorate_raft::LogPoint;
 use quorate_state::{
     alarm::{AlarmKind, Alarms},
-    etcd::{Extensions, Raise, begin_etcd_mode, import},
+    etcd::{Extensions, NativeBackup, Raise, begin_etcd_mode, import},
+    membership::Membership,
 };
-use quorate_storage::backend::{Backend, Durable, Lmdb, Table, table::meta};
+use quorate_storage::backend::{
+    self, Backend, Durable, Lmdb, SizeEstimate, Table, index, table::meta,
+};
 
 use super::{
     error::{OfflineError, at},
-    etcd_files::etcd_member::{EtcdMember, Source},
+    etcd_files::{
+        etcd_member::{EtcdMember, Source},
+        file::{STATE_PER_NATIVE_BYTE, open_native},
+    },
     new_cluster::NewCluster,
     support::{
         data_paths::DataPaths,
+        disk_space,
         new_directory::{FirstState, NewDirectory, NewState, add_bump, clear},
         replay::Replay,
     },
@@ -67,23 +75,67 @@ pub fn restore(
     if (wanted.bump_revision != 0) != wanted.mark_compacted {
         return Err(OfflineError::BumpAlone);
     }
+    if let Source::Backup { path, .. } = &wanted.from
+        && let Some(backup) = open_native(path)?
+    {
+        return restore_native(wanted, backup, progress);
+    }
     let etcd = EtcdMember::open(&wanted.from)?;
     let extensions = Extensions::read(&etcd.database).map_err(at(wanted.from.path()))?;
     let raise = Raise::read(&etcd.database).map_err(at(wanted.from.path()))?;
     etcd.check_space(&wanted.to, 0)?;
 
-    let write_data = |path: &Path| {
-        let data = NewState::create(path)?;
+    build(wanted, raise, |state| {
         let total = etcd.database.bytes();
         let mut report = |bytes| progress(bytes, total);
-        import(&etcd.database, data.state.as_ref(), &mut report).map_err(at(&etcd.path))?;
+        import(&etcd.database, state.as_ref(), &mut report).map_err(at(&etcd.path))?;
         if !etcd.entries.is_empty() {
-            apply_log(&etcd, &data.state)?;
+            apply_log(&etcd, state)?;
         }
-        let data_revision = data.revision()?;
         // The extensions are added last, so that they refuse no entry that etcd has accepted.
-        extensions.add_to(&(data.state.clone() as _))?;
+        Ok(extensions.add_to(&(state.clone() as _))?)
+    })
+}
 
+/// Like [`restore`], for a native backup. The result has the same data as that of etcd's format.
+fn restore_native(
+    wanted: &Restore,
+    mut backup: NativeBackup<File>,
+    progress: &mut dyn FnMut(u64, u64),
+) -> Result<Restored, OfflineError> {
+    let path = wanted.from.path();
+    let total = backup.status.bytes;
+    if disk_space::check(&wanted.to, STATE_PER_NATIVE_BYTE * total).is_err() {
+        // Most rows need far less. Only a trial shows that.
+        let estimate = SizeEstimate::default();
+        backup.copy_to(&estimate, &mut |_| {}).map_err(at(path))?;
+        disk_space::check(&wanted.to, estimate.bytes())?;
+    }
+    build(wanted, None, |state| {
+        let mut report = |bytes| progress(bytes, total);
+        backup
+            .copy_to(state.as_ref(), &mut report)
+            .map_err(at(path))?;
+        let disk = state.read()?;
+        // This refuses a format that the build does not know, whose index would look damaged.
+        Membership::load(disk.as_ref())?;
+        index::check_all(disk.as_ref())?;
+        drop(disk);
+        clear_lease_checkpoints(state)?;
+        forget_old_cluster(state)
+    })
+}
+
+/// Builds the directory around the state that `fill` writes.
+fn build(
+    wanted: &Restore,
+    raise: Option<Raise>,
+    fill: impl FnOnce(&Arc<Lmdb>) -> Result<(), OfflineError>,
+) -> Result<Restored, OfflineError> {
+    let write_data = |path: &Path| {
+        let data = NewState::create(path)?;
+        fill(&data.state)?;
+        let data_revision = data.revision()?;
         let revision = wanted.new_revision(data_revision, raise)?;
         let restored = Restored {
             data_revision,
@@ -133,9 +185,33 @@ fn apply_log(etcd: &EtcdMember, state: &Arc<Lmdb>) -> Result<(), OfflineError> {
     let mut replay = Replay::begin(Arc::new(Backend::open(state.clone())?))?;
     replay.apply(etcd.entries.clone())?;
     replay.flush()?;
-    clear(state.as_ref(), Table::Token)?;
+    forget_old_cluster(state)
+}
+
+/// Gives each lease its full time again.
+fn clear_lease_checkpoints(state: &Lmdb) -> backend::Result<()> {
+    let mut cleared = Vec::new();
+    for row in state.read()?.scan(Table::Lease, &[])? {
+        let (id, times) = row?;
+        if let Some((granted, remaining)) = times.split_first_chunk::<8>()
+            && remaining != [0; 8]
+        {
+            cleared.push((id.to_vec(), [*granted, [0; 8]].concat()));
+        }
+    }
+    state.commit(&mut |batch| {
+        cleared
+            .iter()
+            .try_for_each(|(id, times)| batch.put(Table::Lease, id, times))
+    })
+}
+
+/// Removes the tokens and the settings of the old cluster. [`NewDirectory`] replaces its members.
+fn forget_old_cluster(state: &Lmdb) -> Result<(), OfflineError> {
+    clear(state, Table::Token)?;
     let rows = [
         meta::ETCD_MODE,
+        meta::IGNORED_ALARM,
         meta::CLUSTER_ORIGIN,
         meta::CLUSTER_VERSION,
         meta::DOWNGRADE,
@@ -144,4 +220,25 @@ fn apply_log(etcd: &EtcdMember, state: &Arc<Lmdb>) -> Result<(), OfflineError> {
         rows.iter()
             .try_for_each(|row| batch.delete(Table::Meta, row))
     })?)
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_storage::backend::table::lease_key;
+
+    use super::*;
+
+    #[test]
+    fn restored_lease_loses_its_checkpoint_and_keeps_its_ttl() {
+        let folder = tempfile::tempdir().unwrap();
+        let state = Lmdb::open_unsynced(&folder.path().join("db")).unwrap();
+        let times = |remaining: i64| [900_i64.to_le_bytes(), remaining.to_le_bytes()].concat();
+        state
+            .commit(&mut |batch| batch.put(Table::Lease, &lease_key(7), &times(600)))
+            .unwrap();
+        clear_lease_checkpoints(&state).unwrap();
+        let disk = state.read().unwrap();
+        let stored = disk.get(Table::Lease, &lease_key(7)).unwrap();
+        assert_eq!(stored, Some(&times(0)[..]));
+    }
 }

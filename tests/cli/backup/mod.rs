@@ -58,12 +58,21 @@ async fn restore_member(backup: &Backup, member: &mut Member, args: &[&str]) {
 
 #[tokio::test]
 async fn each_revision_and_time_is_restored_exactly() {
+    restore_each_revision_and_time("--native=false").await;
+}
+
+#[tokio::test]
+async fn each_revision_and_time_is_restored_from_native_snapshots() {
+    restore_each_revision_and_time("--native").await;
+}
+
+async fn restore_each_revision_and_time(format: &str) {
     let cluster = Cluster::start(1, &["--enable-v2"]).await;
     let backup = Backup::local().encrypted();
     let mut clients = cluster.clients().await;
     let first = put(&mut clients, "early", "secret-value").await;
     let process = backup
-        .follow(&cluster.endpoints(), &["--snapshot-after=2kB"])
+        .follow(&cluster.endpoints(), &["--snapshot-after=2kB", format])
         .await;
     let mut times = BTreeMap::new();
     for round in 0..4 {
@@ -124,7 +133,11 @@ async fn each_revision_and_time_is_restored_exactly() {
         (restored(&backup, &[]).await, backup.states().await),
         (last, vec!["complete".into()])
     );
-    assert!(objects(&backup.url, "_snapshot_").len() > 1);
+    let snapshots = objects(&backup.url, "_snapshot_");
+    assert!(snapshots.len() > 1);
+    // etcd's format has several pages of 4 KiB, even for a single key.
+    let is_small = fs::metadata(&snapshots[0]).unwrap().len() < 8192;
+    assert_eq!(is_small, format == "--native");
     assert!(objects(&backup.url, "").iter().all(|file| {
         fs::read(file)
             .unwrap()

@@ -1,7 +1,7 @@
 //! Data moves between a real etcd 3.5.1 and quorate, in both directions, and stays the same.
 
 use std::{
-    fs::File,
+    fs::{self, File},
     io::Write,
     path::{Path, PathBuf},
 };
@@ -118,7 +118,22 @@ async fn real_etcd_gets_back_the_data_that_it_gave() {
     .await;
     drop(restored);
 
-    // The same in the layout that a very large store gets.
+    // A native snapshot serves both programs too. etcd answers the request for one with its own.
+    let native = ours.dir().join("native.db");
+    let save_native = |endpoint: &str| {
+        let save = ["snapshot", "save", "--native", text(&native)];
+        quorate(&[&save[..], &["--endpoints", endpoint, &log_in]].concat());
+        fs::read(&native).unwrap().starts_with(b"quorate snapshot")
+    };
+    assert!(save_native(&endpoint));
+    let restore = |member: &Member| make_dir(&["snapshot", "restore", text(&native)], member);
+    drop(check(&under_test, 1, &expected, restore).await);
+    let export = |member: &Member| make_dir(&["migrate", "export", text(&native)], member);
+    let exported = check(&etcd, 1, &expected, export).await;
+    assert!(!save_native(&exported.members[0].endpoint()));
+    drop(exported);
+
+    // etcd's format in the layout that a very large store gets.
     let large = with_large_leaves(&snapshot);
     run(&etcdutl, &["snapshot", "status", text(&large)]);
     let restored = check(&etcd, 1, &expected, |member| {

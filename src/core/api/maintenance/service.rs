@@ -264,10 +264,12 @@ impl maintenance_server::Maintenance for MaintenanceService {
         &self,
         request: Request<SnapshotRequest>,
     ) -> Result<Response<Self::SnapshotStream>, Status> {
+        let format = snapshot::Format::asked_for(request.metadata());
         let (credentials, SnapshotRequest {}) = accept_request(&self.server, request)?;
         self.require_root(&credentials).await?;
+        let client = credentials.address();
         Ok(Response::new(
-            snapshot::send_snapshot(&self.server, &self.snapshots, credentials.address()).await?,
+            snapshot::send_snapshot(&self.server, &self.snapshots, client, format).await?,
         ))
     }
 

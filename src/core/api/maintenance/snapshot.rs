@@ -1,9 +1,9 @@
-//! The method `Snapshot`: sends a backup of this member's state, in etcd's file format.
+//! The method `Snapshot`: sends a backup of this member's state, in one of two [formats](Format).
 //!
 //! 1. Everything that is applied is flushed to the disk.
-//! 2. A background thread reads the state twice: first to compute the size of the file, then to
-//!    send it ([`BackupFile`]).
-//! 3. The last message has the SHA-256 of all bytes before it.
+//! 2. A background thread reads the state and sends the file. For etcd's format, it first computes
+//!    the size of that ([`BackupFile`]).
+//! 3. The last message has the checksum of all bytes before it.
 //!
 //! Writes continue meanwhile. But the disk cannot reuse pages while the thread waits for the client
 //! in a read transaction. So the client gets an error if it reads nothing for [`STALL_TIMEOUT`], or
@@ -21,11 +21,12 @@ use futures_util::{Stream, StreamExt, future::ready, stream};
 use quorate_config::limits;
 use quorate_listener::counter::Counter;
 use quorate_peer::{SnapshotSource, SpaceCheck};
-use quorate_proto::etcdserverpb::SnapshotResponse;
+use quorate_proto::{etcdserverpb::SnapshotResponse, metadata};
 use quorate_runtime::{background, clock::now};
 use quorate_server::{
-    BackendSnapshotSource, HeldRecords, ServerHandle, api_error::read_fault,
-    disk::backup::BackupFile,
+    BackendSnapshotSource, HeldRecords, ServerHandle,
+    api_error::read_fault,
+    disk::backup::{BackupFile, write_native},
 };
 use quorate_state::etcd::EtcdFileError;
 use quorate_storage::bbolt::{BboltError, digest::DigestWriter};
@@ -34,7 +35,7 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot},
 };
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::Status;
+use tonic::{Status, metadata::MetadataMap};
 use tracing::{info, warn};
 
 /// Backups that are sent at a time. Further requests wait, for at most [`QUEUE_TIMEOUT`].
@@ -55,6 +56,25 @@ const STALL_TIMEOUT: Duration = Duration::from_mins(10);
 const STALL_TIMEOUT_WHILE_AWAITED: Duration = Duration::from_mins(1);
 /// How often the size of the disk file is checked.
 const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The format of a backup.
+#[derive(Clone, Copy)]
+pub(crate) enum Format {
+    Etcd,
+    /// See [`write_native`]. The remaining bytes in its messages are an estimate.
+    Native,
+}
+
+impl Format {
+    /// Returns the format that the metadata of a request names.
+    pub(crate) fn asked_for(request: &MetadataMap) -> Self {
+        if request.contains_key(metadata::NATIVE_SNAPSHOT) {
+            Self::Native
+        } else {
+            Self::Etcd
+        }
+    }
+}
 
 /// Limits the backups that a member sends at a time.
 #[derive(Clone)]
@@ -96,6 +116,7 @@ pub(crate) async fn send_snapshot(
     server: &ServerHandle,
     slots: &SnapshotSlots,
     client: &str,
+    format: Format,
 ) -> Result<Messages, Status> {
     let slot = slots.acquire().await?;
     let held = flushed_records(server).await?;
@@ -113,7 +134,7 @@ pub(crate) async fn send_snapshot(
         let timer = metrics.backend_snapshot_duration.start_timer();
         let sent = Blobs::new(&on_thread, messages, waiting)
             .map_err(EtcdFileError::from)
-            .and_then(|blobs| send_file(held, blobs));
+            .and_then(|blobs| send_file(held, format, blobs));
         let seconds = timer.stop_and_record();
         metrics.snapshots_to_clients.dec();
         match sent {
@@ -153,17 +174,23 @@ async fn flushed_records(server: &ServerHandle) -> Result<HeldRecords, Status> {
     held.map_err(|_| too_slow())
 }
 
-/// Sends the state as a file of etcd, and then its digest.
-fn send_file(held: HeldRecords, mut blobs: Blobs) -> Result<(), EtcdFileError> {
-    let backup = BackupFile::prepare(held)?;
-    blobs.remaining = backup.bytes;
-    let mut file = DigestWriter::new(blobs);
-    backup.write(&mut file)?;
-    file.flush()?;
-    let digest = file.digest();
-    let last = message(Bytes::copy_from_slice(&digest), 0);
-    file.get_mut().send(vec![last])?;
-    Ok(())
+/// Sends the state as a file, and then its checksum.
+fn send_file(held: HeldRecords, format: Format, mut blobs: Blobs) -> Result<(), EtcdFileError> {
+    let checksum = match format {
+        Format::Etcd => {
+            let backup = BackupFile::prepare(held)?;
+            blobs.remaining = backup.bytes;
+            let mut file = DigestWriter::new(&mut blobs);
+            backup.write(&mut file)?;
+            file.digest().to_vec()
+        }
+        Format::Native => {
+            blobs.remaining = held.bytes_in_use()?;
+            write_native(held, &mut blobs)?.to_vec()
+        }
+    };
+    blobs.flush()?;
+    Ok(blobs.send(vec![message(checksum.into(), 0)])?)
 }
 
 fn message(blob: Bytes, remaining_bytes: u64) -> SnapshotResponse {
@@ -272,7 +299,7 @@ impl Write for Blobs {
         let filled = Bytes::from(filled);
         let mut batch = Vec::new();
         for blob in filled.chunks(BLOB_BYTES) {
-            self.remaining -= blob.len() as u64;
+            self.remaining = self.remaining.saturating_sub(blob.len() as u64);
             batch.push(message(filled.slice_ref(blob), self.remaining));
         }
         self.send(batch)

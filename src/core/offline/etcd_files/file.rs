@@ -1,4 +1,4 @@
-//! Opens a file in etcd's format, and summarizes its contents.
+//! Opens a file in etcd's format or converts it to that, and summarizes its contents.
 
 use std::{
     fs::File,
@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_state::etcd::{
-    FileHash, FileStatus, check_version, export, hash_kv_of_file, status_of_file,
+    FileHash, FileStatus, NativeBackup, check_version, export, hash_kv_of_file, status_of_file,
 };
 use quorate_storage::{
     backend::{Durable, Lmdb, is_state_file},
@@ -24,12 +24,19 @@ use crate::{
     support::{data_paths::DataPaths, disk_space, survivor::Survivor},
 };
 
+/// The most space that a byte of a native backup takes in a state file, where a large row has whole
+/// pages.
+pub(crate) const STATE_PER_NATIVE_BYTE: u64 = 2;
+
 /// Reads a whole file and returns what `snapshot status` prints.
 ///
 /// # Errors
 /// If the file cannot be read or is damaged.
 pub fn status(path: &Path) -> Result<FileStatus, OfflineError> {
-    status_of_file(&open_any(path)?).map_err(at(path))
+    match open_native(path)? {
+        Some(backup) => Ok(backup.status),
+        None => status_of_file(&open_any(path)?).map_err(at(path)),
+    }
 }
 
 /// Returns the hash that the call `HashKV` would report at `revision`; 0 means the last revision.
@@ -41,12 +48,11 @@ pub fn hash_kv(path: &Path, revision: i64) -> Result<FileHash, OfflineError> {
 }
 
 /// Opens a file. With `check_digest`, it must have a correct SHA-256; without, it may also be a
-/// state file of ours. A shared lock keeps etcd from using the file meanwhile.
+/// state file of ours. A native backup is always checked. A shared lock keeps etcd from using the
+/// file meanwhile.
 pub(crate) fn open(path: &Path, check_digest: bool) -> Result<Database<File>, OfflineError> {
-    if path.is_dir() {
-        return Err(OfflineError::NotAFile {
-            path: path.display().to_string(),
-        });
+    if let Some(backup) = open_native(path)? {
+        return Database::open(export_native(backup, path)?).map_err(at(path));
     }
     let file = File::open(path).map_err(io_at(path))?;
     match flock(&file, FlockOperation::NonBlockingLockShared) {
@@ -69,6 +75,28 @@ pub(crate) fn open(path: &Path, check_digest: bool) -> Result<Database<File>, Of
     let database = Database::open(file).map_err(at(path))?;
     check_version(&database).map_err(at(path))?;
     Ok(database)
+}
+
+/// Opens and checks a native backup. Returns `None` for any other file.
+pub(crate) fn open_native(path: &Path) -> Result<Option<NativeBackup<File>>, OfflineError> {
+    if path.is_dir() {
+        return Err(OfflineError::NotAFile {
+            path: path.display().to_string(),
+        });
+    }
+    let file = File::open(path).map_err(io_at(path))?;
+    NativeBackup::open(file).map_err(at(path))
+}
+
+/// Returns a temporary file in etcd's format, with the data of the native backup at `path`.
+fn export_native(mut backup: NativeBackup<File>, path: &Path) -> Result<File, OfflineError> {
+    let bytes = STATE_PER_NATIVE_BYTE * backup.status.bytes;
+    let scratch = near(path, bytes, tempfile::tempdir_in).map_err(OfflineError::Scratch)?;
+    let state = Lmdb::open_unsynced(&scratch.path().join("state.mdb"))?;
+    // Without its name, nothing remains of the state after a kill.
+    drop(scratch);
+    backup.copy_to(&state, &mut |_| {}).map_err(at(path))?;
+    export_state(&state, path)
 }
 
 /// Returns whether `path` is a state file of ours that the functions of this module read without its

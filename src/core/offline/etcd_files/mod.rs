@@ -1,6 +1,7 @@
 //! Backups and data directories in etcd's format.
 //!
 //! A *backup* is the file that `snapshot save` writes: etcd's database, followed by its SHA-256.
+//! A native backup has the rows of our state instead. It is converted where etcd's format is needed.
 //!
 //! | module | purpose |
 //! |---|---|

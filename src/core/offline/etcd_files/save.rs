@@ -1,6 +1,6 @@
 //! Writes a backup that arrives in pieces to a file.
 //!
-//! The pieces go to a temporary file beside it. The file gets its name only when its digest is
+//! The pieces go to a temporary file beside it. The file gets its name only when its checksum is
 //! correct and it is on disk.
 
 use std::{
@@ -10,10 +10,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_storage::{
-    bbolt::digest::{DIGEST_BYTES, DigestWriter},
-    writeback::PacedWriter,
-};
+use crc32c::Crc32cWriter;
+use quorate_state::etcd::NATIVE_MAGIC;
+use quorate_storage::{bbolt::digest::DigestWriter, writeback::PacedWriter};
 
 use crate::{
     error::{OfflineError, io_at},
@@ -27,56 +26,95 @@ use crate::{
 pub struct IncomingBackup {
     path: PathBuf,
     temporary: PathBuf,
-    file: DigestWriter<PacedWriter>,
+    file: PacedWriter,
+    /// That of the pieces before `last`.
+    checksum: Checksum,
     /// The newest piece. It is written only when the next one arrives, because it may be the
-    /// digest, which must not be hashed.
+    /// checksum, which does not cover itself.
     last: Vec<u8>,
 }
 
+/// The checksum of each format.
+enum Checksum {
+    Etcd(Box<DigestWriter<io::Sink>>),
+    Native(Crc32cWriter<io::Sink>),
+}
+
+impl Checksum {
+    fn add(&mut self, bytes: &[u8]) -> io::Result<()> {
+        match self {
+            Self::Etcd(digest) => digest.write_all(bytes),
+            Self::Native(crc) => crc.write_all(bytes),
+        }
+    }
+
+    /// Returns the bytes with which the file must end.
+    fn encode(&self) -> Vec<u8> {
+        match self {
+            Self::Etcd(digest) => digest.digest().into(),
+            Self::Native(crc) => crc.crc32c().to_be_bytes().into(),
+        }
+    }
+}
+
 impl IncomingBackup {
-    /// Creates the temporary file. `expected` is the size of the backup in bytes.
+    /// Creates the temporary file for the backup that begins with the piece `first`. `expected` is
+    /// the size of the backup in bytes.
     ///
     /// # Errors
     /// If the file cannot be created, or there is not enough space.
-    pub fn create(path: &Path, expected: u64) -> Result<Self, OfflineError> {
+    pub fn create(path: &Path, expected: u64, first: &[u8]) -> Result<Self, OfflineError> {
         let mut temporary = path.as_os_str().to_owned();
         temporary.push(".part");
         let temporary = PathBuf::from(temporary);
         disk_space::check_file(path.parent().unwrap_or(path), expected)?;
         let file = create_locked(&temporary).map_err(io_at(&temporary))?;
+        let checksum = if first.starts_with(NATIVE_MAGIC) {
+            Checksum::Native(Crc32cWriter::new(io::sink()))
+        } else {
+            Checksum::Etcd(Box::new(DigestWriter::new(io::sink())))
+        };
         Ok(Self {
             path: path.to_path_buf(),
             temporary,
-            file: DigestWriter::new(PacedWriter::uncached(file)),
-            last: Vec::new(),
+            file: PacedWriter::uncached(file),
+            checksum,
+            last: first.to_vec(),
         })
     }
 
-    /// Adds a piece. The last piece must be the digest alone.
+    /// Returns whether it is a native backup.
+    pub fn is_native(&self) -> bool {
+        matches!(self.checksum, Checksum::Native(_))
+    }
+
+    /// Adds a piece. The last piece must be the checksum alone.
     ///
     /// # Errors
     /// If the file cannot be written.
     pub fn add(&mut self, piece: &[u8]) -> Result<(), OfflineError> {
-        self.file
-            .write_all(&self.last)
+        self.checksum
+            .add(&self.last)
+            .and_then(|()| self.file.write_all(&self.last))
             .map_err(io_at(&self.temporary))?;
         piece.clone_into(&mut self.last);
         Ok(())
     }
 
-    /// Checks the digest, syncs the file and gives it its name.
+    /// Checks the checksum, syncs the file and gives it its name.
     ///
     /// # Errors
-    /// [`OfflineError::Unfinished`] if the digest is missing, [`OfflineError::DamagedInTransit`] if
-    /// it is wrong, or an I/O error.
+    /// [`OfflineError::Unfinished`] if the checksum is missing, [`OfflineError::DamagedInTransit`]
+    /// if it is wrong, or an I/O error.
     pub fn finish(mut self) -> Result<(), OfflineError> {
-        if self.last.len() != DIGEST_BYTES {
+        let expected = self.checksum.encode();
+        if self.last.len() != expected.len() {
             return Err(OfflineError::Unfinished);
         }
-        if self.last != self.file.digest() {
+        if self.last != expected {
             return Err(OfflineError::DamagedInTransit);
         }
-        let file = self.file.get_mut();
+        let file = &mut self.file;
         file.write_all(&self.last)
             .and_then(|()| file.sync())
             .map_err(io_at(&self.temporary))?;
@@ -123,7 +161,7 @@ fn has_name(file: &File, path: &Path) -> bool {
 
 impl Drop for IncomingBackup {
     fn drop(&mut self) {
-        if has_name(self.file.get_mut().file(), &self.temporary) {
+        if has_name(self.file.file(), &self.temporary) {
             // If the removal fails, the next attempt replaces the file.
             let _ = fs::remove_file(&self.temporary);
         }
@@ -140,8 +178,8 @@ mod tests {
     fn two_snapshots_cannot_be_saved_under_one_name_at_a_time() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("snapshot.db");
-        let _first = IncomingBackup::create(&path, 44).unwrap();
-        assert!(IncomingBackup::create(&path, 44).is_err());
+        let _first = IncomingBackup::create(&path, 44, b"").unwrap();
+        assert!(IncomingBackup::create(&path, 44, b"").is_err());
     }
 
     #[test]
@@ -150,7 +188,7 @@ mod tests {
         let other = dir.path().join("other");
         fs::write(&other, "kept").unwrap();
         std::os::unix::fs::symlink(&other, dir.path().join("snapshot.db.part")).unwrap();
-        IncomingBackup::create(&dir.path().join("snapshot.db"), 44).unwrap();
+        IncomingBackup::create(&dir.path().join("snapshot.db"), 44, b"").unwrap();
         assert_eq!(fs::read(other).unwrap(), b"kept");
     }
 
@@ -159,8 +197,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("snapshot.db");
         let save = |pieces: &[&[u8]]| {
-            let mut incoming = IncomingBackup::create(&path, 44).unwrap();
-            pieces.iter().for_each(|piece| incoming.add(piece).unwrap());
+            let mut incoming = IncomingBackup::create(&path, 44, pieces[0]).unwrap();
+            for piece in &pieces[1..] {
+                incoming.add(piece).unwrap();
+            }
             incoming.finish()
         };
         let sum = digest(&SHA256, b"first second");
@@ -172,14 +212,20 @@ mod tests {
             save(&[b"first ", b"Second", sum.as_ref()]),
             Err(OfflineError::DamagedInTransit)
         ));
+        let crc = crc32c::crc32c(b"quorate snapshot rows").to_be_bytes();
+        assert!(matches!(
+            save(&[NATIVE_MAGIC, b" Rows", &crc]),
+            Err(OfflineError::DamagedInTransit)
+        ));
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
+        save(&[NATIVE_MAGIC, b" rows", &crc]).unwrap();
         save(&[b"first ", b"second", sum.as_ref()]).unwrap();
         assert_eq!(
             fs::read(&path).unwrap(),
             [b"first second", sum.as_ref()].concat()
         );
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
-        let error = IncomingBackup::create(&path, u64::MAX).err().unwrap();
+        let error = IncomingBackup::create(&path, u64::MAX, b"").err().unwrap();
         assert!(matches!(error, OfflineError::NoSpace { .. }), "{error}");
     }
 }

@@ -1,8 +1,8 @@
-//! Writes the state on disk as a file of etcd, while the member goes on writing.
+//! Writes the state on disk as a backup, while the member goes on writing.
 //!
-//! The file begins with its size, so all rows are read twice. The records are read in steps, each
-//! in a new transaction ([`HeldRecords`]). The other tables change, so one transaction must serve
-//! both of their passes. It is the last one of the first pass, and the backup is its commit.
+//! A file of etcd begins with its size, so all rows are read twice. The records are read in steps,
+//! each in a new transaction ([`HeldRecords`]). The other tables change, so one transaction must
+//! serve both of their passes. It is the last one of the first pass, and the backup is its commit.
 //!
 //! ```text
 //!  measure                                      write
@@ -15,7 +15,7 @@
 
 use std::io::{ErrorKind, Write};
 
-use quorate_state::etcd::{EtcdFileError, RecordExport, export_without_records};
+use quorate_state::etcd::{EtcdFileError, NativeWriter, RecordExport, export_without_records};
 use quorate_storage::{
     backend::{BackendError, DurableRead, Table},
     bbolt::{self, BboltError, Buckets},
@@ -124,6 +124,20 @@ impl BackupFile {
             written => written,
         }
     }
+}
+
+/// Writes the newest commit as a native backup, for which all rows are read once. Returns the
+/// checksum that must follow.
+///
+/// # Errors
+/// [`EtcdFileError::Backend`] if the state file cannot be read or is damaged, and
+/// [`EtcdFileError::File`] if `out` cannot be written.
+pub fn write_native(mut held: HeldRecords, out: &mut dyn Write) -> Result<[u8; 4]> {
+    let mut writer = NativeWriter::begin(held.read()?, out)?;
+    while writer.add_records(held.read()?, STEP_BYTES)? {
+        held.close();
+    }
+    writer.finish()
 }
 
 /// Returns the key of the newest record, or an empty one.

@@ -6,7 +6,7 @@
 //! - [`auto_compaction`] proposes compactions on a schedule.
 //! - [`space`] warns when the space quota or the disk is nearly full, and ends the NOSPACE alarm.
 //! - [`snapshot_source`] reads the state for another member, and [`received_snapshots`] stores it.
-//! - [`backup`] writes the state as a file of etcd.
+//! - [`backup`] writes the state as a file of etcd, or as a native backup.
 //! - [`state_files`] creates new files for snapshots and defragmentations, and puts them in use.
 
 pub(crate) mod auto_compaction;

@@ -43,6 +43,13 @@ pub enum EtcdFileError {
          again. `quorate defrag` corrects the sum; also check the disk"
     )]
     WrongSum,
+    #[error(
+        "it is a native snapshot that does not match its checksum: it is incomplete, or was \
+         changed after it was saved; use another one"
+    )]
+    NativeChecksum,
+    #[error("it is a native snapshot with an unknown layout; use the quorate that has saved it")]
+    NativeLayout,
     #[error("revision {asked} is above the last one, {current}")]
     FutureRevision { asked: i64, current: i64 },
     #[error("revision {asked} is below the compact revision, {compact}")]

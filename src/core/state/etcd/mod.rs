@@ -24,6 +24,7 @@
 //! - [`advance()`] adds later changes to a file, and [`SavedTree`] those of directories and TTLs
 //! - [`Survivors`] leaves the compacted records out of a file
 //! - [`inspect`] summarizes and hashes a file
+//! - [`native`] is the other format of backups, which has our tables as they are
 //!
 //! Source: etcd 3.7, `server/storage/schema/bucket.go`. Files of etcd 3.4 and later can be read.
 
@@ -37,6 +38,7 @@ mod extensions;
 mod import;
 mod inspect;
 mod member;
+mod native;
 mod saved_tree;
 mod swept;
 
@@ -57,5 +59,6 @@ pub use inspect::{
     hash_of_file, is_unused, revision_of_file, status_of_file,
 };
 pub use member::{begin_etcd_mode, import_member};
+pub use native::{NATIVE_MAGIC, NativeBackup, NativeWriter};
 pub use saved_tree::{SavedTree, tree_of_file};
 pub use swept::Survivors;

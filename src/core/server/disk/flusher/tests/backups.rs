@@ -3,11 +3,14 @@
 use std::{io::Write, pin::pin};
 
 use futures_util::FutureExt;
-use quorate_state::etcd::{EtcdFileError, export};
+use quorate_state::etcd::{EtcdFileError, NativeBackup, export};
 use quorate_storage::bbolt::{self, Database};
 
 use super::*;
-use crate::disk::{backup::BackupFile, sweep_progress::HeldRecords};
+use crate::disk::{
+    backup::{BackupFile, write_native},
+    sweep_progress::HeldRecords,
+};
 
 const KEYS: u64 = 10_000;
 /// The index of the first entry after [`overwritten`].
@@ -132,6 +135,44 @@ fn estimated_backup_is_the_commit_at_its_beginning() {
     });
     assert!(received == expected);
     assert!(indexes.start > NEXT + 100, "it has several leaves");
+}
+
+#[test]
+fn native_backup_is_the_commit_at_its_beginning_and_lets_writes_reuse_pages() {
+    let all_rows = |store: &dyn Durable| {
+        let disk = store.read().unwrap();
+        Table::ALL.map(|table| {
+            let rows = disk.scan(table, &[]).unwrap().map(Result::unwrap);
+            rows.map(|(key, value)| (key.to_vec(), value.to_vec()))
+                .collect::<Vec<_>>()
+        })
+    };
+    let world = World::new();
+    let (flusher, mut on_disk) = overwritten(&world, KEYS);
+    while flusher.flush(&mut on_disk).unwrap() {}
+    let before = world.hooked.sizes().unwrap().allocated;
+    let expected = all_rows(&*world.hooked);
+    let mut indexes = NEXT..;
+    let mut out = Receiver {
+        file: Vec::new(),
+        meanwhile: || {
+            let updates = indexes.by_ref().take(100);
+            world.apply(updates.map(|index| put(index, &scattered(index % KEYS))));
+            flusher.flush(&mut on_disk).unwrap();
+        },
+    };
+    let checksum = write_native(hold(&world), &mut out).unwrap();
+    let file = io::Cursor::new([&out.file[..], &checksum].concat());
+    assert!(indexes.start > NEXT + 1000);
+    let after = world.hooked.sizes().unwrap().allocated;
+    assert!(after < before + before / 2, "from {before} to {after}");
+
+    let mut backup = NativeBackup::open(file).unwrap().unwrap();
+    assert_eq!(backup.status.keys as u64, KEYS);
+    let folder = tempfile::tempdir().unwrap();
+    let copy = Lmdb::open_unsynced(&folder.path().join("db")).unwrap();
+    backup.copy_to(&copy, &mut |_| {}).unwrap();
+    assert!(all_rows(&copy) == expected);
 }
 
 /// Regression: after a sweep had deleted a record with a damaged length, all large backups failed.
