@@ -61,7 +61,7 @@ pub trait History: Send + Sync + 'static {
     /// [`HistoryError::Fault`] if the state file cannot be read or is damaged.
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError>;
     /// Announces calls of [`Self::previous`] with these keys and revisions, so that a disk can read
-    /// their records together. It need not use `changes`.
+    /// their records together.
     ///
     /// # Errors
     /// If the state file cannot be read or is damaged.

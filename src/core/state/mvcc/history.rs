@@ -30,9 +30,8 @@ const CHANGES_MAX: usize = 1000;
 /// [`LARGE_BYTES`] of records. It is read only in parts.
 const LARGE_CHANGES: u32 = 10_000;
 const LARGE_BYTES: usize = 2 * 1024 * 1024;
-/// Previous values of about this size are requested together. More might displace each other from
-/// the cache.
-const EXPECTED_BYTES_MAX: usize = 16 << 20;
+/// The records that a search has found are announced to the disk in groups of this size.
+const EXPECTED_RECORDS: usize = 256;
 
 /// Whole revisions in order.
 pub type Revisions = Vec<Arc<RevisionChanges>>;
@@ -125,10 +124,16 @@ impl MvccStore {
             return Ok(None);
         };
         let mut found = Collected::new(bytes_max);
-        for (revision, tombstone) in changes {
+        for (at, &(revision, tombstone)) in changes.iter().enumerate() {
             if !found.has_space_for(revision) {
                 to = revision.main - 1;
                 break;
+            }
+            if at.is_multiple_of(EXPECTED_RECORDS) {
+                let next = changes[at..].iter().take(EXPECTED_RECORDS);
+                let puts = next.filter(|(_, tombstone)| !tombstone);
+                let puts: Vec<_> = puts.map(|(revision, _)| *revision).collect();
+                view.disk()?.expect_records(&puts)?;
             }
             match view.record_at(revision, tombstone) {
                 // A compaction at this revision removes all changes of a key but its last.
@@ -155,9 +160,8 @@ impl MvccStore {
             .transpose()
     }
 
-    /// Announces calls of [`Self::previous`] with these keys and main revisions. If this thread has
-    /// recently waited for the disk, their records are requested together. Otherwise `changes` is
-    /// not used.
+    /// Announces calls of [`Self::previous`] with these keys and main revisions, so that the disk can
+    /// read their records together.
     ///
     /// # Errors
     /// If the state file cannot be read, or its index is damaged.
@@ -165,24 +169,14 @@ impl MvccStore {
         // The revision is read first, so that the state has everything up to it.
         let current = self.current_revision();
         let view = View::new(self.backend().state(), current);
-        let disk = view.disk()?;
-        if !disk.has_waited() {
-            return Ok(());
-        }
         let mut revisions = Vec::new();
-        let mut bytes = 0;
         for (key, before) in changes {
             let found = view.get_at(&key, before - 1)?;
-            if let Some(on_disk) = found.filter(|found| found.record.is_none()) {
-                revisions.push(on_disk.revision);
-                bytes += on_disk.version.value_bytes as usize;
-            }
-            if bytes > EXPECTED_BYTES_MAX {
-                break;
-            }
+            let on_disk = found.filter(|found| found.record.is_none());
+            revisions.extend(on_disk.map(|found| found.revision));
         }
         revisions.sort_unstable();
-        disk.expect_records(&revisions)
+        view.disk()?.expect_records(&revisions)
     }
 }
 

@@ -119,10 +119,6 @@ pub trait DurableRead: Send {
     fn expect_records(&self, _revisions: &[Revision]) -> Result<()> {
         Ok(())
     }
-    /// Returns whether this thread has waited for the disk since its last call.
-    fn has_waited(&self) -> bool {
-        false
-    }
     /// Returns all rows from `from` on.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
 //! Sends each new revision to the synced watchers whose keys it changes.
 
-use std::{cell::Cell, ops::RangeInclusive, sync::Arc};
+use std::{cell::Cell, sync::Arc};
 
 use quorate_state::mvcc::{Change, RevisionChanges};
 
@@ -14,11 +14,13 @@ use crate::{
 
 /// A group keeps the memory for this many matches between revisions.
 const MATCHED_CAPACITY_MAX: usize = 128;
-/// The previous values of up to this many revisions are announced together.
-const EXPECTED_REVISIONS_MAX: usize = 256;
-/// So are those of this many changes. If the thread waits for each of fewer, more arrive meanwhile.
-const EXPECTED_CHANGES: RangeInclusive<usize> = 32..=4096;
-/// The search for them ends after this many groups and watchers.
+/// Previous values are announced for about this many changes together, or for one large revision.
+const EXPECTED_CHANGES: usize = 256;
+/// They are not announced for fewer. While the thread waits for each of those, more arrive.
+const EXPECTED_CHANGES_MIN: usize = 32;
+/// Of a large revision, this many changes are searched for them.
+const EXPECTED_CHANGES_MAX: usize = 16_384;
+/// That search also ends after this many groups and watchers.
 const EXPECTED_STEPS_MAX: usize = 500_000;
 
 impl WatchHub {
@@ -30,28 +32,34 @@ impl WatchHub {
         if self.watchers.is_empty() {
             return Ok(());
         }
-        for revisions in revisions.chunks(EXPECTED_REVISIONS_MAX) {
-            self.expect_previous(revisions)?;
-            for changes in revisions {
-                if changes.revision > self.revision + 1 {
-                    self.fall_behind();
-                }
-                if changes.revision == self.revision + 1 {
-                    self.deliver(changes)?;
-                }
+        let mut announced = 0;
+        for (at, changes) in revisions.iter().enumerate() {
+            if at == announced {
+                announced += self.expect_previous(&revisions[at..])?;
+            }
+            if changes.revision > self.revision + 1 {
+                self.fall_behind();
+            }
+            if changes.revision == self.revision + 1 {
+                self.deliver(changes)?;
             }
         }
         self.answer_waiting_progress();
         Ok(())
     }
 
-    /// Announces the previous values that synced watchers get with these revisions, if they are many.
-    fn expect_previous(&self, revisions: &[Arc<RevisionChanges>]) -> Result<(), WatchFault> {
-        let count: usize = revisions.iter().map(|one| one.changes.count()).sum();
-        if count < *EXPECTED_CHANGES.start() {
-            return Ok(());
+    /// Announces the previous values that synced watchers get with the first of these revisions.
+    /// Returns the number of revisions that this covers, which is at least one.
+    fn expect_previous(&self, revisions: &[Arc<RevisionChanges>]) -> Result<usize, WatchFault> {
+        let (mut covered, mut count) = (0, 0);
+        while covered < revisions.len() && count < EXPECTED_CHANGES {
+            count += revisions[covered].changes.count();
+            covered += 1;
         }
-        let changes = revisions
+        if count < EXPECTED_CHANGES_MIN {
+            return Ok(covered);
+        }
+        let changes = revisions[..covered]
             .iter()
             .flat_map(|one| one.changes.iter().map(|change| (one.revision, change)));
         let steps = Cell::new(0);
@@ -65,10 +73,11 @@ impl WatchHub {
             is_wanted
         };
         let wanted = changes
-            .take(*EXPECTED_CHANGES.end())
+            .take(EXPECTED_CHANGES_MAX)
             .take_while(|_| steps.get() < EXPECTED_STEPS_MAX)
             .filter(|(_, change)| is_wanted(change));
-        expect_previous(self.history.as_ref(), wanted)
+        expect_previous(self.history.as_ref(), wanted)?;
+        Ok(covered)
     }
 
     /// Reports that revisions were lost, or that a snapshot has replaced the store. The synced

@@ -369,8 +369,8 @@ impl Durable for Lmdb {
             let key_of =
                 |(revision, is_tombstone): &(Revision, bool)| revision.record_key(*is_tombstone);
             let keys: Vec<_> = records.iter().map(key_of).collect();
-            let disk = LmdbRead::begin(&self.environment)?;
-            self.environment.file.request_records(disk.txn(), &keys);
+            // The delete of a large record reads its first page.
+            LmdbRead::begin(&self.environment)?.request_records(&keys, 1)?;
         }
         Ok(())
     }

@@ -4,7 +4,7 @@
 //! checks the layout of each leaf, and the row before its start.
 
 use std::{
-    cell::{Cell, RefCell},
+    cell::RefCell,
     hint::black_box,
     sync::{Arc, atomic::Ordering},
 };
@@ -24,11 +24,18 @@ use super::{
 };
 use crate::revision::Revision;
 
-/// Of this many records that are read together, one at most shows whether they are cached. Fewer
-/// are read one by one, so short lists make no system call.
+/// Fewer records are read one by one, so short lists make no system call.
+const EXPECTED_RECORDS_MIN: usize = 8;
+/// Of this many expected records, one at most shows whether they are cached.
 const RECORDS_PER_SAMPLE: usize = 32;
 /// About this many samples suffice for any number of records.
 const SAMPLES_MAX: usize = 8;
+/// Large records of about this size are requested together. More might displace each other from the
+/// cache.
+const REQUESTED_BYTES_MAX: usize = 32 << 20;
+/// A record of this size is requested as a whole before it is read. For a smaller one that is
+/// cached, the system call would cost too much.
+const WHOLE_RECORD_BYTES: usize = 16 << 10;
 
 pub(super) struct LmdbRead {
     /// `None` only while this is dropped.
@@ -76,6 +83,9 @@ impl LmdbRead {
     /// Requests the pages near a value, if they are likely to be needed.
     fn read_near(&self, table: Table, value: &[u8]) {
         let is_preloading = || self.file.is_preloading.load(Ordering::Relaxed);
+        if table == Table::Record && value.len() >= WHOLE_RECORD_BYTES {
+            request_values(&[value]);
+        }
         match table {
             Table::Record if is_preloading() => read_around(value, AROUND_RECORD_BYTES),
             Table::Record => self.read_ahead.borrow_mut().visit(value),
@@ -84,11 +94,10 @@ impl LmdbRead {
         }
     }
 
-    /// Returns the stored bytes of a put, without reading or checking them.
-    fn unchecked_record(&self, revision: Revision) -> Result<Option<&[u8]>> {
-        let key = revision.record_key(false);
+    /// Returns the stored bytes of a record, without reading or checking them.
+    fn unchecked_record(&self, key: &[u8]) -> Result<Option<&[u8]>> {
         for tree in self.file.trees_of(Table::Record) {
-            let found = RawValue::get(self.txn(), tree, key.as_ref());
+            let found = RawValue::get(self.txn(), tree, key);
             if let Some(value) = found.map_err(fault(&self.file.place, "read"))? {
                 return Ok(Some(value.bytes()));
             }
@@ -96,12 +105,12 @@ impl LmdbRead {
         Ok(None)
     }
 
-    /// Reads a few of these records, and returns whether one of them had to wait for the disk.
+    /// Reads a few of these puts, and returns whether one of them had to wait for the disk.
     fn are_records_cold(&self, revisions: &[Revision]) -> Result<bool> {
         let faults = major_page_faults();
         let distance = RECORDS_PER_SAMPLE.max(revisions.len() / SAMPLES_MAX);
         for revision in revisions.iter().step_by(distance) {
-            let record = self.unchecked_record(*revision)?;
+            let record = self.unchecked_record(revision.record_key(false).as_ref())?;
             black_box(record.and_then(<[u8]>::first).copied());
             if major_page_faults() > faults {
                 return Ok(true);
@@ -110,18 +119,30 @@ impl LmdbRead {
         Ok(false)
     }
 
-    /// Requests the leaves of these records, and then the pages of those that are too large for a
-    /// leaf.
-    fn request_records(&self, revisions: &[Revision]) -> Result<()> {
-        let keys: Vec<_> = revisions.iter().map(|at| at.record_key(false)).collect();
-        self.file.request_records(self.txn(), &keys);
+    /// Requests the leaves of the records with these sorted keys. It then requests the first
+    /// `bytes_each` of those that are too large for a leaf, and returns their number.
+    pub(super) fn request_records(
+        &self,
+        keys: &[impl AsRef<[u8]>],
+        bytes_each: usize,
+    ) -> Result<usize> {
+        self.file.request_records(self.txn(), keys);
         let mut large = Vec::new();
-        for revision in revisions {
-            let record = self.unchecked_record(*revision)?;
-            large.extend(record.filter(|record| record.len() > self.file.page_bytes / 3));
+        let mut bytes = 0;
+        for key in keys {
+            if bytes > REQUESTED_BYTES_MAX {
+                break;
+            }
+            if let Some(record) = self.unchecked_record(key.as_ref())?
+                && record.len() > self.file.page_bytes / 3
+            {
+                let wanted = &record[..record.len().min(bytes_each)];
+                bytes += wanted.len();
+                large.push(wanted);
+            }
         }
         request_values(&large);
-        Ok(())
+        Ok(large.len())
     }
 
     /// Returns the rows of one tree from `from` on.
@@ -202,16 +223,11 @@ impl DurableRead for LmdbRead {
     }
 
     fn expect_records(&self, revisions: &[Revision]) -> Result<()> {
-        if revisions.len() >= RECORDS_PER_SAMPLE && self.are_records_cold(revisions)? {
-            self.request_records(revisions)?;
+        if revisions.len() >= EXPECTED_RECORDS_MIN && self.are_records_cold(revisions)? {
+            let keys: Vec<_> = revisions.iter().map(|at| at.record_key(false)).collect();
+            self.request_records(&keys, usize::MAX)?;
         }
         Ok(())
-    }
-
-    fn has_waited(&self) -> bool {
-        thread_local!(static FAULTS: Cell<u64> = const { Cell::new(0) });
-        let faults = major_page_faults();
-        FAULTS.replace(faults) < faults
     }
 
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
