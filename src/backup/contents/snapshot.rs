@@ -27,6 +27,7 @@ use crate::{
 
 /// A snapshot that a server has sent, and whose checksum is right.
 pub(crate) struct Received {
+    pub(crate) is_native: bool,
     revision: i64,
     /// See [`Snapshot::digest`].
     digest: u64,
@@ -46,6 +47,7 @@ impl Received {
         let unusable = |error: EtcdFileError| Error::Received(error.to_string());
         if let Some(mut native) = NativeBackup::open(file.handle()?).map_err(unusable)? {
             let received = Self {
+                is_native: true,
                 revision: native.status.revision,
                 digest: native.status.hash.into(),
             };
@@ -57,7 +59,12 @@ impl Received {
             digest,
         } = Snapshot::open(file.handle()?).map_err(unusable)?;
         let users = Users::read(&database).map_err(unusable)?;
-        Ok((Self { revision, digest }, users))
+        let received = Self {
+            is_native: false,
+            revision,
+            digest,
+        };
+        Ok((received, users))
     }
 
     /// Makes the object from the `file` that was received. `place` is the open segment from before
@@ -72,7 +79,9 @@ impl Received {
         time: Millis,
         keys: &PublicKeys,
     ) -> Result<Upload> {
-        let Self { revision, digest } = self;
+        let Self {
+            revision, digest, ..
+        } = self;
         if revision < place.last {
             return Err(Error::Received(format!(
                 "it has revision {revision}, but {} was recorded before",
@@ -117,11 +126,10 @@ impl Snapshot {
         let damaged = |error| object.damaged(error);
         let snapshot = match NativeBackup::open(file.try_clone()?).map_err(damaged)? {
             Some(native) => Self::convert(native).map_err(|error| match error {
+                error if error.is_disk_full() => Error::Scratch(io::ErrorKind::StorageFull.into()),
                 EtcdFileError::File(BboltError::Io(error)) => Error::Scratch(error),
                 EtcdFileError::Backend(
-                    error @ (BackendError::DiskFull { .. }
-                    | BackendError::Io { .. }
-                    | BackendError::Lmdb { .. }),
+                    error @ (BackendError::Io { .. } | BackendError::Lmdb { .. }),
                 ) => Error::Scratch(io::Error::other(error)),
                 error => damaged(error),
             })?,

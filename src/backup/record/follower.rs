@@ -62,7 +62,7 @@ pub struct Settings {
     /// last snapshot, and at least 256 MiB.
     pub snapshot_after_bytes: Option<u64>,
     /// Whether native snapshots are saved, if the server sends them.
-    pub has_native_snapshots: bool,
+    pub prefers_native: bool,
 }
 
 /// Saves a snapshot of a cluster, and then each change. Dropping it ends all uploads and prunes.
@@ -107,7 +107,7 @@ impl Follower {
         let metrics = Metrics::new(client.options().on_warning);
         let destination = Destination {
             keys,
-            has_native_snapshots: settings.has_native_snapshots,
+            prefers_native: settings.prefers_native,
             uploads: Uploads::start(store.clone(), settings.keep, metrics),
             schedule: Schedule::new(settings.snapshot_every, settings.snapshot_after_bytes),
             hash_pause: HashPause::new(),

@@ -40,7 +40,7 @@ const WAITING_POLLS_MAX: usize = 3600;
 /// Where segments and snapshots go. It outlasts connections and timelines.
 pub(super) struct Destination {
     pub keys: PublicKeys,
-    pub has_native_snapshots: bool,
+    pub prefers_native: bool,
     pub uploads: Uploads,
     pub schedule: Schedule,
     pub hash_pause: Rc<HashPause>,
@@ -142,8 +142,8 @@ impl<'a> Session<'a> {
                         if let Some(need) = self.needed_download() {
                             let place = *self.recorder.place();
                             let keys = self.destination.keys.clone();
-                            let is_native = self.destination.has_native_snapshots;
-                            let next = download(connection.clone(), need, is_native, place, keys);
+                            let native = self.destination.prefers_native;
+                            let next = download(connection.clone(), need, native, place, keys);
                             downloading.set(next.fuse());
                         } else if self.may_stop() {
                             return Ok(());
@@ -214,12 +214,20 @@ impl<'a> Session<'a> {
     /// Handles the result of a snapshot download. A failed download is reported, but returns `Ok`.
     fn on_download(&mut self, result: Result<Downloaded, Error>) -> Result<(), Error> {
         let Destination {
-            uploads, schedule, ..
+            uploads,
+            schedule,
+            prefers_native,
+            ..
         } = &mut *self.destination;
         match result {
             Ok(downloaded) => {
                 schedule.succeeded(&downloaded);
                 if let Some(upload) = downloaded.upload {
+                    if *prefers_native && !downloaded.is_native {
+                        uploads.metrics.log(
+                            "Warning: this server sends no native snapshots, so this one has etcd's format",
+                        );
+                    }
                     uploads.add_snapshot(upload);
                 }
                 self.recorder.passwords(downloaded.users)?;

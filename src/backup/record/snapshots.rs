@@ -64,6 +64,7 @@ pub(super) enum Need {
 
 pub(super) struct Downloaded {
     pub upload: Option<Upload>,
+    pub is_native: bool,
     pub users: Users,
     began: Instant,
 }
@@ -120,6 +121,7 @@ impl Schedule {
             upload,
             users,
             began,
+            ..
         } = downloaded;
         self.passwords_revision = users.revision;
         self.paused_until = Instant::now() + began.elapsed() * PAUSE_FACTOR;
@@ -140,13 +142,13 @@ impl Schedule {
 }
 
 /// Downloads a snapshot to a temporary file. `place` is the open segment. Only an upload needs
-/// etcd's format, unless it `is_native`.
+/// etcd's format, unless the process `prefers_native`.
 ///
 /// The download never waits for the store, because the server cannot reuse its pages meanwhile.
 pub(super) async fn download(
     connection: Connection,
     need: Need,
-    is_native: bool,
+    prefers_native: bool,
     place: Object,
     keys: PublicKeys,
 ) -> Result<Downloaded> {
@@ -158,7 +160,7 @@ pub(super) async fn download(
     let mut unwritten = Vec::new();
     let mut first_bytes_at = None;
     let mut request = Request::new(SnapshotRequest {});
-    if is_native || matches!(need, Need::PasswordsOnly) {
+    if prefers_native || matches!(need, Need::PasswordsOnly) {
         ask_for_native_snapshot(&mut request);
     }
     let mut pieces = receive(connection.maintenance().snapshot(request))
@@ -176,6 +178,7 @@ pub(super) async fn download(
     let pack = move || {
         writer.flush()?;
         let (snapshot, users) = Received::check(&file)?;
+        let is_native = snapshot.is_native;
         let time = first_bytes_at.expect("a valid snapshot is not empty");
         let upload = match need {
             Need::Upload => Some(snapshot.pack(file, &place, time, &keys)?),
@@ -183,6 +186,7 @@ pub(super) async fn download(
         };
         Ok(Downloaded {
             upload,
+            is_native,
             users,
             began,
         })

@@ -74,7 +74,7 @@ impl Args {
             keep: self.keep,
             snapshot_every: self.snapshot_every,
             snapshot_after_bytes: self.snapshot_after.map(|size| size.as_u64()),
-            has_native_snapshots: self.native,
+            prefers_native: self.native,
         };
         let mut follower = Follower::new(client, store, settings).await?;
         if self.recipient.is_empty() {

@@ -163,7 +163,14 @@ fn explain(wanted: &Restore, restored: &Restored) {
         revision,
         seen_revision,
         alarms,
+        had_wrong_index,
     } = restored;
+    if *had_wrong_index {
+        note(
+            "Warning: the index in this snapshot did not match its records, and was built again; \
+             do not use the disk of the member that has saved it before you have checked it",
+        );
+    }
     if let Source::Backup { path, .. } = &wanted.from {
         warn_if_lagging(path);
     }

@@ -119,6 +119,13 @@ pub enum OfflineError {
          written to"
     )]
     Scratch(io::Error),
+    #[error(
+        "{path} must be converted, but there is no space for the temporary files beside it or in \
+         TMPDIR; set TMPDIR to a folder with space for the state and its uncompressed data"
+    )]
+    NoSpaceToConvert { path: String },
+    #[error("the index in the snapshot does not match its records")]
+    WrongIndex,
     #[error("{path} lies inside {from}, which must not be changed; choose another directory")]
     Inside { path: String, from: String },
     #[error("{path} holds no state: nothing was ever applied or logged there")]

@@ -14,7 +14,8 @@ use quorate_state::{
     membership::Membership,
 };
 use quorate_storage::backend::{
-    self, Backend, Durable, Lmdb, SizeEstimate, Table, index, table::meta,
+    self, Backend, BackendError, Durable, DurableRead, Lmdb, SizeEstimate, Table, index,
+    table::meta,
 };
 
 use super::{
@@ -60,6 +61,8 @@ pub struct Restored {
     pub seen_revision: Option<i64>,
     /// The alarms of the old members, which were removed, with the ids of these members.
     pub alarms: Vec<(AlarmKind, u64)>,
+    /// Whether the index of a native backup did not match its records, and was built again.
+    pub had_wrong_index: bool,
 }
 
 /// Creates the data directory. `progress` is called with the bytes that
@@ -78,8 +81,23 @@ pub fn restore(
     if let Source::Backup { path, .. } = &wanted.from
         && let Some(backup) = open_native(path)?
     {
-        return restore_native(wanted, backup, progress);
+        return match restore_native(wanted, backup, progress) {
+            Err(OfflineError::WrongIndex) => Ok(Restored {
+                had_wrong_index: true,
+                ..restore_records(wanted, progress)?
+            }),
+            restored => restored,
+        };
     }
+    restore_records(wanted, progress)
+}
+
+/// Like [`restore`], from etcd's format, to which a native backup is converted. It builds the index
+/// from the records.
+fn restore_records(
+    wanted: &Restore,
+    progress: &mut dyn FnMut(u64, u64),
+) -> Result<Restored, OfflineError> {
     let etcd = EtcdMember::open(&wanted.from)?;
     let extensions = Extensions::read(&etcd.database).map_err(at(wanted.from.path()))?;
     let raise = Raise::read(&etcd.database).map_err(at(wanted.from.path()))?;
@@ -119,10 +137,22 @@ fn restore_native(
         let disk = state.read()?;
         // This refuses a format that the build does not know, whose index would look damaged.
         Membership::load(disk.as_ref())?;
-        index::check_all(disk.as_ref())?;
+        check_index(disk.as_ref())?;
         drop(disk);
         clear_lease_checkpoints(state)?;
         forget_old_cluster(state)
+    })
+}
+
+/// Checks that the index describes the records. If a disk of the old cluster has lost a write, it
+/// may have keys that were deleted since.
+fn check_index(disk: &dyn DurableRead) -> Result<(), OfflineError> {
+    let checked = index::check_all(disk)
+        .and_then(|()| index::check_last_record(disk))
+        .and_then(|()| index::check_all_records(disk));
+    checked.map_err(|error| match error {
+        BackendError::Damaged { .. } => OfflineError::WrongIndex,
+        error => error.into(),
     })
 }
 
@@ -142,6 +172,7 @@ fn build(
             revision,
             seen_revision: raise.map(|raise| raise.seen),
             alarms: Alarms::load(data.state.read()?.as_ref())?.iter().collect(),
+            had_wrong_index: false,
         };
         let first = FirstState {
             data,

@@ -8,16 +8,24 @@ use std::{
 };
 
 use flate2::read::GzDecoder;
+use prost::Message;
 use quorate_config::InitialMember;
+use quorate_proto::mvccpb::KeyValue;
 use quorate_raft::{HardState, LogPoint, LogStore};
 use quorate_state::{
     apply::{SharedState, read_applied},
+    etcd::NativeWriter,
     membership::Membership,
     mvcc::{MvccStore, hash_kv as hash_kv_of_store},
 };
 use quorate_storage::{
-    backend::{Backend, Durable},
+    backend::{
+        Backend, Durable, Table,
+        index::{Cursor, IndexTree},
+        table::meta,
+    },
     data_dir::{DataDir, DataDirError},
+    revision::Revision,
 };
 use quorate_testing::log_files::reopen_log;
 use serde_json::Value;
@@ -72,6 +80,56 @@ fn of_three(root: &Path, name: &str) -> Restore {
         mark_compacted: false,
         keeps_revision: false,
     }
+}
+
+/// Regression: after a disk had lost a write to the index, deleted keys returned with a restore.
+#[test]
+fn native_backup_with_an_outdated_index_is_restored_from_its_records() {
+    let root = tempfile::tempdir().unwrap();
+    let path = snapshot(root.path());
+    let restore_as = |name| {
+        let wanted = of_three(root.path(), name);
+        let restored = restore(&wanted, &mut |_, _| {}).unwrap();
+        let dir = DataDir::open(&wanted.to.data_dir, None).unwrap();
+        (restored, dir.open_state().unwrap())
+    };
+    let save = |state: &dyn Durable| {
+        let disk = state.read().unwrap();
+        let mut file = Vec::new();
+        let mut writer = NativeWriter::begin(&*disk, &mut file).unwrap();
+        writer.add_records(&*disk, usize::MAX).unwrap();
+        let checksum = writer.finish().unwrap();
+        fs::write(&path, [&file[..], &checksum].concat()).unwrap();
+    };
+    let first_key = |state: &dyn Durable| {
+        let disk = state.read().unwrap();
+        let mut keys = Cursor::new(&*disk, IndexTree::Current, &[], None).unwrap();
+        keys.next_entry(|_| true).unwrap().unwrap();
+        keys.key().to_vec()
+    };
+    save(&*restore_as("m1").1);
+    let (restored, state) = restore_as("m2");
+    assert!(!restored.had_wrong_index);
+
+    let deleted = KeyValue {
+        key: first_key(&*state).into(),
+        ..KeyValue::default()
+    };
+    let at = Revision::new(restored.revision + 1, 0);
+    state
+        .commit(&mut |batch| {
+            batch.put(Table::Meta, meta::CURRENT_REVISION, &at.main.to_le_bytes())?;
+            batch.append(
+                Table::Record,
+                at.record_key(true).as_ref(),
+                &deleted.encode_to_vec(),
+            )
+        })
+        .unwrap();
+    save(&*state);
+    let (restored, state) = restore_as("m3");
+    assert!(restored.had_wrong_index);
+    assert_ne!(first_key(&*state), deleted.key);
 }
 
 #[test]

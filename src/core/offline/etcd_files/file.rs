@@ -7,7 +7,8 @@ use std::{
 };
 
 use quorate_state::etcd::{
-    FileHash, FileStatus, NativeBackup, check_version, export, hash_kv_of_file, status_of_file,
+    EtcdFileError, FileHash, FileStatus, NativeBackup, check_version, export, hash_kv_of_file,
+    status_of_file,
 };
 use quorate_storage::{
     backend::{Durable, Lmdb, is_state_file},
@@ -95,7 +96,9 @@ fn export_native(mut backup: NativeBackup<File>, path: &Path) -> Result<File, Of
     let state = Lmdb::open_unsynced(&scratch.path().join("state.mdb"))?;
     // Without its name, nothing remains of the state after a kill.
     drop(scratch);
-    backup.copy_to(&state, &mut |_| {}).map_err(at(path))?;
+    backup
+        .copy_to(&state, &mut |_| {})
+        .map_err(converting(path))?;
     export_state(&state, path)
 }
 
@@ -149,9 +152,21 @@ fn export_state(state: &Lmdb, path: &Path) -> Result<File, OfflineError> {
     let mut writer = BufWriter::new(&file);
     write(&mut writer, bytes, |file| export(disk.as_ref(), file))
         .and_then(|()| Ok(writer.flush()?))
-        .map_err(at(path))?;
+        .map_err(converting(path))?;
     drop(writer);
     Ok(file)
+}
+
+/// Like [`at`], for an error while the file at `path` is converted to temporary ones.
+fn converting(path: &Path) -> impl Fn(EtcdFileError) -> OfflineError {
+    move |error| {
+        if error.is_disk_full() {
+            let path = path.display().to_string();
+            OfflineError::NoSpaceToConvert { path }
+        } else {
+            at(path)(error)
+        }
+    }
 }
 
 /// Creates something temporary. It is beside `path` if that folder can take `bytes` more, because

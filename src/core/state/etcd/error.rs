@@ -62,6 +62,17 @@ pub enum EtcdFileError {
     },
 }
 
+impl EtcdFileError {
+    /// Returns whether a file or a store could not be written because its disk is full.
+    pub fn is_disk_full(&self) -> bool {
+        match self {
+            Self::Backend(BackendError::DiskFull { .. }) => true,
+            Self::File(BboltError::Io(error)) => error.kind() == io::ErrorKind::StorageFull,
+            _ => false,
+        }
+    }
+}
+
 impl From<io::Error> for EtcdFileError {
     fn from(error: io::Error) -> Self {
         Self::File(error.into())

@@ -1,11 +1,16 @@
 //! Checks that the trees are complete and in order, and that their summaries are true.
 
+use std::{
+    hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
+    num::Wrapping,
+};
+
 use super::{
     super::{BackendError, DurableRead, Result, Table, table::meta},
     entry::{ChildValue, IndexTree, Summary},
     node::{HEADER_ID, damaged},
     position::Node,
-    read::{header, root},
+    read::{Cursor, header, root},
 };
 use crate::revision::Revision;
 
@@ -59,6 +64,37 @@ pub fn check_last_record(disk: &dyn DurableRead) -> Result<()> {
         return Err(BackendError::damaged(Table::Meta, meta::CURRENT_REVISION));
     }
     if !is_tombstone && Summary::of_tree(disk, IndexTree::Current)?.newest < last.main {
+        return Err(damaged(HEADER_ID));
+    }
+    Ok(())
+}
+
+/// Checks that each record has exactly one entry, and that only compacted entries lack their record.
+/// It reads all of both, and finds what a lost write has left in the index.
+///
+/// # Errors
+/// [`BackendError::Damaged`] with the id of the header if they differ. It also fails if the state
+/// file cannot be read or is damaged.
+pub fn check_all_records(disk: &dyn DurableRead) -> Result<()> {
+    // The sum of these does not depend on the order.
+    let hash = |key: &[u8]| Wrapping(BuildHasherDefault::<DefaultHasher>::new().hash_one(key));
+    let mut difference = Wrapping(0);
+    for row in disk.scan(Table::Record, &[])? {
+        difference += hash(row?.0);
+    }
+    let compact = meta::revision(disk, meta::COMPACT_REVISION)?.unwrap_or(-1);
+    for tree in [IndexTree::Current, IndexTree::History] {
+        let mut cursor = Cursor::new(disk, tree, &[], None)?;
+        while let Some(entry) = cursor.next_entry(|_| true)? {
+            let key = entry.revision.record_key(entry.version.tombstone);
+            // A sweep deletes records before their entries.
+            let is_compacted = entry.until.is_some_and(|until| until <= compact);
+            if !is_compacted || disk.get(Table::Record, key.as_ref())?.is_some() {
+                difference -= hash(key.as_ref());
+            }
+        }
+    }
+    if difference != Wrapping(0) {
         return Err(damaged(HEADER_ID));
     }
     Ok(())
