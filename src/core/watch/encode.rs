@@ -121,17 +121,19 @@ pub(super) fn append_event(
     Ok(())
 }
 
-/// Announces the previous values of these changes, each of which has its revision. If the store
-/// exceeds the cache, the thread would otherwise wait for the disk at each event.
+/// Announces the previous values of these changes, each of which has its revision, up to about
+/// `bytes_max`. If the store exceeds the cache, the thread would otherwise wait for the disk at each
+/// event.
 pub(super) fn expect_previous<C: Borrow<Change>>(
     history: &dyn History,
     changes: impl Iterator<Item = (i64, C)>,
+    bytes_max: usize,
 ) -> Result<(), WatchFault> {
     let mut keys = changes.filter_map(|(revision, change)| {
         let Change { key, creates, .. } = change.borrow();
         (!creates).then(|| (key.clone(), revision))
     });
-    history.expect_previous(&mut keys)
+    history.expect_previous(&mut keys, bytes_max.min(AT_ONCE_BYTES))
 }
 
 /// The previous record, if it is requested, exists and is not compacted.

@@ -61,13 +61,14 @@ pub trait History: Send + Sync + 'static {
     /// [`HistoryError::Fault`] if the state file cannot be read or is damaged.
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError>;
     /// Announces calls of [`Self::previous`] with these keys and revisions, so that a disk can read
-    /// their records together.
+    /// their records together, up to about `bytes_max`. It need not use all `changes`.
     ///
     /// # Errors
     /// If the state file cannot be read or is damaged.
     fn expect_previous(
         &self,
         changes: &mut dyn Iterator<Item = (Bytes, i64)>,
+        bytes_max: usize,
     ) -> Result<(), WatchFault>;
 }
 

@@ -282,6 +282,7 @@ impl History for MemoryHistory {
     fn expect_previous(
         &self,
         changes: &mut dyn Iterator<Item = (Bytes, i64)>,
+        _bytes_max: usize,
     ) -> Result<(), WatchFault> {
         self.0.lock().expected.extend(changes);
         Ok(())

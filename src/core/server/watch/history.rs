@@ -81,8 +81,9 @@ impl History for StoreHistory {
     fn expect_previous(
         &self,
         changes: &mut dyn Iterator<Item = (Bytes, i64)>,
+        bytes_max: usize,
     ) -> Result<(), WatchFault> {
-        let expected = self.0.expect_previous(changes);
+        let expected = self.0.expect_previous(changes, bytes_max);
         expected.map_err(|error| WatchFault(error.to_string()))
     }
 }

@@ -19,6 +19,11 @@ use super::{
 /// A read of keys without their values ends after this many bytes of records. Its result is small,
 /// so the size of that does not limit the work.
 const RECORD_BYTES_FOR_KEYS: usize = 4 << 20;
+/// About this many records show whether a larger number of them is cached. Fewer are read one by
+/// one, so short lists make no system call.
+pub(super) const SAMPLES: usize = 8;
+/// Of this many records in a list, one at most is a sample.
+const PUTS_PER_SAMPLE: usize = 32;
 
 impl Located {
     /// Removes and reads as many records as fit into `bytes_max`, or fewer if it leaves out large
@@ -55,6 +60,21 @@ impl Located {
 }
 
 impl View {
+    /// Announces that the puts with these ascending revisions are read next, up to about
+    /// `bytes_max`. If a sample of them is not cached, the disk reads them together.
+    pub(super) fn expect_puts(&self, revisions: &[Revision], bytes_max: usize) -> Result<()> {
+        if revisions.len() < SAMPLES {
+            return Ok(());
+        }
+        let distance = PUTS_PER_SAMPLE.max(revisions.len() / SAMPLES);
+        let samples: Vec<_> = revisions.iter().step_by(distance).copied().collect();
+        let disk = self.disk()?;
+        if disk.are_puts_cold(&samples)? {
+            disk.request_puts(revisions, bytes_max)?;
+        }
+        Ok(())
+    }
+
     /// Appends the records of these revisions to `list`, in the same order. Those whose content is
     /// not given are read. None of them may be a tombstone.
     ///
@@ -74,14 +94,14 @@ impl View {
             records.push(Cow::Borrowed(record.as_deref().unwrap_or_default()));
         }
         to_read.sort_unstable();
-        let disk = self.disk()?;
         let revisions: Vec<_> = to_read.iter().map(|(revision, _)| *revision).collect();
-        disk.expect_records(&revisions)?;
+        self.expect_puts(&revisions, usize::MAX)?;
         for (revision, at) in to_read {
             records[at] = self.stored_record(revision, false)?;
         }
         let lengths = records.iter().map(|record| unpacked_len(record));
         list.reserve(lengths.map(frame_len).sum());
+        let disk = self.disk()?;
         for ((revision, _), record) in wanted.iter().zip(&records) {
             list.push_stored(disk, *revision, record)?;
         }

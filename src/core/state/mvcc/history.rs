@@ -14,6 +14,7 @@ use quorate_storage::{
 
 use super::{
     event::{Change, ChangeKind, RevisionChanges},
+    fetch::SAMPLES,
     record::{decode_record, delete_event_record, key_in},
     store::MvccStore,
     view::View,
@@ -133,7 +134,7 @@ impl MvccStore {
                 let next = changes[at..].iter().take(EXPECTED_RECORDS);
                 let puts = next.filter(|(_, tombstone)| !tombstone);
                 let puts: Vec<_> = puts.map(|(revision, _)| *revision).collect();
-                view.disk()?.expect_records(&puts)?;
+                view.expect_puts(&puts, bytes_max)?;
             }
             match view.record_at(revision, tombstone) {
                 // A compaction at this revision removes all changes of a key but its last.
@@ -160,23 +161,34 @@ impl MvccStore {
             .transpose()
     }
 
-    /// Announces calls of [`Self::previous`] with these keys and main revisions, so that the disk can
-    /// read their records together.
+    /// Announces calls of [`Self::previous`] with these keys and main revisions, up to about
+    /// `bytes_max`. If one of the first records is not cached, the disk reads them together.
+    /// Otherwise the further keys are not searched.
     ///
     /// # Errors
     /// If the state file cannot be read, or its index is damaged.
-    pub fn expect_previous(&self, changes: impl Iterator<Item = (Bytes, i64)>) -> Result<()> {
+    pub fn expect_previous(
+        &self,
+        changes: impl Iterator<Item = (Bytes, i64)>,
+        bytes_max: usize,
+    ) -> Result<()> {
         // The revision is read first, so that the state has everything up to it.
         let current = self.current_revision();
         let view = View::new(self.backend().state(), current);
         let mut revisions = Vec::new();
-        for (key, before) in changes {
+        for (at, (key, before)) in changes.enumerate() {
+            if at == SAMPLES && !view.disk()?.are_puts_cold(&revisions)? {
+                return Ok(());
+            }
             let found = view.get_at(&key, before - 1)?;
             let on_disk = found.filter(|found| found.record.is_none());
             revisions.extend(on_disk.map(|found| found.revision));
         }
+        if revisions.len() <= SAMPLES {
+            return Ok(());
+        }
         revisions.sort_unstable();
-        view.disk()?.expect_records(&revisions)
+        view.disk()?.request_puts(&revisions, bytes_max)
     }
 }
 

@@ -111,12 +111,20 @@ pub trait DurableRead: Send {
     fn request(&self, _table: Table, _key: &[u8]) -> Result<()> {
         Ok(())
     }
-    /// Announces that the puts of these ascending revisions are read next. If their records are not
-    /// cached, it starts to read them all together.
+    /// Reads the first byte of the puts with these revisions. Returns whether one of them was not
+    /// cached.
     ///
     /// # Errors
     /// [`BackendError::Lmdb`] if LMDB cannot read the table.
-    fn expect_records(&self, _revisions: &[Revision]) -> Result<()> {
+    fn are_puts_cold(&self, _revisions: &[Revision]) -> Result<bool> {
+        Ok(false)
+    }
+    /// Starts to read the puts with these ascending revisions together. Of those that are too large
+    /// for a leaf, it requests about `bytes_max`.
+    ///
+    /// # Errors
+    /// [`BackendError::Lmdb`] if LMDB cannot read the table.
+    fn request_puts(&self, _revisions: &[Revision], _bytes_max: usize) -> Result<()> {
         Ok(())
     }
     /// Returns all rows from `from` on.

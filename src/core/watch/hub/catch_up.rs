@@ -273,7 +273,7 @@ impl WatchHub {
             let wanted = changes
                 .clone()
                 .filter(|(at, it)| *at >= from && format.wants(it.kind));
-            expect_previous(self.history.as_ref(), wanted)?;
+            expect_previous(self.history.as_ref(), wanted, bytes_max)?;
         }
         for (revision, change) in changes {
             share.changes += 1;

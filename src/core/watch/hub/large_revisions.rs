@@ -20,6 +20,8 @@ use crate::{
 
 /// A step ends when it has encoded this many bytes.
 const STEP_BYTES: usize = 1024 * 1024;
+/// Of each part that is read, previous values of up to this size are announced.
+const EXPECTED_BYTES: usize = 4 << 20;
 
 /// The watchers that wait for a large revision, and the work for one audience of them.
 #[derive(Default)]
@@ -206,7 +208,7 @@ impl Encoding {
             self.unread_from = part.next_sub;
             let changes = self.read.iter();
             let wanted = changes.filter(|change| format.wants_previous(change.kind));
-            expect_previous(history, wanted.map(|change| (from, change)))
+            expect_previous(history, wanted.map(|change| (from, change)), EXPECTED_BYTES)
                 .map_err(|fault| HistoryError::Fault(fault.0))?;
         }
 

@@ -76,7 +76,7 @@ impl WatchHub {
             .take(EXPECTED_CHANGES_MAX)
             .take_while(|_| steps.get() < EXPECTED_STEPS_MAX)
             .filter(|(_, change)| is_wanted(change));
-        expect_previous(self.history.as_ref(), wanted)?;
+        expect_previous(self.history.as_ref(), wanted, self.response_bytes_max)?;
         Ok(covered)
     }
 

@@ -199,7 +199,7 @@ mod tests {
     fn large_records_are_requested_after_their_leaves_up_to_a_limit() {
         let directory = tempfile::tempdir().unwrap();
         let lmdb = Lmdb::open_unsynced(&directory.path().join("db")).unwrap();
-        let lengths = [10, 3200, 20, 33 << 20, 90_000];
+        let lengths = [10, 3200, 20, 2 << 20, 90_000];
         lmdb.commit(&mut |batch| {
             let mut rows = (0..).zip(lengths);
             rows.try_for_each(|(key, length)| batch.put(Table::Record, &[key], &vec![1; length]))
@@ -208,8 +208,8 @@ mod tests {
         let disk = LmdbRead::begin(&lmdb.environment).unwrap();
         // The last key has no record.
         let keys = [0, 1, 2, 3, 4, 5].map(|key| [key]);
-        assert_eq!(disk.request_records(&keys, 1).unwrap(), 3);
-        assert_eq!(disk.request_records(&keys, usize::MAX).unwrap(), 2);
+        assert_eq!(disk.request_records(&keys, 1, 1 << 20).unwrap(), 3);
+        assert_eq!(disk.request_records(&keys, usize::MAX, 1 << 20).unwrap(), 2);
     }
 
     #[test]

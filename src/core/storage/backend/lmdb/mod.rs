@@ -370,7 +370,7 @@ impl Durable for Lmdb {
                 |(revision, is_tombstone): &(Revision, bool)| revision.record_key(*is_tombstone);
             let keys: Vec<_> = records.iter().map(key_of).collect();
             // The delete of a large record reads its first page.
-            LmdbRead::begin(&self.environment)?.request_records(&keys, 1)?;
+            LmdbRead::begin(&self.environment)?.request_records(&keys, 1, usize::MAX)?;
         }
         Ok(())
     }

@@ -24,15 +24,6 @@ use super::{
 };
 use crate::revision::Revision;
 
-/// Fewer records are read one by one, so short lists make no system call.
-const EXPECTED_RECORDS_MIN: usize = 8;
-/// Of this many expected records, one at most shows whether they are cached.
-const RECORDS_PER_SAMPLE: usize = 32;
-/// About this many samples suffice for any number of records.
-const SAMPLES_MAX: usize = 8;
-/// Large records of about this size are requested together. More might displace each other from the
-/// cache.
-const REQUESTED_BYTES_MAX: usize = 32 << 20;
 /// A record of this size is requested as a whole before it is read. For a smaller one that is
 /// cached, the system call would cost too much.
 const WHOLE_RECORD_BYTES: usize = 16 << 10;
@@ -105,32 +96,20 @@ impl LmdbRead {
         Ok(None)
     }
 
-    /// Reads a few of these puts, and returns whether one of them had to wait for the disk.
-    fn are_records_cold(&self, revisions: &[Revision]) -> Result<bool> {
-        let faults = major_page_faults();
-        let distance = RECORDS_PER_SAMPLE.max(revisions.len() / SAMPLES_MAX);
-        for revision in revisions.iter().step_by(distance) {
-            let record = self.unchecked_record(revision.record_key(false).as_ref())?;
-            black_box(record.and_then(<[u8]>::first).copied());
-            if major_page_faults() > faults {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
     /// Requests the leaves of the records with these sorted keys. It then requests the first
-    /// `bytes_each` of those that are too large for a leaf, and returns their number.
+    /// `bytes_each` of those that are too large for a leaf, up to about `bytes_max`, and returns
+    /// their number.
     pub(super) fn request_records(
         &self,
         keys: &[impl AsRef<[u8]>],
         bytes_each: usize,
+        bytes_max: usize,
     ) -> Result<usize> {
         self.file.request_records(self.txn(), keys);
         let mut large = Vec::new();
         let mut bytes = 0;
         for key in keys {
-            if bytes > REQUESTED_BYTES_MAX {
+            if bytes > bytes_max {
                 break;
             }
             if let Some(record) = self.unchecked_record(key.as_ref())?
@@ -222,12 +201,21 @@ impl DurableRead for LmdbRead {
         Ok(())
     }
 
-    fn expect_records(&self, revisions: &[Revision]) -> Result<()> {
-        if revisions.len() >= EXPECTED_RECORDS_MIN && self.are_records_cold(revisions)? {
-            let keys: Vec<_> = revisions.iter().map(|at| at.record_key(false)).collect();
-            self.request_records(&keys, usize::MAX)?;
+    fn are_puts_cold(&self, revisions: &[Revision]) -> Result<bool> {
+        let faults = major_page_faults();
+        for revision in revisions {
+            let record = self.unchecked_record(revision.record_key(false).as_ref())?;
+            black_box(record.and_then(<[u8]>::first).copied());
+            if major_page_faults() > faults {
+                return Ok(true);
+            }
         }
-        Ok(())
+        Ok(false)
+    }
+
+    fn request_puts(&self, revisions: &[Revision], bytes_max: usize) -> Result<()> {
+        let keys: Vec<_> = revisions.iter().map(|at| at.record_key(false)).collect();
+        self.request_records(&keys, usize::MAX, bytes_max).map(drop)
     }
 
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
