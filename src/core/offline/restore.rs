@@ -139,17 +139,19 @@ fn restore_native(
         Membership::load(disk.as_ref())?;
         check_index(disk.as_ref())?;
         drop(disk);
+        Extensions::count_quotas_again(&(state.clone() as _))?;
         clear_lease_checkpoints(state)?;
         forget_old_cluster(state)
     })
 }
 
-/// Checks that the index describes the records. If a disk of the old cluster has lost a write, it
-/// may have keys that were deleted since.
+/// Checks that the index and the keys of the leases match the records. If a disk of the old cluster
+/// has lost a write, they may have keys that were deleted since.
 fn check_index(disk: &dyn DurableRead) -> Result<(), OfflineError> {
     let checked = index::check_all(disk)
         .and_then(|()| index::check_last_record(disk))
-        .and_then(|()| index::check_all_records(disk));
+        .and_then(|()| index::check_all_records(disk))
+        .and_then(|()| index::check_attached_keys(disk));
     checked.map_err(|error| match error {
         BackendError::Damaged { .. } => OfflineError::WrongIndex,
         error => error.into(),

@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    io::Read,
+    io::{Read, Write},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -22,7 +22,7 @@ use quorate_storage::{
     backend::{
         Backend, Durable, Table,
         index::{Cursor, IndexTree},
-        table::meta,
+        table::{attach_key, meta},
     },
     data_dir::{DataDir, DataDirError},
     revision::Revision,
@@ -110,6 +110,26 @@ fn native_backup_with_an_outdated_index_is_restored_from_its_records() {
     save(&*restore_as("m1").1);
     let (restored, state) = restore_as("m2");
     assert!(!restored.had_wrong_index);
+    let downloaded = tempfile::tempfile().unwrap();
+    (&downloaded).write_all(&fs::read(&path).unwrap()).unwrap();
+    hash_kv(&quorate_platform::path_of(&downloaded), 0).unwrap();
+
+    let attachment = attach_key(7, Revision::new(2, 0));
+    state
+        .commit(&mut |batch| batch.put(Table::Attach, &attachment, b"key"))
+        .unwrap();
+    save(&*state);
+    fs::remove_dir_all(root.path().join("m1")).unwrap();
+    let (restored, state) = restore_as("m1");
+    assert!(restored.had_wrong_index);
+    assert_eq!(
+        state
+            .read()
+            .unwrap()
+            .get(Table::Attach, &attachment)
+            .unwrap(),
+        None
+    );
 
     let deleted = KeyValue {
         key: first_key(&*state).into(),

@@ -173,8 +173,9 @@ fn converting(path: &Path) -> impl Fn(EtcdFileError) -> OfflineError {
 /// the system's folder for temporary files may be small. In a container with a read-only root, only
 /// `/dev/shm` may be left.
 fn near<T>(path: &Path, bytes: u64, create: fn(PathBuf) -> io::Result<T>) -> io::Result<T> {
-    let folder = path.canonicalize()?.with_file_name("");
-    if disk_space::check_file(&folder, bytes).is_ok()
+    // A downloaded file has no name, and so no folder.
+    if let Ok(folder) = path.canonicalize().map(|real| real.with_file_name(""))
+        && disk_space::check_file(&folder, bytes).is_ok()
         && let Ok(created) = create(folder)
     {
         return Ok(created);

@@ -138,6 +138,7 @@ impl TestMember {
             .unwrap();
         index::check_all(&*received.read().unwrap()).unwrap();
         index::check_all_records(&*received.read().unwrap()).unwrap();
+        index::check_attached_keys(&*received.read().unwrap()).unwrap();
         let revisions = StoredRevisions::read(received.read().unwrap().as_ref()).unwrap();
         self.disk = Arc::clone(&received);
         self.applier.install(received).unwrap();

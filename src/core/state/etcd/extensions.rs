@@ -8,7 +8,7 @@ use std::sync::Arc;
 use prost::Message;
 use quorate_proto::storage::Quota;
 use quorate_storage::{
-    backend::{self, Backend, Durable, Table, table::TREE_OLDEST_ROW},
+    backend::{self, Backend, BackendError, Durable, Table, table::TREE_OLDEST_ROW},
     bbolt::{Database, ReadAt},
 };
 
@@ -69,6 +69,20 @@ impl Extensions {
             tree,
             is_from_etcd: !rows(CLUSTER)?.is_empty(),
         })
+    }
+
+    /// Counts the usage of the prefix quotas that a store has already.
+    ///
+    /// # Errors
+    /// Those of [`Self::add_to`].
+    pub fn count_quotas_again(store: &Arc<dyn Durable>) -> backend::Result<()> {
+        let mut stored = Self::default();
+        for row in store.read()?.scan(Table::Quota, &[])? {
+            let (key, value) = row?;
+            let quota = Quota::decode(value).map_err(|_| BackendError::damaged(Table::Quota, key));
+            stored.quotas.push(quota?);
+        }
+        stored.add_to(store)
     }
 
     /// Adds the prefix quotas and the records of the tree to a store that has all its keys.

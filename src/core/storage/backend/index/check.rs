@@ -1,12 +1,15 @@
 //! Checks that the trees are complete and in order, and that their summaries are true.
 
 use std::{
-    hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
+    hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash},
     num::Wrapping,
 };
 
 use super::{
-    super::{BackendError, DurableRead, Result, Table, table::meta},
+    super::{
+        BackendError, DurableRead, Result, Table,
+        table::{lease_key, meta},
+    },
     entry::{ChildValue, IndexTree, Summary},
     node::{HEADER_ID, damaged},
     position::Node,
@@ -76,8 +79,6 @@ pub fn check_last_record(disk: &dyn DurableRead) -> Result<()> {
 /// [`BackendError::Damaged`] with the id of the header if they differ. It also fails if the state
 /// file cannot be read or is damaged.
 pub fn check_all_records(disk: &dyn DurableRead) -> Result<()> {
-    // The sum of these does not depend on the order.
-    let hash = |key: &[u8]| Wrapping(BuildHasherDefault::<DefaultHasher>::new().hash_one(key));
     let mut difference = Wrapping(0);
     for row in disk.scan(Table::Record, &[])? {
         difference += hash(row?.0);
@@ -98,6 +99,35 @@ pub fn check_all_records(disk: &dyn DurableRead) -> Result<()> {
         return Err(damaged(HEADER_ID));
     }
     Ok(())
+}
+
+/// Checks that [`Table::Attach`] has exactly the current keys whose leases exist.
+///
+/// # Errors
+/// [`BackendError::Damaged`] if they differ. It also fails if the state file cannot be read.
+pub fn check_attached_keys(disk: &dyn DurableRead) -> Result<()> {
+    let mut difference = Wrapping(0);
+    for row in disk.scan(Table::Attach, &[])? {
+        let (lease_and_revision, key) = row?;
+        difference += hash((lease_and_revision.first_chunk::<8>(), key));
+    }
+    let mut cursor = Cursor::new(disk, IndexTree::Current, &[], None)?;
+    while let Some(entry) = cursor.next_entry(|_| true)? {
+        let lease = lease_key(entry.version.lease);
+        // etcd's files may have keys without their lease.
+        if entry.version.lease != 0 && disk.get(Table::Lease, &lease)?.is_some() {
+            difference -= hash((Some(&lease), cursor.key()));
+        }
+    }
+    if difference != Wrapping(0) {
+        return Err(BackendError::damaged(Table::Attach, &[]));
+    }
+    Ok(())
+}
+
+/// Returns a hash whose sums compare two lists in any order.
+fn hash(item: impl Hash) -> Wrapping<u64> {
+    Wrapping(BuildHasherDefault::<DefaultHasher>::new().hash_one(item))
 }
 
 /// Checks the order of keys and the summaries of a tree, in about `nodes_max` nodes.

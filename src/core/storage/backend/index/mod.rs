@@ -49,7 +49,7 @@ mod write;
 
 pub use all_versions::AllVersions;
 pub(super) use check::check_header;
-pub use check::{check_all, check_all_records, check_from, check_last_record};
+pub use check::{check_all, check_all_records, check_attached_keys, check_from, check_last_record};
 pub use entry::{Entry, IndexTree, Summary, Version};
 pub(super) use node::common_prefix;
 pub use patch::FORMAT_OF_PATCHES;
