@@ -168,7 +168,7 @@ fn explain(wanted: &Restore, restored: &Restored) {
     if *had_wrong_index {
         note(
             "Warning: the index in this snapshot did not match its records, and was built again; \
-             do not use the disk of the member that has saved it before you have checked it",
+             check the disk of the member that has saved it, which may have lost a write",
         );
     }
     if let Source::Backup { path, .. } = &wanted.from {

@@ -103,6 +103,9 @@ pub fn check_all_records(disk: &dyn DurableRead) -> Result<()> {
 
 /// Checks that [`Table::Attach`] has exactly the current keys whose leases exist.
 ///
+/// One state fails without damage: a key came from etcd without its lease, and a client has chosen
+/// that id for a new lease. A restore from the records attaches the key, as a start of etcd does.
+///
 /// # Errors
 /// [`BackendError::Damaged`] if they differ. It also fails if the state file cannot be read.
 pub fn check_attached_keys(disk: &dyn DurableRead) -> Result<()> {
