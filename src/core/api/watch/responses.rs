@@ -10,7 +10,7 @@ use std::{
 
 use futures_util::{FutureExt, future::BoxFuture};
 use quorate_listener::limits::connections::ConnectionUsage;
-use quorate_server::{Account, MemoryBudget, Phase, ServerHandle, watch::stream::WatchResponses};
+use quorate_server::{Account, Phase, ServerHandle, watch::stream::WatchResponses};
 use quorate_watch::{Delivery, Notice};
 use tokio::{task::AbortHandle, time::sleep};
 use tokio_stream::Stream;
@@ -85,7 +85,7 @@ impl ResponseStream {
         while !self.memory.may_take(phase, bytes) {
             let pause = self
                 .pause
-                .get_or_insert_with(|| pause(Arc::clone(&self.memory.budget), phase).boxed());
+                .get_or_insert_with(|| pause(Arc::clone(&self.memory), phase).boxed());
             ready!(pause.poll_unpin(cx));
             self.pause = None;
         }
@@ -143,12 +143,13 @@ impl ResponseStream {
     }
 }
 
-/// Waits before a stream checks its memory again. A conversion to JSON is much shorter than the
-/// pause, so its end wakes the stream that has waited longest.
-async fn pause(budget: Arc<MemoryBudget>, phase: Phase) {
+/// Waits before a stream checks its memory again. A conversion to JSON and a client that reads are
+/// much faster than the pause, so they wake the stream that has waited longest.
+async fn pause(memory: Arc<Account>, phase: Phase) {
     tokio::select! {
         biased;
-        () = budget.converted.notified(), if phase == Phase::Json => {}
+        () = memory.budget.converted.notified(), if phase == Phase::Json => {}
+        () = memory.response_read.notified(), if phase != Phase::Json => {}
         () = sleep(CONGESTION_PAUSE) => {}
     }
 }
@@ -198,5 +199,25 @@ impl Stream for ResponseStream {
 impl Drop for ResponseStream {
     fn drop(&mut self) {
         self.task.abort();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_server::MemoryBudget;
+
+    use super::*;
+
+    /// Regression: a client that had filled its share got one response for each pause, however
+    /// fast it read. This test never yields, so no timer fires.
+    #[tokio::test]
+    async fn each_response_that_is_read_ends_the_pause_of_one_stream() {
+        let memory = MemoryBudget::with_limits(0, 4 << 20).account();
+        let response = memory.charge(Phase::Unread, 2 << 20);
+        let mut pauses = [(); 2].map(|()| pause(memory.clone(), Phase::Unread).boxed());
+        let has_ended = |pause: &mut BoxFuture<'_, ()>| pause.now_or_never().is_some();
+        assert_eq!(pauses.each_mut().map(has_ended), [false, false]);
+        drop(response);
+        assert_eq!(pauses.each_mut().map(has_ended), [true, false]);
     }
 }

@@ -118,6 +118,7 @@ impl MemoryBudget {
             large_messages: Usage::default(),
             read_bytes: AtomicUsize::new(0),
             freed: Notify::new(),
+            response_read: Notify::new(),
             turns: ConnectionTurns::default(),
         })
     }
@@ -209,6 +210,9 @@ pub struct Account {
     pub read_bytes: AtomicUsize,
     /// Wakes the waiting work of this connection.
     pub(super) freed: Notify,
+    /// Wakes one waiting watch stream of this connection for each response that leaves its share.
+    /// There may be thousands, so [`Self::freed`] would wake too many.
+    pub response_read: Notify,
     pub(super) turns: ConnectionTurns,
 }
 
@@ -388,6 +392,9 @@ impl Drop for Charge {
             Phase::Request | Phase::Watch => return,
             Phase::Json => return budget.converted.notify_one(),
             Phase::Result | Phase::Unread => {}
+        }
+        if held_before >= SHARE_BYTES_MIN {
+            account.response_read.notify_one();
         }
         let bytes_max = budget.bytes_max(*phase);
         // Whether a connection that holds nothing had to wait until now, if its user holds this much.
