@@ -37,9 +37,11 @@ const SLICE_WATCHERS: usize = 4096;
 const SLICE_EVENTS: usize = 20_000;
 /// After this many encoded bytes, a slice encodes no further [`Share`].
 const SLICE_ENCODED_BYTES: usize = 8 * 1024 * 1024;
-/// A [`Share`] of several events has at most this many bytes. It is encoded before an outlet
-/// accepts it, and a client that does not read may hold one, so it must suit a small member.
-const SHARE_BYTES: usize = 2 * 1024 * 1024;
+/// A [`Share`] of several events may take this part of the largest response. It is encoded before an
+/// outlet accepts it, and a client that does not read may hold one, so it must suit a small member.
+const SHARE_PART: usize = 6;
+/// On the smallest members, it may still take this many bytes.
+const SHARE_BYTES_MIN: usize = 2 * 1024 * 1024;
 /// A search for the keys of one watcher costs as much as reading this many revisions.
 const REVISIONS_PER_SEARCH: i64 = 8;
 /// A watcher that gets more than one in this many changes reads all of them.
@@ -266,7 +268,9 @@ impl WatchHub {
             covered,
             large: None,
         };
-        let bytes_max = SHARE_BYTES.min(self.response_bytes_max);
+        let bytes_max = (self.response_bytes_max / SHARE_PART)
+            .clamp(SHARE_BYTES_MIN, SLICE_ENCODED_BYTES)
+            .min(self.response_bytes_max);
         let mut encoded = BytesMut::new();
         // The revision that is being encoded, and the bytes and the number of the events before it.
         let (mut current, mut bytes_before, mut count_before) = (0, 0, 0);

@@ -252,18 +252,24 @@ fn previous_values_of_many_revisions_are_sent_in_several_responses() {
 
 /// Regression: responses of up to 8 MiB for a few stalled clients exhausted a small member.
 #[test]
-fn previous_values_of_small_deletes_make_no_response_above_2_mib() {
-    let mut rig = Rig::with_stream();
-    let value = "v".repeat(600_000);
-    let keys = ["a", "b", "c", "d", "e", "f", "g"];
-    rig.commit(&keys.map(|key| put(key, &value)));
-    for key in keys {
-        rig.commit(&[delete(key)]);
-    }
-    rig.hub.create(0, since(3, with_previous(range("a", "z"))));
-    rig.sent(0);
-    rig.catch_up();
-    assert_eq!(heads(&rig), ["0@5", "0@8", "0@9"]);
+fn responses_with_previous_values_are_smaller_on_a_small_member() {
+    let heads_with_limit = |mebibytes: usize| {
+        let mut rig = Rig::with_limit(mebibytes << 20);
+        rig.open(1000);
+        let value = "v".repeat(600_000);
+        let keys = ["a", "b", "c", "d", "e", "f", "g"];
+        rig.commit(&keys.map(|key| put(key, &value)));
+        for key in keys {
+            rig.commit(&[delete(key)]);
+        }
+        rig.hub.create(0, since(3, with_previous(range("a", "z"))));
+        rig.sent(0);
+        rig.catch_up();
+        heads(&rig)
+    };
+    assert_eq!(heads_with_limit(6), ["0@5", "0@8", "0@9"]);
+    assert_eq!(heads_with_limit(24), ["0@8", "0@9"]);
+    assert_eq!(heads_with_limit(48), ["0@9"]);
 }
 
 /// Regression: one step encoded the revision for all such watchers, and new events waited for it.
