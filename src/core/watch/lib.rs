@@ -39,6 +39,7 @@ mod group;
 mod held;
 mod history;
 mod hub;
+mod previous;
 pub mod ranges;
 mod read_order;
 mod watcher;

@@ -160,7 +160,10 @@ fn install_without_watchers(assembly: &mut Assembly) -> Result<bool, Fault> {
     };
     if matches!(task.1, ApplyTask::InstallSnapshot { .. }) {
         assembly.apply.watch = WatchHandle::new(
-            Arc::new(StoreHistory(Arc::clone(&assembly.server.state.store))),
+            Arc::new(StoreHistory::new(
+                Arc::clone(&assembly.server.state.store),
+                assembly.server.clock.clone(),
+            )),
             quorate_core::config::MemoryShares::of(usize::MAX),
         )
         .0;

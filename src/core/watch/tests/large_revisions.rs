@@ -183,6 +183,25 @@ fn new_revision_goes_before_replays() {
     assert!(rig.hub.facts().slow_watchers > 10);
 }
 
+/// Regression: a replay waited for as long as new large revisions arrived.
+#[test]
+fn new_revisions_do_not_starve_a_replay() {
+    let mut rig = rig_with_synced_watcher();
+    rig.commit(&many_puts("a"));
+    rig.catch_up();
+    let replay = rig.open(100);
+    rig.hub.create(0, range("b", "d"));
+    rig.hub.create(0, range("c", "d"));
+    rig.commit(&many_puts("c"));
+    (0..3).for_each(|_| rig.hub.catch_up().unwrap());
+    rig.hub.create(replay, since(2, range("a", "b")));
+    for _ in 0..8 {
+        rig.commit(&many_puts("c"));
+        (0..2).for_each(|_| rig.hub.catch_up().unwrap());
+    }
+    assert_eq!(rig.sent(replay).len(), 2);
+}
+
 #[test]
 fn one_search_passes_many_large_revisions() {
     let mut rig = rig_with_large_revision();

@@ -9,6 +9,7 @@ mod many_watchers;
 mod model;
 mod progress;
 mod registration;
+mod slow_disk;
 mod start_revisions;
 
 use std::sync::Arc;
