@@ -1,9 +1,11 @@
 //! The Maintenance service: operations on a single member.
 //!
 //! [`service`] serves status, alarms, hashes, defragmentation and the transfer of leadership.
-//! [`snapshot`] sends a backup, and [`downgrade`] changes the cluster version.
+//! [`snapshot`] sends a backup, [`hashing`] limits the work for hashes, and [`downgrade`] changes the
+//! cluster version.
 
 pub(crate) mod downgrade;
+mod hashing;
 mod service;
 pub(crate) mod snapshot;
 mod status_metadata;

@@ -24,10 +24,9 @@ use quorate_state::{
 };
 use tonic::{Request, Response, Status};
 
-use super::{downgrade::downgrade, snapshot, status_metadata::status_metadata};
+use super::{downgrade::downgrade, hashing::HashSlots, snapshot, status_metadata::status_metadata};
 use crate::grpc::{
     audited,
-    blocking::run_blocking,
     credentials::{RequestCredentials, accept_request},
     older_versions::maintenance_refusal,
 };
@@ -40,14 +39,26 @@ const TRANSFER_POLL: Duration = Duration::from_millis(10);
 pub struct MaintenanceService {
     server: ServerHandle,
     snapshots: snapshot::SnapshotSlots,
+    hashes: HashSlots,
 }
 
 impl MaintenanceService {
     pub fn new(server: ServerHandle) -> Self {
         Self {
+            hashes: HashSlots::new(server.clock.clone()),
             server,
             snapshots: snapshot::SnapshotSlots::default(),
         }
+    }
+
+    /// Computes a hash of all data on another thread.
+    async fn compute_hash<T: Send + 'static>(
+        &self,
+        hash: impl FnOnce(&ServerHandle) -> Result<T, Status> + Send + 'static,
+    ) -> Result<T, Status> {
+        let server = self.server.clone();
+        let state_bytes = server.disk.flush.disk_sizes().in_use;
+        self.hashes.run(state_bytes, move || hash(&server)).await
     }
 
     /// Checks the caller of a method that reads or rewrites all data.
@@ -211,12 +222,12 @@ impl maintenance_server::Maintenance for MaintenanceService {
     async fn hash(&self, request: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
         let (credentials, HashRequest {}) = accept_request(&self.server, request)?;
         self.require_root(&credentials).await?;
-        let server = self.server.clone();
-        let hash = run_blocking(move || {
-            let _timer = server.metrics.hash_duration.start_timer();
-            read_result(&server, hash_state(&server.state.store))
-        })
-        .await?;
+        let hash = self
+            .compute_hash(|server| {
+                let _timer = server.metrics.hash_duration.start_timer();
+                read_result(server, hash_state(&server.state.store))
+            })
+            .await?;
         Ok(Response::new(HashResponse {
             header: self.server.header_at(0),
             hash,
@@ -229,7 +240,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
     ) -> Result<Response<HashKvResponse>, Status> {
         let (credentials, HashKvRequest { revision }) = accept_request(&self.server, request)?;
         self.require_root(&credentials).await?;
-        let server = self.server.clone();
+        let server = &self.server;
         let reports_revision = !server.state.etcd_mode().hash_lacks_revision;
         let shown = |revision| if reports_revision { revision } else { 0 };
         // 0 means the current revision, also after a compaction at 0.
@@ -245,11 +256,12 @@ impl maintenance_server::Maintenance for MaintenanceService {
                 hash_revision: shown(revision),
             }));
         }
-        let hash = run_blocking(move || {
-            let _timer = server.metrics.hash_rev_duration.start_timer();
-            read_result(&server, hash_kv(&server.state.store, revision))
-        })
-        .await?;
+        let hash = self
+            .compute_hash(move |server| {
+                let _timer = server.metrics.hash_rev_duration.start_timer();
+                read_result(server, hash_kv(&server.state.store, revision))
+            })
+            .await?;
         Ok(Response::new(HashKvResponse {
             header: self.server.header_at(hash.current_revision),
             hash: hash.hash,
