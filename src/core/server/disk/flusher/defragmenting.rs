@@ -120,6 +120,9 @@ impl Flusher {
     }
 
     /// Packs records for at most one turn. Returns whether there may be more to pack.
+    ///
+    /// It waits whenever a sweep would. A backup or snapshot reads the same pages, and would have to
+    /// share the disk and the processor.
     pub(super) fn pack(&self) -> Result<bool> {
         let durable = Arc::clone(&self.backend.state().durable);
         let until = self.clock.now() + MAINTENANCE_TURN;
@@ -132,7 +135,8 @@ impl Flusher {
         let part_of_data = self.signal.disk_sizes().in_use / PACK_STEP_PART;
         let part_of_free = free() / PACK_FREE_SPACE_PART;
         let step_bytes = PACK_STEP_BYTES_MAX.min(part_of_data.min(part_of_free) as usize);
-        while durable.grown_under_reader() == 0 && free() > PACK_FREE_BYTES_MIN {
+        let must_wait = || durable.grown_under_reader() > 0 || self.must_sweep_wait();
+        while !must_wait() && free() > PACK_FREE_BYTES_MIN {
             if !durable.pack(step_bytes)? {
                 break;
             }

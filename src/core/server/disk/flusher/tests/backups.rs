@@ -103,6 +103,21 @@ fn writes_during_a_backup_reuse_pages_and_are_not_in_it() {
 }
 
 #[test]
+fn packing_waits_for_a_backup() {
+    let world = World::new();
+    let (flusher, _) = world.flusher();
+    *world.hooked.in_pack.lock() = Some(Box::new(|| {}));
+    let has_packed = || {
+        flusher.pack().unwrap();
+        world.hooked.in_pack.lock().is_none()
+    };
+    let held = hold(&world);
+    assert!(!has_packed());
+    drop(held);
+    assert!(has_packed());
+}
+
+#[test]
 fn backup_is_the_last_commit_that_was_measured() {
     let world = Arc::new(World::new());
     let (flusher, mut on_disk) = overwritten(&world, KEYS);

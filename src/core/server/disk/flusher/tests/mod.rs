@@ -50,6 +50,7 @@ struct Hooked {
     before_read: Hook,
     in_commit: Hook,
     after_commit: Hook,
+    in_pack: Hook,
 }
 
 impl Hooked {
@@ -60,6 +61,7 @@ impl Hooked {
             before_read: Hook::default(),
             in_commit: Hook::default(),
             after_commit: Hook::default(),
+            in_pack: Hook::default(),
         })
     }
 
@@ -100,6 +102,11 @@ impl Durable for Hooked {
 
     fn grown_under_reader(&self) -> u64 {
         self.disk.grown_under_reader()
+    }
+
+    fn pack(&self, _bytes: usize) -> Result<bool> {
+        call(&self.in_pack);
+        Ok(false)
     }
 }
 
