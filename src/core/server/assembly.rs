@@ -175,7 +175,7 @@ impl Assembly {
         let StoredRevisions { compact, swept, .. } =
             StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
         let sweep = Arc::new(SweepProgress::new(compact, swept));
-        let history = Arc::new(StoreHistory::new(Arc::clone(&state.store), clock.clone()));
+        let history = Arc::new(StoreHistory(Arc::clone(&state.store)));
         let shares = config.memory_shares();
         let (watch, watch_loop) = WatchHandle::new(history, shares);
         let (compact_hashes, hash_jobs) = CompactHashes::new(Arc::clone(&sweep), flush.clone());

@@ -1,17 +1,14 @@
 //! Encodes events as `events` fields of a `WatchResponse`, from stored records and without decoding
 //! them.
 
-use std::collections::BTreeMap;
+use std::{borrow::Borrow, collections::BTreeMap};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::encoding::{encode_varint, encoded_len_varint};
 use quorate_proto::put_payload;
 use quorate_state::mvcc::{Change, ChangeKind, RevisionChanges};
 
-use super::{
-    Events, History, HistoryError, WatchFault, delivery::EVENT_TAG, previous::ReadingTime,
-    watcher::EventFormat,
-};
+use super::{Events, History, HistoryError, WatchFault, delivery::EVENT_TAG, watcher::EventFormat};
 
 // Tags of mvccpb.Event and mvccpb.KeyValue: the field number, then three bits for the wire type.
 const EVENT_TYPE: u8 = 1 << 3;
@@ -31,7 +28,6 @@ const EVENT_OVERHEAD_BYTES: usize = 200;
 /// value.
 pub(super) struct RevisionEvents<'a> {
     history: &'a dyn History,
-    reading: &'a ReadingTime<'a>,
     revision: &'a RevisionChanges,
     /// By the position of the change, and by whether the event has a previous value.
     encoded: BTreeMap<(usize, bool), Bytes>,
@@ -44,7 +40,7 @@ pub(super) enum Selection {
     Nothing,
     /// The events and their number.
     Events(Events, u64),
-    /// The limit for all events of the revision is reached, or the time for previous values.
+    /// The limit for all events of the revision is reached.
     OverLimit,
 }
 
@@ -52,13 +48,11 @@ impl<'a> RevisionEvents<'a> {
     /// The events take at most about `bytes_max` of memory.
     pub(crate) fn new(
         history: &'a dyn History,
-        reading: &'a ReadingTime<'a>,
         revision: &'a RevisionChanges,
         bytes_max: usize,
     ) -> Self {
         Self {
             history,
-            reading,
             revision,
             encoded: BTreeMap::new(),
             bytes_left: bytes_max.min(AT_ONCE_BYTES),
@@ -78,7 +72,7 @@ impl<'a> RevisionEvents<'a> {
         }
         let mut parts = Vec::with_capacity(matched.len());
         for &at in matched {
-            if self.bytes_left == 0 || (format.prev_kv && self.reading.is_used_up()) {
+            if self.bytes_left == 0 {
                 return Ok(Selection::OverLimit);
             }
             let change = self.revision.changes.get(at);
@@ -125,6 +119,21 @@ pub(super) fn append_event(
     let previous = previous(history, change, revision, format.prev_kv)?;
     write_event(out, change, revision, previous.as_ref());
     Ok(())
+}
+
+/// Announces the previous values of these changes, each of which has its revision, up to about
+/// `bytes_max`. If the store exceeds the cache, the thread would otherwise wait for the disk at each
+/// event.
+pub(super) fn expect_previous<C: Borrow<Change>>(
+    history: &dyn History,
+    changes: impl Iterator<Item = (i64, C)>,
+    bytes_max: usize,
+) -> Result<(), WatchFault> {
+    let mut keys = changes.filter_map(|(revision, change)| {
+        let Change { key, creates, .. } = change.borrow();
+        (!creates).then(|| (key.clone(), revision))
+    });
+    history.expect_previous(&mut keys, bytes_max.min(AT_ONCE_BYTES))
 }
 
 /// The previous record, if it is requested, exists and is not compacted.

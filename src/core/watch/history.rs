@@ -1,7 +1,5 @@
 //! The connection between the store and the hub: history to read, and whether revisions are wanted.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use quorate_state::{
     key_range::KeyRange,
@@ -72,20 +70,12 @@ pub trait History: Send + Sync + 'static {
         changes: &mut dyn Iterator<Item = (Bytes, i64)>,
         bytes_max: usize,
     ) -> Result<(), WatchFault>;
-    /// Returns how long all calls of [`Self::previous`] and [`Self::expect_previous`] have taken.
-    fn time_for_previous(&self) -> Duration;
 }
 
 /// The backend failed. The member is about to stop, and no watcher may be sent anything further.
 #[derive(Debug, thiserror::Error)]
 #[error("watch history is unreadable: {0}")]
 pub struct WatchFault(pub String);
-
-impl From<WatchFault> for HistoryError {
-    fn from(WatchFault(what): WatchFault) -> Self {
-        Self::Fault(what)
-    }
-}
 
 /// Whether there are any watchers. A member without watchers need not pass revisions to the hub.
 #[derive(Debug, Default)]

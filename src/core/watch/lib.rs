@@ -39,7 +39,6 @@ mod group;
 mod held;
 mod history;
 mod hub;
-mod previous;
 pub mod ranges;
 mod read_order;
 mod watcher;

@@ -6,7 +6,6 @@ use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
-    time::Duration,
 };
 
 use bytes::Bytes;
@@ -37,9 +36,6 @@ struct Inner {
     changes_max: Option<usize>,
     /// The keys and revisions whose previous values were announced.
     expected: Vec<(Bytes, i64)>,
-    /// The time that one previous value takes, and that all have taken.
-    time_for_each_previous: Duration,
-    time_for_previous: Duration,
 }
 
 /// A change to commit.
@@ -195,11 +191,6 @@ impl MemoryHistory {
         self.0.lock().changes_max = Some(changes_max);
     }
 
-    /// Lets each previous value count as a read that has taken this long.
-    pub fn slow_down_previous(&self, time: Duration) {
-        self.0.lock().time_for_each_previous = time;
-    }
-
     /// Makes all further reads fail.
     pub fn fail_reads(&self, why: &str) {
         self.0.lock().fault = Some(why.into());
@@ -281,8 +272,7 @@ impl History for MemoryHistory {
     }
 
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError> {
-        let inner = &mut *self.0.lock();
-        inner.time_for_previous += inner.time_for_each_previous;
+        let inner = self.0.lock();
         inner.check(before - 1)?;
         Ok(inner
             .latest(key, before)
@@ -296,10 +286,6 @@ impl History for MemoryHistory {
     ) -> Result<(), WatchFault> {
         self.0.lock().expected.extend(changes);
         Ok(())
-    }
-
-    fn time_for_previous(&self) -> Duration {
-        self.0.lock().time_for_previous
     }
 }
 

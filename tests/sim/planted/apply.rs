@@ -160,10 +160,7 @@ fn install_without_watchers(assembly: &mut Assembly) -> Result<bool, Fault> {
     };
     if matches!(task.1, ApplyTask::InstallSnapshot { .. }) {
         assembly.apply.watch = WatchHandle::new(
-            Arc::new(StoreHistory::new(
-                Arc::clone(&assembly.server.state.store),
-                assembly.server.clock.clone(),
-            )),
+            Arc::new(StoreHistory(Arc::clone(&assembly.server.state.store))),
             quorate_core::config::MemoryShares::of(usize::MAX),
         )
         .0;

@@ -1,10 +1,8 @@
 //! The history of the store, as the watch hub reads it.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
-use quorate_runtime::clock::Clock;
 use quorate_state::{
     key_range::KeyRange,
     mvcc::{MvccStore, Revision, RevisionPart, Revisions},
@@ -13,32 +11,12 @@ use quorate_storage::backend::BackendError;
 use quorate_watch::{History, HistoryError, WatchFault};
 
 /// Gives the watch hub access to the store.
-pub struct StoreHistory {
-    store: Arc<MvccStore>,
-    clock: Clock,
-    time_for_previous: Mutex<Duration>,
-}
+pub struct StoreHistory(pub Arc<MvccStore>);
 
 impl StoreHistory {
-    pub fn new(store: Arc<MvccStore>, clock: Clock) -> Self {
-        Self {
-            store,
-            clock,
-            time_for_previous: Mutex::default(),
-        }
-    }
-
-    /// Runs `read`, and adds its duration to the time for previous values.
-    fn timed<T>(&self, read: impl FnOnce() -> T) -> T {
-        let began = self.clock.now();
-        let result = read();
-        *self.time_for_previous.lock() += self.clock.now() - began;
-        result
-    }
-
     /// Fails if the history from `from` on is compacted.
     fn check(&self, from: i64) -> Result<(), HistoryError> {
-        let compact_revision = self.store.compact_revision();
+        let compact_revision = self.0.compact_revision();
         if from < compact_revision {
             Err(HistoryError::Compacted { compact_revision })
         } else {
@@ -54,7 +32,7 @@ impl StoreHistory {
         read: impl FnOnce(&MvccStore) -> Result<T, BackendError>,
     ) -> Result<T, HistoryError> {
         self.check(from)?;
-        let result = read(&self.store);
+        let result = read(&self.0);
         self.check(from)?;
         result.map_err(|error| HistoryError::Fault(error.to_string()))
     }
@@ -62,11 +40,11 @@ impl StoreHistory {
 
 impl History for StoreHistory {
     fn current_revision(&self) -> i64 {
-        self.store.current_revision()
+        self.0.current_revision()
     }
 
     fn compact_revision(&self) -> i64 {
-        self.store.compact_revision()
+        self.0.compact_revision()
     }
 
     fn read(&self, from: i64, to: i64, bytes_max: usize) -> Result<Revisions, HistoryError> {
@@ -94,9 +72,7 @@ impl History for StoreHistory {
     }
 
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError> {
-        match self.read_from(before - 1, |store| {
-            self.timed(|| store.previous(key, before))
-        }) {
+        match self.read_from(before - 1, |store| store.previous(key, before)) {
             Err(HistoryError::Compacted { .. }) => Ok(None),
             read => read,
         }
@@ -107,11 +83,7 @@ impl History for StoreHistory {
         changes: &mut dyn Iterator<Item = (Bytes, i64)>,
         bytes_max: usize,
     ) -> Result<(), WatchFault> {
-        let expected = self.timed(|| self.store.expect_previous(changes, bytes_max));
+        let expected = self.0.expect_previous(changes, bytes_max);
         expected.map_err(|error| WatchFault(error.to_string()))
-    }
-
-    fn time_for_previous(&self) -> Duration {
-        *self.time_for_previous.lock()
     }
 }

@@ -20,9 +20,8 @@ use quorate_state::mvcc::{Change, RevisionChanges, Revisions};
 use super::WatchHub;
 use crate::{
     Events, Full, HistoryError, WatchFault,
-    encode::append_event,
+    encode::{append_event, expect_previous},
     group::GroupId,
-    previous::ReadingTime,
     ranges::Keys,
     watcher::{Audience, State},
 };
@@ -158,8 +157,6 @@ impl WatchHub {
     /// Sends the events of the slice to each of its watchers whose next revision is in
     /// `[from, covered]`.
     fn serve(&mut self, slice: &Slice<'_>, from: i64, covered: i64) -> Result<(), WatchFault> {
-        let history = Arc::clone(&self.history);
-        let reading = ReadingTime::begin(history.as_ref());
         let mut events_made = 0;
         let mut bytes_made = 0;
         let mut share: Option<Share> = None;
@@ -172,9 +169,7 @@ impl WatchHub {
                 .as_ref()
                 .is_none_or(|share| share.audience != audience)
             {
-                let is_exhausted = events_made >= SLICE_EVENTS
-                    || bytes_made >= SLICE_ENCODED_BYTES
-                    || reading.is_used_up();
+                let is_exhausted = events_made >= SLICE_EVENTS || bytes_made >= SLICE_ENCODED_BYTES;
                 if is_exhausted && full_stream == Some(stream) {
                     // The stream's outlet is full, so the watcher is blocked without an attempt.
                     // Otherwise each of its watchers would need a slice to find that out.
@@ -185,7 +180,7 @@ impl WatchHub {
                 if is_exhausted {
                     return Ok(());
                 }
-                let made = self.encode_share(slice, audience, covered, &reading)?;
+                let made = self.encode_share(slice, audience, covered)?;
                 events_made += made.count;
                 bytes_made += made.encoded_bytes;
                 share = Some(made);
@@ -252,13 +247,12 @@ impl WatchHub {
     }
 
     /// Encodes the events of the slice that `audience` gets. Previous values may make them far larger
-    /// than the slice, or slow to read, so the share may end before `covered`.
+    /// than the slice, so the share may end before `covered`.
     fn encode_share(
         &self,
         slice: &Slice<'_>,
         audience: Audience,
         covered: i64,
-        reading: &ReadingTime<'_>,
     ) -> Result<Share, WatchFault> {
         let Audience {
             group,
@@ -281,24 +275,33 @@ impl WatchHub {
         // The revision that is being encoded, and the bytes and the number of the events before it.
         let (mut current, mut bytes_before, mut count_before) = (0, 0, 0);
         let changes = slice.of_keys(&self.groups.get(group).keys);
-        let is_wanted =
-            |(revision, change): &&(i64, &Change)| *revision >= from && format.wants(change.kind);
-        let wanted: Vec<_> = changes.iter().filter(is_wanted).copied().collect();
-        for (at, &(revision, change)) in wanted.iter().enumerate() {
+        if format.prev_kv {
+            let wanted = changes
+                .clone()
+                .filter(|(at, it)| *at >= from && format.wants(it.kind));
+            expect_previous(self.history.as_ref(), wanted, bytes_max)?;
+        }
+        for (revision, change) in changes {
+            share.changes += 1;
+            if revision < from || !format.wants(change.kind) {
+                continue;
+            }
             if revision != current {
                 (current, bytes_before, count_before) = (revision, encoded.len(), share.count);
             }
-            if !format.prev_kv || reading.prepare(at, wanted[at..].iter().copied())? {
-                let history = self.history.as_ref();
-                append_event(&mut encoded, history, change, revision, format)?;
-                share.count += 1;
-                share.encoded_bytes = encoded.len();
-                // A single event is never too large, because the flags have allowed its value.
-                if share.count == 1 || encoded.len() <= bytes_max {
-                    continue;
-                }
+            append_event(
+                &mut encoded,
+                self.history.as_ref(),
+                change,
+                revision,
+                format,
+            )?;
+            share.count += 1;
+            share.encoded_bytes = encoded.len();
+            // A single event is never too large, because the flags have allowed its value.
+            if share.count == 1 || encoded.len() <= bytes_max {
+                continue;
             }
-            // The share ends before this revision.
             if count_before == 0 {
                 share.large = Some(revision);
                 return Ok(share);
@@ -308,7 +311,6 @@ impl WatchHub {
             share.covered = revision - 1;
             break;
         }
-        share.changes = changes.partition_point(|(revision, _)| *revision <= share.covered);
         share.events = (share.count > 0).then(|| Events::One(encoded.freeze()));
         Ok(share)
     }
@@ -347,7 +349,7 @@ struct Share {
     encoded_bytes: usize,
     /// The revision up to which the events are complete.
     covered: i64,
-    /// The first revision with events, if they alone are too much for a share. It has none then.
+    /// The first revision with events, if they alone are too large for a share. It has none then.
     large: Option<i64>,
 }
 
@@ -377,7 +379,7 @@ impl<'a> Slice<'a> {
     }
 
     /// Returns the changes of these keys, in order.
-    fn of_keys(&self, keys: &Keys) -> Vec<(i64, &Change)> {
+    fn of_keys(&self, keys: &Keys) -> impl Iterator<Item = (i64, &Change)> + Clone {
         let first = self
             .by_key
             .partition_point(|&at| self.changes[at].1.key < keys.start());
@@ -387,9 +389,9 @@ impl<'a> Slice<'a> {
             .take_while(|&at| keys.contains(&self.changes[at].1.key));
         let mut positions: Vec<usize> = matching.collect();
         positions.sort_unstable();
-        let changes = positions.into_iter().map(|at| &self.changes[at]);
-        changes
-            .map(|(revision, change)| (*revision, change.as_ref()))
-            .collect()
+        positions.into_iter().map(|at| {
+            let (revision, change) = &self.changes[at];
+            (*revision, change.as_ref())
+        })
     }
 }

@@ -2,22 +2,29 @@
 //!
 //! A watcher gets all its events of a revision in one response. For a delete of a million keys, that
 //! is seconds of work. `catch_up.rs` lets such watchers wait here. One [`Audience`] is served at a
-//! time, which limits the memory. Those of new revisions and those that replay old ones take turns,
-//! each kind in the order of arrival. So neither kind waits until the other has no more work.
+//! time, which limits the memory, in the order of their arrival. Those of a new revision go
+//! before those that replay an old one, but only [`NEW_TURNS_MAX`] in a row.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::{Bytes, BytesMut};
 use quorate_state::{key_range::KeyRange, mvcc::Change};
 
 use super::WatchHub;
 use crate::{
-    Events, Full, History, HistoryError, Notice, WatchFault, encode::append_event,
-    held::HeldRevisions, previous::ReadingTime, watcher::Audience,
+    Events, Full, History, HistoryError, Notice, WatchFault,
+    encode::{append_event, expect_previous},
+    held::HeldRevisions,
+    watcher::Audience,
 };
 
 /// A step ends when it has encoded this many bytes.
 const STEP_BYTES: usize = 1024 * 1024;
+/// Of each part that is read, previous values of up to this size are announced.
+const EXPECTED_BYTES: usize = 4 << 20;
+/// After this many turns for new revisions, a waiting replay gets one. Otherwise it could wait for
+/// ever.
+const NEW_TURNS_MAX: usize = 8;
 
 /// The watchers that wait for a large revision, and the work for one audience of them.
 #[derive(Default)]
@@ -26,15 +33,15 @@ pub(super) struct LargeRevisions {
     /// The same audiences, by their turns.
     turns: BTreeMap<Turn, Audience>,
     arrivals: u64,
-    /// Whether the last audience that had its turn waited for a new revision.
-    is_replay_next: bool,
+    /// The turns for new revisions that began while a replay was waiting, since the last replay.
+    new_turns: usize,
     /// The number of watchers in all of them.
     watchers: usize,
     /// The work for one of them.
     encoding: Option<Encoding>,
 }
 
-/// Of each kind, the lowest turn comes first.
+/// The lowest turn comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Turn {
     is_replay: bool,
@@ -84,18 +91,17 @@ impl LargeRevisions {
         }
     }
 
-    /// Returns the audience whose turn it is, and passes the next turn to the other kind.
+    /// Returns the audience whose turn it is, and counts that turn.
     fn next_turn(&mut self) -> Option<Audience> {
-        let first_of_kind = Turn {
-            is_replay: self.is_replay_next,
+        let first_replay = Turn {
+            is_replay: true,
             arrival: 0,
         };
-        let (turn, audience) = self
-            .turns
-            .range(first_of_kind..)
-            .chain(&self.turns)
-            .next()?;
-        self.is_replay_next = !turn.is_replay;
+        let replay = self.turns.range(first_replay..).next();
+        let overdue = replay.filter(|_| self.new_turns >= NEW_TURNS_MAX);
+        let (turn, audience) = overdue.or(self.turns.first_key_value())?;
+        let passes_replay = replay.is_some() && !turn.is_replay;
+        self.new_turns = if passes_replay { self.new_turns + 1 } else { 0 };
         Some(*audience)
     }
 
@@ -161,8 +167,7 @@ impl WatchHub {
             audience,
             keys: self.groups.get(audience.group).keys.range(),
             unread_from: Some(0),
-            read: Vec::new(),
-            next: 0,
+            read: VecDeque::new(),
             parts: Vec::new(),
             bytes: 0,
             count: 0,
@@ -194,9 +199,8 @@ struct Encoding {
     keys: KeyRange,
     /// The sub-revision at which the next read starts. `None` after the last read.
     unread_from: Option<u32>,
-    /// The changes of the last read that the audience gets, and the position of the next to encode.
-    read: Vec<Change>,
-    next: usize,
+    /// The changes that were read, and are not encoded yet.
+    read: VecDeque<Change>,
     parts: Vec<Bytes>,
     /// The bytes and the events in all parts.
     bytes: usize,
@@ -205,12 +209,12 @@ struct Encoding {
 
 impl Encoding {
     fn is_complete(&self) -> bool {
-        self.unread_from.is_none() && self.next == self.read.len()
+        self.unread_from.is_none() && self.read.is_empty()
     }
 
     fn step(&mut self, history: &dyn History, held: &HeldRevisions) -> Result<(), HistoryError> {
         let Audience { from, format, .. } = self.audience;
-        if self.next == self.read.len()
+        if self.read.is_empty()
             && let Some(sub) = self.unread_from
         {
             let part = match history.read_part(&self.keys, from, sub) {
@@ -219,24 +223,23 @@ impl Encoding {
                 }
                 read => read?,
             };
-            self.read = part.changes;
-            self.read.retain(|change| format.wants(change.kind));
-            self.next = 0;
+            self.read = part.changes.into();
             self.unread_from = part.next_sub;
+            let changes = self.read.iter();
+            let wanted = changes.filter(|change| format.wants_previous(change.kind));
+            expect_previous(history, wanted.map(|change| (from, change)), EXPECTED_BYTES)
+                .map_err(|fault| HistoryError::Fault(fault.0))?;
         }
 
-        let reading = ReadingTime::begin(history);
         let mut encoded = BytesMut::new();
         while encoded.len() < STEP_BYTES
-            && let Some(change) = self.read.get(self.next)
+            && let Some(change) = self.read.pop_front()
         {
-            let rest = self.read[self.next..].iter().map(|change| (from, change));
-            if format.prev_kv && !reading.prepare(self.next, rest)? {
-                break;
+            if format.wants(change.kind) {
+                append_event(&mut encoded, history, &change, from, format)
+                    .map_err(|fault| HistoryError::Fault(fault.0))?;
+                self.count += 1;
             }
-            append_event(&mut encoded, history, change, from, format)?;
-            self.next += 1;
-            self.count += 1;
         }
         if !encoded.is_empty() {
             self.bytes += encoded.len();

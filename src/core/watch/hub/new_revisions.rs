@@ -7,16 +7,16 @@ use quorate_state::mvcc::{Change, RevisionChanges};
 use super::WatchHub;
 use crate::{
     WatchFault,
-    encode::{RevisionEvents, Selection},
+    encode::{RevisionEvents, Selection, expect_previous},
     group::GroupId,
-    previous::{BATCH_EVENTS, ReadingTime},
     watcher::{EventFormat, State},
 };
 
 /// A group keeps the memory for this many matches between revisions.
 const MATCHED_CAPACITY_MAX: usize = 128;
-/// Previous values are not announced for fewer changes. While the thread waits for each of those,
-/// more arrive.
+/// Previous values are announced for about this many changes together, or for one large revision.
+const EXPECTED_CHANGES: usize = 256;
+/// They are not announced for fewer. While the thread waits for each of those, more arrive.
 const EXPECTED_CHANGES_MIN: usize = 32;
 /// Of a large revision, this many changes are searched for them.
 const EXPECTED_CHANGES_MAX: usize = 16_384;
@@ -32,18 +32,16 @@ impl WatchHub {
         if self.watchers.is_empty() {
             return Ok(());
         }
-        let history = Arc::clone(&self.history);
-        let reading = ReadingTime::begin(history.as_ref());
         let mut announced = 0;
         for (at, changes) in revisions.iter().enumerate() {
-            if at == announced && !reading.is_used_up() {
-                announced += self.expect_previous(&revisions[at..], &reading)?;
+            if at == announced {
+                announced += self.expect_previous(&revisions[at..])?;
             }
             if changes.revision > self.revision + 1 {
                 self.fall_behind();
             }
             if changes.revision == self.revision + 1 {
-                self.deliver(changes, &reading)?;
+                self.deliver(changes)?;
             }
         }
         self.answer_waiting_progress();
@@ -52,13 +50,9 @@ impl WatchHub {
 
     /// Announces the previous values that synced watchers get with the first of these revisions.
     /// Returns the number of revisions that this covers, which is at least one.
-    fn expect_previous(
-        &self,
-        revisions: &[Arc<RevisionChanges>],
-        reading: &ReadingTime<'_>,
-    ) -> Result<usize, WatchFault> {
+    fn expect_previous(&self, revisions: &[Arc<RevisionChanges>]) -> Result<usize, WatchFault> {
         let (mut covered, mut count) = (0, 0);
-        while covered < revisions.len() && count < BATCH_EVENTS {
+        while covered < revisions.len() && count < EXPECTED_CHANGES {
             count += revisions[covered].changes.count();
             covered += 1;
         }
@@ -82,7 +76,7 @@ impl WatchHub {
             .take(EXPECTED_CHANGES_MAX)
             .take_while(|_| steps.get() < EXPECTED_STEPS_MAX)
             .filter(|(_, change)| is_wanted(change));
-        reading.announce(wanted)?;
+        expect_previous(self.history.as_ref(), wanted, self.response_bytes_max)?;
         Ok(covered)
     }
 
@@ -113,16 +107,11 @@ impl WatchHub {
     }
 
     /// Sends one revision to the synced watchers.
-    fn deliver(
-        &mut self,
-        changes: &Arc<RevisionChanges>,
-        reading: &ReadingTime<'_>,
-    ) -> Result<(), WatchFault> {
+    fn deliver(&mut self, changes: &Arc<RevisionChanges>) -> Result<(), WatchFault> {
         let mut touched = std::mem::take(&mut self.touched);
         let mut deferred = self.groups.match_changes(changes, &mut touched);
         let history = Arc::clone(&self.history);
-        let mut events =
-            RevisionEvents::new(history.as_ref(), reading, changes, self.response_bytes_max);
+        let mut events = RevisionEvents::new(history.as_ref(), changes, self.response_bytes_max);
         for id in touched.drain(..) {
             if !self.deliver_to_group(id, changes.revision, &mut events)? {
                 deferred.push(id);

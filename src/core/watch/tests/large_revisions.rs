@@ -189,17 +189,22 @@ fn new_revisions_do_not_starve_a_replay() {
     let mut rig = rig_with_synced_watcher();
     rig.commit(&many_puts("a"));
     rig.catch_up();
-    let replay = rig.open(100);
-    rig.hub.create(0, range("b", "d"));
-    rig.hub.create(0, range("c", "d"));
+    rig.sent(0);
+    for end in 0..20 {
+        rig.hub.create(0, range("c", &format!("d{end}")));
+    }
     rig.commit(&many_puts("c"));
     (0..3).for_each(|_| rig.hub.catch_up().unwrap());
+    rig.sent(0);
+    let replay = rig.open(100);
     rig.hub.create(replay, since(2, range("a", "b")));
-    for _ in 0..8 {
-        rig.commit(&many_puts("c"));
-        (0..2).for_each(|_| rig.hub.catch_up().unwrap());
+    rig.sent(replay);
+    while rig.sent(replay).is_empty() {
+        assert!(rig.hub.is_catching_up());
+        rig.hub.catch_up().unwrap();
     }
-    assert_eq!(rig.sent(replay).len(), 2);
+    let earlier = event_counts(&rig).len();
+    assert!((8..=10).contains(&earlier), "{earlier} went first");
 }
 
 #[test]

@@ -9,7 +9,6 @@ mod many_watchers;
 mod model;
 mod progress;
 mod registration;
-mod slow_disk;
 mod start_revisions;
 
 use std::sync::Arc;

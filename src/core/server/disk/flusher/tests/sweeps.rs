@@ -250,7 +250,7 @@ fn previous_value_swept_during_the_read_is_none() {
     world.apply([put(1, &long), put(2, &long), put(3, "k")]);
     let (flusher, _) = world.flusher();
     flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
-    let history = StoreHistory::new(Arc::clone(&world.state.store), Clock::System);
+    let history = StoreHistory(Arc::clone(&world.state.store));
     assert!(history.previous(long.as_bytes(), 3).unwrap().is_some());
     let meanwhile = Arc::clone(&world);
     *world.hooked.before_read.lock() = Some(Box::new(move || {
