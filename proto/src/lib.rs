@@ -75,6 +75,8 @@ pub mod metadata {
     /// Present in a `Snapshot` request for a native backup. etcd ignores it, and sends its own
     /// format.
     pub const NATIVE_SNAPSHOT: &str = "quorate-native-snapshot";
+    /// Present in a `HashKV` request whose client can wait. It is then computed with a low priority.
+    pub const LOW_PRIORITY: &str = "quorate-low-priority";
     /// Present in a `Status` response while the cluster is in etcd mode.
     pub const ETCD_MODE: &str = "quorate-etcd-mode";
     /// Present in every `Status` response of Quorate, which otherwise reports etcd's version. Its

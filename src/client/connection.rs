@@ -4,7 +4,7 @@ use std::{pin::pin, time::Duration};
 
 use quorate_proto::{
     etcdserverpb::{
-        SnapshotRequest, StatusRequest, StatusResponse, auth_client::AuthClient,
+        HashKvRequest, SnapshotRequest, StatusRequest, StatusResponse, auth_client::AuthClient,
         cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
         maintenance_client::MaintenanceClient, watch_client::WatchClient,
     },
@@ -180,6 +180,15 @@ pub fn ask_for_native_snapshot(request: &mut Request<SnapshotRequest>) {
     request
         .metadata_mut()
         .insert(quorate_proto::metadata::NATIVE_SNAPSHOT, value);
+}
+
+/// Asks a member of Quorate to compute a hash with a low priority, so that its other requests come
+/// first. On a busy machine, the hash then takes several times as long.
+pub fn ask_for_low_priority(request: &mut Request<HashKvRequest>) {
+    let value = MetadataValue::from_static("true");
+    request
+        .metadata_mut()
+        .insert(quorate_proto::metadata::LOW_PRIORITY, value);
 }
 
 /// Makes the server refuse the stream while it has no leader. So a stream to a partitioned member

@@ -7,7 +7,9 @@ use futures_util::{
     Stream, StreamExt,
     stream::{self, Fuse, LocalBoxStream},
 };
-use quorate_client::{Client, Code, Connection, Error as RpcError, call, rpc_error};
+use quorate_client::{
+    Client, Code, Connection, Error as RpcError, Request, ask_for_low_priority, call, rpc_error,
+};
 use quorate_proto::{
     authpb,
     etcdserverpb::{
@@ -156,8 +158,9 @@ pub(super) fn hashes(
 ) -> impl Stream<Item = Hash> {
     let answers = stream::repeat(()).then(move |()| async move {
         let mut maintenance = connection.clone().maintenance();
-        let hashing = maintenance.hash_kv(HashKvRequest { revision: 0 });
-        pause.after(hashing).await
+        let mut request = Request::new(HashKvRequest { revision: 0 });
+        ask_for_low_priority(&mut request);
+        pause.after(maintenance.hash_kv(request)).await
     });
     answers.filter_map(move |answer| async move {
         let mut answer = match answer {

@@ -1,22 +1,39 @@
 //! Runs the work of `Hash` and `HashKV`, which read all data, without delaying other requests.
 //!
 //! The hash of ten million objects needs a core for most of a minute, and it continues when its
-//! client gives up. So few run at a time, and those of a large store have a low priority.
+//! client gives up. So few run at a time, and a client that can wait asks for a low [`Priority`].
 
 use std::{sync::Arc, time::Duration};
 
+use quorate_proto::metadata;
 use quorate_runtime::{background::spawn_background, clock::Clock};
 use tokio::sync::{Semaphore, oneshot};
-use tonic::Status;
+use tonic::{Status, metadata::MetadataMap};
 
 use crate::grpc::blocking::run_blocking;
 
 /// Hashes that run at a time. Further requests wait, for at most [`QUEUE_TIMEOUT`].
 const HASHES_MAX: usize = 2;
 const QUEUE_TIMEOUT: Duration = Duration::from_hours(1);
-/// A state of this size is large. A smaller one is hashed within a few seconds, and a low priority
-/// could make a busy member miss the 5 s that `etcdctl` waits.
-const LARGE_STATE_BYTES: u64 = 1 << 30;
+
+/// The priority of the thread that computes a hash.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Priority {
+    Normal,
+    /// On a busy machine, the hash takes several times as long. `etcdctl` would give up after 5 s.
+    Low,
+}
+
+impl Priority {
+    /// Returns the priority that the metadata of a request names.
+    pub(super) fn asked_for(request: &MetadataMap) -> Self {
+        if request.contains_key(metadata::LOW_PRIORITY) {
+            Self::Low
+        } else {
+            Self::Normal
+        }
+    }
+}
 
 /// Limits the hashes that a member computes for clients.
 #[derive(Clone)]
@@ -31,14 +48,14 @@ impl HashSlots {
         Self { free, clock }
     }
 
-    /// Runs `hash` on another thread when a slot is free. It reads a state of `state_bytes`.
+    /// Runs `hash` on another thread when a slot is free.
     ///
     /// # Errors
     /// Those of `hash`. `ResourceExhausted` if no slot becomes free in time, and `Unavailable` if no
     /// thread can be started.
     pub(super) async fn run<T: Send + 'static>(
         &self,
-        state_bytes: u64,
+        priority: Priority,
         hash: impl FnOnce() -> Result<T, Status> + Send + 'static,
     ) -> Result<T, Status> {
         let waiting = Arc::clone(&self.free).acquire_owned();
@@ -51,7 +68,7 @@ impl HashSlots {
             let _slot = slot;
             hash()
         };
-        if state_bytes < LARGE_STATE_BYTES {
+        if priority == Priority::Normal {
             return run_blocking(work).await;
         }
         let (sender, result) = oneshot::channel();
@@ -77,28 +94,28 @@ mod tests {
 
     /// Regression: the hash of a continuous backup delayed the writes of a busy member by seconds.
     #[tokio::test]
-    async fn only_a_large_state_is_hashed_in_the_background() {
+    async fn only_a_low_priority_gets_a_background_thread() {
         let slots = HashSlots::new(Clock::System);
         let is_background = || Ok(thread::current().name() == Some("client-hash"));
-        assert!(!slots.run(1 << 20, is_background).await.unwrap());
-        assert!(slots.run(10 << 30, is_background).await.unwrap());
+        assert!(!slots.run(Priority::Normal, is_background).await.unwrap());
+        assert!(slots.run(Priority::Low, is_background).await.unwrap());
     }
 
     /// Regression: each call of a client that gave up and tried again took one more thread.
     #[tokio::test]
     async fn abandoned_hashes_keep_their_slots_until_they_end() {
         let slots = HashSlots::new(Clock::System);
-        let [small, large] = [0, LARGE_STATE_BYTES].map(|state_bytes| {
+        let [normal, low] = [Priority::Normal, Priority::Low].map(|priority| {
             let (end, ended) = mpsc::channel::<()>();
-            let abandoned = slots.run(state_bytes, move || Ok(ended.recv()));
+            let abandoned = slots.run(priority, move || Ok(ended.recv()));
             assert!(abandoned.now_or_never().is_none());
             end
         });
         assert_eq!(slots.free.available_permits(), 0);
-        let mut next = pin!(slots.run(0, || Ok(7)));
+        let mut next = pin!(slots.run(Priority::Normal, || Ok(7)));
         assert!(next.as_mut().now_or_never().is_none());
-        drop(large);
+        drop(low);
         assert_eq!(next.await.unwrap(), 7);
-        drop(small);
+        drop(normal);
     }
 }

@@ -24,7 +24,12 @@ use quorate_state::{
 };
 use tonic::{Request, Response, Status};
 
-use super::{downgrade::downgrade, hashing::HashSlots, snapshot, status_metadata::status_metadata};
+use super::{
+    downgrade::downgrade,
+    hashing::{HashSlots, Priority},
+    snapshot,
+    status_metadata::status_metadata,
+};
 use crate::grpc::{
     audited,
     credentials::{RequestCredentials, accept_request},
@@ -49,16 +54,6 @@ impl MaintenanceService {
             server,
             snapshots: snapshot::SnapshotSlots::default(),
         }
-    }
-
-    /// Computes a hash of all data on another thread.
-    async fn compute_hash<T: Send + 'static>(
-        &self,
-        hash: impl FnOnce(&ServerHandle) -> Result<T, Status> + Send + 'static,
-    ) -> Result<T, Status> {
-        let server = self.server.clone();
-        let state_bytes = server.disk.flush.disk_sizes().in_use;
-        self.hashes.run(state_bytes, move || hash(&server)).await
     }
 
     /// Checks the caller of a method that reads or rewrites all data.
@@ -222,12 +217,12 @@ impl maintenance_server::Maintenance for MaintenanceService {
     async fn hash(&self, request: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
         let (credentials, HashRequest {}) = accept_request(&self.server, request)?;
         self.require_root(&credentials).await?;
-        let hash = self
-            .compute_hash(|server| {
-                let _timer = server.metrics.hash_duration.start_timer();
-                read_result(server, hash_state(&server.state.store))
-            })
-            .await?;
+        let server = self.server.clone();
+        let compute = move || {
+            let _timer = server.metrics.hash_duration.start_timer();
+            read_result(&server, hash_state(&server.state.store))
+        };
+        let hash = self.hashes.run(Priority::Normal, compute).await?;
         Ok(Response::new(HashResponse {
             header: self.server.header_at(0),
             hash,
@@ -238,9 +233,10 @@ impl maintenance_server::Maintenance for MaintenanceService {
         &self,
         request: Request<HashKvRequest>,
     ) -> Result<Response<HashKvResponse>, Status> {
+        let priority = Priority::asked_for(request.metadata());
         let (credentials, HashKvRequest { revision }) = accept_request(&self.server, request)?;
         self.require_root(&credentials).await?;
-        let server = &self.server;
+        let server = self.server.clone();
         let reports_revision = !server.state.etcd_mode().hash_lacks_revision;
         let shown = |revision| if reports_revision { revision } else { 0 };
         // 0 means the current revision, also after a compaction at 0.
@@ -256,12 +252,13 @@ impl maintenance_server::Maintenance for MaintenanceService {
                 hash_revision: shown(revision),
             }));
         }
-        let hash = self
-            .compute_hash(move |server| {
-                let _timer = server.metrics.hash_rev_duration.start_timer();
-                read_result(server, hash_kv(&server.state.store, revision))
-            })
-            .await?;
+        // A refusal does not wait for other hashes.
+        read_result(&server, Ok(server.state.store.view_at(revision).map(drop)))?;
+        let compute = move || {
+            let _timer = server.metrics.hash_rev_duration.start_timer();
+            read_result(&server, hash_kv(&server.state.store, revision))
+        };
+        let hash = self.hashes.run(priority, compute).await?;
         Ok(Response::new(HashKvResponse {
             header: self.server.header_at(hash.current_revision),
             hash: hash.hash,

@@ -46,7 +46,7 @@ pub struct KvHash {
 /// revisions. At or below the compact revision a record counts only if it is the newest of its key
 /// at the hashed revision. So the progress of the sweep does not matter. If no key exists at that
 /// revision, the records that a finished sweep would leave count instead. A tombstone exactly at
-/// the compact revision does not count.
+/// the compact revision does not count. A compaction after the start does not affect the hash.
 ///
 /// Source: etcd 3.7, `server/storage/mvcc/hash.go`.
 ///
@@ -68,30 +68,29 @@ pub fn hash_kv(
             current_revision,
         }));
     }
-    let hashed = store.read_at(revision, |view| {
+    let begun = store.read_at(revision, |view| {
         // The read transaction is opened first. Then it lacks only records that are unreadable at
         // the compact revision, which is read next.
-        let mut step = view.reopened()?;
-        let compact_revision = store.compact_revision();
-        let mut hash = HistoryHash::of(&step, compact_revision)?;
-        while hash.add_records(&step)? {
-            // A sweep begins only when the disk has its compaction. After a later one, a new
-            // transaction could lack records, so the old one must stay open.
-            let next = view.reopened()?;
-            if StoredRevisions::read(next.disk()?)?.compact <= compact_revision {
-                step = next;
-            }
-        }
-        Ok(KvHash {
-            hash: hash.value,
-            compact_revision,
-            revision: view.upper().main,
-            current_revision: 0,
-        })
+        Ok((view.reopened()?, store.compact_revision()))
     })?;
-    Ok(hashed.map(|(hash, current_revision)| KvHash {
+    let ((mut step, compact_revision), current_revision) = match begun {
+        Ok(begun) => begun,
+        Err(refusal) => return Ok(Err(refusal)),
+    };
+    let mut hash = HistoryHash::of(&step, compact_revision)?;
+    while hash.add_records(&step)? {
+        // A sweep begins only when the disk has its compaction. After a later one, a new
+        // transaction could lack records, so the old one must stay open.
+        let next = step.reopened()?;
+        if StoredRevisions::read(next.disk()?)?.compact <= compact_revision {
+            step = next;
+        }
+    }
+    Ok(Ok(KvHash {
+        hash: hash.value,
+        compact_revision,
+        revision: step.upper().main,
         current_revision,
-        ..hash
     }))
 }
 

@@ -76,6 +76,18 @@ fn hash_has_the_records_that_are_swept_meanwhile() {
     assert!(records(&world) < PUTS / 2);
 }
 
+/// Regression: the finished hash was discarded, and begun again up to 100 times. etcd 3.7 returns it.
+#[test]
+fn hash_outlasts_the_compaction_of_its_revision() {
+    let world = check_hash(|world, step| {
+        if step == 2 {
+            store(world, (PUTS + 1..2 * PUTS).map(large_put));
+            store(world, [compact(2 * PUTS, 2 * PUTS as i64)]);
+        }
+    });
+    assert_eq!(records(&world), 100);
+}
+
 /// A store with a compaction at its newest revision, whose hash is not computed yet.
 struct Compacted {
     world: Arc<World>,
