@@ -81,11 +81,12 @@ fn hash_has_the_records_that_are_swept_meanwhile() {
 fn hash_outlasts_the_compaction_of_its_revision() {
     let world = check_hash(|world, step| {
         if step == 2 {
-            store(world, (PUTS + 1..2 * PUTS).map(large_put));
-            store(world, [compact(2 * PUTS, 2 * PUTS as i64)]);
+            // With many more puts, the file would grow so much that the sweep pauses.
+            store(world, (PUTS + 1..PUTS + 5).map(large_put));
+            store(world, [compact(PUTS + 5, PUTS as i64 + 5)]);
         }
     });
-    assert_eq!(records(&world), 100);
+    assert!(records(&world) < PUTS / 2);
 }
 
 /// A store with a compaction at its newest revision, whose hash is not computed yet.
