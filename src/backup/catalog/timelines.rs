@@ -148,7 +148,8 @@ impl Catalog {
         })
     }
 
-    fn segments_of(&self, timeline: &Timeline) -> impl Iterator<Item = &Object> {
+    /// Returns the complete segments of a timeline.
+    pub(crate) fn segments_of(&self, timeline: &Timeline) -> impl Iterator<Item = &Object> {
         self.segments
             .iter()
             .filter(|segment| segment.run.timeline == timeline.id)

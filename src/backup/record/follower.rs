@@ -218,7 +218,7 @@ impl Follower {
         let outcome = if self.leave_timeline(self.attempts < attempts_max).await {
             "another process has recorded more, and the backup continues from there"
         } else {
-            "a new timeline begins, and the last restore point of the old one is kept"
+            "a new timeline begins; if the old one has restore points, the last one is kept"
         };
         self.metrics().log(&format!("{reason}; {outcome}"));
         Ok(())

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     catalog::{Catalog, RestorePoint},
-    contents::segment::Hash,
+    contents::segment::{Content, Entry, Hash},
     error::{Error, Result},
     names::{CLOCK_SKEW_MILLIS_MAX, Object, Timeline, now},
 };
@@ -47,6 +47,8 @@ struct Verifier<'b> {
     read: HashSet<ObjectId>,
     /// The hash of each snapshot that was read.
     snapshot_hashes: HashMap<ObjectId, Hash>,
+    /// The timelines in which a segment outside the chains shows that a snapshot was downloaded.
+    timelines_with_download: HashSet<u64>,
     verified: Verified,
 }
 
@@ -81,6 +83,7 @@ impl Backup<'_> {
             backup: self,
             read: HashSet::new(),
             snapshot_hashes: HashMap::new(),
+            timelines_with_download: HashSet::new(),
             verified,
         };
         verifier.check_snapshots().await?;
@@ -215,9 +218,14 @@ impl Verifier<'_> {
             ));
         }
         let mut segments = pin!(backup.segments(others.into_iter()));
-        while let Some((_, entries)) = segments.next().await {
+        while let Some((segment, entries)) = segments.next().await {
+            let mut note_download = |entry: Entry| {
+                if let Some(Content::Passwords(_)) = entry.content {
+                    self.timelines_with_download.insert(segment.run.timeline);
+                }
+            };
             let checked = match entries {
-                Ok(mut entries) => entries.try_for_each(|entry| entry.map(drop)),
+                Ok(mut entries) => entries.try_for_each(|entry| entry.map(&mut note_download)),
                 // A segment that was listed is missing now only if it was pruned.
                 Err(Error::Damaged { problem, .. }) if problem == MISSING => continue,
                 Err(error) => Err(error),
@@ -247,13 +255,29 @@ impl Verifier<'_> {
                 .extend(self.last_point_problem(&self.verified.newest));
         }
         for timeline in &self.verified.ended {
-            if let Some(problem) = self.last_point_problem(timeline) {
-                let id = timeline.id;
+            let id = timeline.id;
+            if self.ended_before_first_snapshot(timeline) {
+                (self.backup.warn)(format!(
+                    "timeline {id:x} ended before its first snapshot, so it never had a restore \
+                     point; `backup remove` deletes it"
+                ));
+            } else if let Some(problem) = self.last_point_problem(timeline) {
                 self.verified.problems.push(format!(
                     "in timeline {id:x}, {problem}; if it is not needed, `backup remove` deletes it"
                 ));
             }
         }
+    }
+
+    /// Whether the segments prove that a timeline has not lost its snapshot, but never had one. The
+    /// passwords of each downloaded snapshot are recorded, even if there are no users.
+    fn ended_before_first_snapshot(&self, timeline: &Timeline) -> bool {
+        let segments = self.backup.catalog.segments_of(timeline);
+        let numbers: HashSet<_> = segments.map(|segment| segment.number).collect();
+        let has_all_segments = (0..numbers.len() as u64).all(|number| numbers.contains(&number));
+        timeline.snapshot_time.is_none()
+            && has_all_segments
+            && !self.timelines_with_download.contains(&timeline.id)
     }
 
     fn last_point_problem(&self, timeline: &Timeline) -> Option<String> {

@@ -1,5 +1,7 @@
 //! Tests of the names of objects, and of the entries in segments.
 
+use quorate_state::etcd::Users;
+
 use super::*;
 
 #[test]
@@ -268,6 +270,43 @@ async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_diff
             revision >= 5,
             "{revision}: {error}"
         );
+    }
+}
+
+/// Regression: a backup stayed "damaged" after a compaction had overtaken its very first seconds.
+#[tokio::test]
+async fn ended_timeline_without_a_snapshot_is_damage_only_if_it_may_have_had_one() {
+    for (case, has_download, lost_segment, is_damage) in [
+        ("it never had a snapshot", false, None, false),
+        ("its snapshot is lost", true, None, true),
+        ("its oldest objects are lost", true, Some(0), true),
+        ("its first segment is lost", false, Some(0), true),
+        ("the segment of the download is lost", true, Some(1), true),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
+        for (timeline, time) in [(1, 10), (2, 9000)] {
+            let mut recorder = Recorder::begin(PublicKeys::default(), 1, timeline, 1, time);
+            for (number, revision) in (0..3).zip(2..) {
+                recorder.event(event(revision), time).unwrap();
+                recorder.complete(revision).unwrap();
+                if has_download && number == 1 {
+                    recorder.passwords(Users::default()).unwrap();
+                }
+                let mut upload = recorder.seal().unwrap().unwrap();
+                if lost_segment != Some(number) {
+                    store.upload(&mut upload).await.unwrap();
+                }
+            }
+        }
+        let backup = Backup::open(store, SecretKeys::default(), &drop, &|_, _| {});
+        let problems = backup.await.unwrap().verify().await.unwrap().problems;
+        let (of_ended, of_newest): (Vec<_>, Vec<_>) = problems
+            .iter()
+            .partition(|problem| problem.starts_with("in timeline 1,"));
+        assert_eq!(of_ended.len(), usize::from(is_damage), "{case}");
+        // The newest timeline must always have a restore point.
+        assert_eq!(of_newest.len(), 1, "{case}");
     }
 }
 
