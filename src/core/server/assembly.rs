@@ -2,12 +2,9 @@
 //!
 //! The server gives each part a thread. The simulator steps the same parts one by one.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
-    time::Instant,
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, AtomicU64, Ordering},
 };
 
 use parking_lot::{Mutex, RwLock};
@@ -35,7 +32,7 @@ use super::{
         group_writer::StartWriter,
         node_loop::{LoopOptions, NodeLoop, OnEffects, Wiring},
         pending_requests::{PendingRequests, first_proposal_id},
-        tasks::ApplyTask,
+        tasks::{ApplyTask, QueuedTask},
     },
     corruption::compact_hashes::{CompactHashes, HashJobs},
     disk::{
@@ -301,7 +298,7 @@ fn install_received(log: Arc<dyn LogStore>, received: Arc<ReceivedSnapshots>) ->
 
 /// Returns a function that queues a task for the apply thread.
 fn send_tasks(
-    tasks: UnboundedSender<(Instant, ApplyTask)>,
+    tasks: UnboundedSender<QueuedTask>,
     clock: Clock,
 ) -> Box<dyn FnMut(ApplyTask) + Send> {
     Box::new(move |task| {

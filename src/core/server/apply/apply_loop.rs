@@ -5,6 +5,7 @@
 use std::{
     sync::Arc,
     time::{Duration, Instant},
+    vec::Drain,
 };
 
 use parking_lot::{Mutex, RwLock};
@@ -20,13 +21,16 @@ use quorate_state::{
 use quorate_storage::backend::{Backend, Durable};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use super::{apply_progress::ApplyProgress, cold_index::ColdIndex};
+use super::{
+    apply_progress::ApplyProgress,
+    cold_index::{ColdIndex, ENTRIES_PER_REQUEST, receive_group},
+};
 use crate::{
     admission::memory::{Account, Phase},
     consensus::{
         node_handle::NodeHandle,
         pending_requests::{ApplyTimes, Delivery, PendingRequests},
-        tasks::{ApplyTask, Progress},
+        tasks::{ApplyTask, Progress, QueuedTask},
     },
     corruption::compact_hashes::CompactHashes,
     disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress},
@@ -38,8 +42,6 @@ use crate::{
 /// Longest time to apply a batch before its outcomes are delivered. So early entries of a large
 /// batch do not wait for the later ones.
 const BATCH_TIME_MAX: Duration = Duration::from_millis(20);
-/// With a [cold index](ColdIndex), the leaves for this many entries are requested together.
-const ENTRIES_PER_REQUEST: usize = 256;
 /// How often a wait for the flusher checks whether that has stopped.
 const FLUSHER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -48,9 +50,8 @@ pub type InstallReceived = Box<dyn Fn(u64) -> Result<Arc<dyn Durable>, String> +
 
 /// The parts of the apply thread.
 pub struct ApplyLoop {
-    /// Each task with the time at which it was queued. Unlike crossbeam's channel, this one does
-    /// not spin before it sleeps.
-    pub tasks: UnboundedReceiver<(Instant, ApplyTask)>,
+    /// Unlike crossbeam's channel, this one does not spin before it sleeps.
+    pub tasks: UnboundedReceiver<QueuedTask>,
     /// Shared with the flusher, which locks it while it closes a generation.
     pub applier: Arc<Mutex<Applier>>,
     pub backend: Arc<Backend>,
@@ -99,15 +100,15 @@ impl SharedApplyLoop {
         let of_thread = Arc::clone(&shared);
         let work = move || {
             let mut cold_index = ColdIndex::default();
-            while let Some((queued, task)) = tasks.blocking_recv() {
-                let mut slot = of_thread.apply.lock();
-                of_thread.run(&mut slot, |apply| match task {
-                    ApplyTask::Entries(entries)
-                        if cold_index.check(entries.len(), major_page_faults) =>
-                    {
-                        apply.apply_with_cold_index(&entries, queued)
+            let mut group = Vec::new();
+            while let Some(entries) = receive_group(&mut tasks, &mut group) {
+                let is_cold = cold_index.check(entries, major_page_faults);
+                let mut group = group.drain(..);
+                of_thread.run(&mut of_thread.apply.lock(), |apply| {
+                    if is_cold {
+                        return apply.do_tasks_with_cold_index(group);
                     }
-                    task => apply.do_task(task, queued),
+                    group.try_for_each(|(queued, task)| apply.do_task(task, queued))
                 });
             }
         };
@@ -224,17 +225,31 @@ impl ApplyLoop {
         Ok(())
     }
 
-    /// Like [`Self::apply_entries`], but lets the disk read for many entries at a time.
-    fn apply_with_cold_index(
-        &self,
-        entries: &[Committed],
-        committed: Instant,
-    ) -> Result<(), Fault> {
-        for entries in entries.chunks(ENTRIES_PER_REQUEST) {
-            request_written_keys(&*self.backend.state().durable.read()?, entries)?;
-            self.apply_entries(entries, committed)?;
+    /// Does these tasks, and lets the disk read for many entries at a time.
+    fn do_tasks_with_cold_index(&mut self, tasks: Drain<'_, QueuedTask>) -> Result<(), Fault> {
+        for (_, task) in tasks.as_slice() {
+            if let Some(first) = task.entries().chunks(ENTRIES_PER_REQUEST).next() {
+                self.request_leaves(first)?;
+            }
+        }
+        for (queued, task) in tasks {
+            let ApplyTask::Entries(entries) = task else {
+                self.do_task(task, queued)?;
+                continue;
+            };
+            for (number, entries) in entries.chunks(ENTRIES_PER_REQUEST).enumerate() {
+                if number > 0 {
+                    self.request_leaves(entries)?;
+                }
+                self.apply_entries(entries, queued)?;
+            }
         }
         Ok(())
+    }
+
+    fn request_leaves(&self, entries: &[Committed]) -> Result<(), Fault> {
+        let disk = self.backend.state().durable.read()?;
+        Ok(request_written_keys(&*disk, entries)?)
     }
 
     /// Applies entries until [`BATCH_TIME_MAX`] has passed or the generation is full, and at least

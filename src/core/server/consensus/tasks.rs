@@ -1,5 +1,7 @@
 //! Messages between the raft thread and the threads that apply and flush its entries.
 
+use std::time::Instant;
+
 use quorate_raft::{AppliedState, Committed, Configuration};
 
 /// A task for the apply thread. The node loop sends them in order.
@@ -19,6 +21,19 @@ pub enum ApplyTask {
         is_self: bool,
     },
 }
+
+impl ApplyTask {
+    /// Returns the entries of this task. Other kinds of tasks have none.
+    pub(crate) fn entries(&self) -> &[Committed] {
+        match self {
+            Self::Entries(entries) => entries,
+            Self::InstallSnapshot { .. } | Self::Leadership { .. } => &[],
+        }
+    }
+}
+
+/// A task, and the time at which it was queued.
+pub(crate) type QueuedTask = (Instant, ApplyTask);
 
 /// What the apply and flush threads report to the node loop.
 #[derive(Debug)]

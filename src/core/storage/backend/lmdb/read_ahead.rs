@@ -110,7 +110,6 @@ pub(super) fn read_around(bytes: &[u8], block_bytes: usize) {
     request(at - at % block_bytes, block_bytes);
 }
 
-/// Asks the system to read mapped pages, without waiting for them.
 /// Requests these values of the memory map, with one request for neighbours.
 pub(super) fn request_values(values: &[&[u8]]) {
     let places = values.iter().map(|it| (it.as_ptr().addr(), it.len()));
@@ -136,6 +135,7 @@ fn runs_of_pages(mut values: Vec<(usize, usize)>, page_bytes: usize) -> Vec<Rang
     runs
 }
 
+/// Asks the system to read mapped pages, without waiting for them.
 fn request(address: usize, bytes: usize) {
     // SAFETY: this advice changes no memory. If it fails, reads are only slower.
     #[expect(unsafe_code, reason = "other kinds of advice are unsafe")]
