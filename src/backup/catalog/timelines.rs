@@ -148,8 +148,7 @@ impl Catalog {
         })
     }
 
-    /// Returns the complete segments of a timeline.
-    pub(crate) fn segments_of(&self, timeline: &Timeline) -> impl Iterator<Item = &Object> {
+    fn segments_of(&self, timeline: &Timeline) -> impl Iterator<Item = &Object> {
         self.segments
             .iter()
             .filter(|segment| segment.run.timeline == timeline.id)

@@ -36,7 +36,7 @@ pub(crate) struct Entry {
     /// A time at which the cluster had this change. It never decreases within a timeline.
     #[prost(int64, tag = "1")]
     pub time: Millis,
-    #[prost(oneof = "Content", tags = "2, 3, 4, 5, 6")]
+    #[prost(oneof = "Content", tags = "2, 3, 4, 5, 6, 7")]
     pub content: Option<Content>,
 }
 
@@ -55,6 +55,9 @@ pub(crate) enum Content {
     /// revision.
     #[prost(message, tag = "6")]
     Tree(TreeRevision),
+    /// Ends a run that has begun a timeline, and has saved no snapshot. So none of it can be lost.
+    #[prost(message, tag = "7")]
+    EndWithoutSnapshot(()),
 }
 
 /// What a watch does not show, as read about once a second. Its entry follows the events up to its

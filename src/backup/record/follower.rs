@@ -213,6 +213,9 @@ impl Follower {
 
     /// Seals the present run, leaves it, and logs why.
     async fn end_run(&mut self, reason: &str, attempts_max: u32) -> Result<(), Error> {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.end()?;
+        }
         self.seal().await?;
         self.attempts += 1;
         let outcome = if self.leave_timeline(self.attempts < attempts_max).await {

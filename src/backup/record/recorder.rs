@@ -38,6 +38,8 @@ pub(crate) struct Recorder {
     last_revision_digest: Option<EventDigest>,
     /// The random id of the cluster, if it runs Quorate, or 0.
     pub origin: u64,
+    /// Whether a snapshot of this run was queued for its upload.
+    pub has_snapshot: bool,
     is_within_revision: bool,
     /// Polls that wait for the events up to their revision.
     polls: VecDeque<(Millis, Poll)>,
@@ -125,6 +127,7 @@ impl Recorder {
             revision_digest: EventDigest::default(),
             last_revision_digest: None,
             origin: 0,
+            has_snapshot: false,
             is_within_revision: false,
             polls: VecDeque::new(),
             recent: VecDeque::new(),
@@ -226,6 +229,15 @@ impl Recorder {
 
     pub(crate) fn passwords(&mut self, users: Users) -> Result<()> {
         self.write(self.open.ended, Content::Passwords(users))
+    }
+
+    /// Ends the run. If it has begun a timeline that has segments but no snapshot, an entry says so.
+    pub(crate) fn end(&mut self) -> Result<()> {
+        let has_segments = self.open.number > 0 || self.writer.is_some();
+        if self.open.run.parent == 0 && has_segments && !self.has_snapshot {
+            self.write(self.open.ended, Content::EndWithoutSnapshot(()))?;
+        }
+        Ok(())
     }
 
     /// Whether the segment can be sealed without losing the beginning of a revision.

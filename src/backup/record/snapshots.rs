@@ -103,7 +103,8 @@ impl Schedule {
             None
         } else if can_upload && self.needs_snapshot() {
             Some(Need::Upload)
-        } else if lacks_passwords {
+        } else if lacks_passwords && self.has_snapshot() {
+            // Otherwise the pause after this download would delay the first snapshot.
             Some(Need::PasswordsOnly)
         } else {
             None
@@ -203,5 +204,20 @@ async fn receive<T>(message: impl Future<Output = Result<T, Status>>) -> Result<
         Err(_) => Err(RpcError::Other(format!(
             "the server has sent nothing for {SILENCE_MAX:?}"
         ))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Regression: while the snapshot of the last timeline was uploaded, a new one downloaded
+    /// only passwords. It then had no restore point for ten times as long as that took.
+    #[test]
+    fn first_download_of_a_timeline_is_for_its_snapshot() {
+        let mut schedule = Schedule::new(Duration::from_hours(1), None);
+        schedule.users_revision = 1;
+        assert!(schedule.due(false, false).is_none());
+        assert!(matches!(schedule.due(true, false), Some(Need::Upload)));
     }
 }

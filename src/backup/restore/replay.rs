@@ -146,7 +146,7 @@ impl Replay {
                     self.earlier_users
                         .extend(earlier.into_iter().map(|user| (user.name.clone(), user)));
                 }
-                Content::Passwords(_) => {}
+                Content::Passwords(_) | Content::EndWithoutSnapshot(()) => {}
             }
         }
         // The last revisions may have changed no key.

@@ -35,7 +35,7 @@ pub struct Verified {
     /// The timeline with the newest restore point. One with times in the future is taken only if there is
     /// no other.
     pub newest: Timeline,
-    /// The further timelines that no other one continues.
+    /// The further timelines that no other one continues, unless they never had a snapshot.
     pub ended: Vec<Timeline>,
     pub problems: Vec<String>,
 }
@@ -47,8 +47,8 @@ struct Verifier<'b> {
     read: HashSet<ObjectId>,
     /// The hash of each snapshot that was read.
     snapshot_hashes: HashMap<ObjectId, Hash>,
-    /// The timelines in which a segment outside the chains shows that a snapshot was downloaded.
-    timelines_with_download: HashSet<u64>,
+    /// The ids of the runs that end with [`Content::EndWithoutSnapshot`].
+    runs_without_snapshot: HashSet<u64>,
     verified: Verified,
 }
 
@@ -83,7 +83,7 @@ impl Backup<'_> {
             backup: self,
             read: HashSet::new(),
             snapshot_hashes: HashMap::new(),
-            timelines_with_download: HashSet::new(),
+            runs_without_snapshot: HashSet::new(),
             verified,
         };
         verifier.check_snapshots().await?;
@@ -219,13 +219,13 @@ impl Verifier<'_> {
         }
         let mut segments = pin!(backup.segments(others.into_iter()));
         while let Some((segment, entries)) = segments.next().await {
-            let mut note_download = |entry: Entry| {
-                if let Some(Content::Passwords(_)) = entry.content {
-                    self.timelines_with_download.insert(segment.run.timeline);
+            let mut note_end = |entry: Entry| {
+                if let Some(Content::EndWithoutSnapshot(())) = entry.content {
+                    self.runs_without_snapshot.insert(segment.run.id);
                 }
             };
             let checked = match entries {
-                Ok(mut entries) => entries.try_for_each(|entry| entry.map(&mut note_download)),
+                Ok(mut entries) => entries.try_for_each(|entry| entry.map(&mut note_end)),
                 // A segment that was listed is missing now only if it was pruned.
                 Err(Error::Damaged { problem, .. }) if problem == MISSING => continue,
                 Err(error) => Err(error),
@@ -254,14 +254,17 @@ impl Verifier<'_> {
                 .problems
                 .extend(self.last_point_problem(&self.verified.newest));
         }
-        for timeline in &self.verified.ended {
+        for timeline in std::mem::take(&mut self.verified.ended) {
             let id = timeline.id;
-            if self.ended_before_first_snapshot(timeline) {
+            if self.ended_before_first_snapshot(&timeline) {
                 (self.backup.warn)(format!(
                     "timeline {id:x} ended before its first snapshot, so it never had a restore \
-                     point; `backup remove` deletes it"
+                     point; `backup remove` with --timeline {id:x} deletes it"
                 ));
-            } else if let Some(problem) = self.last_point_problem(timeline) {
+                continue;
+            }
+            self.verified.ended.push(timeline);
+            if let Some(problem) = self.last_point_problem(&timeline) {
                 self.verified.problems.push(format!(
                     "in timeline {id:x}, {problem}; if it is not needed, `backup remove` deletes it"
                 ));
@@ -269,15 +272,13 @@ impl Verifier<'_> {
         }
     }
 
-    /// Whether the segments prove that a timeline has not lost its snapshot, but never had one. The
-    /// passwords of each downloaded snapshot are recorded, even if there are no users.
+    /// Whether each object of a timeline is of a run that says that it has saved no snapshot.
     fn ended_before_first_snapshot(&self, timeline: &Timeline) -> bool {
-        let segments = self.backup.catalog.segments_of(timeline);
-        let numbers: HashSet<_> = segments.map(|segment| segment.number).collect();
-        let has_all_segments = (0..numbers.len() as u64).all(|number| numbers.contains(&number));
-        timeline.snapshot_time.is_none()
-            && has_all_segments
-            && !self.timelines_with_download.contains(&timeline.id)
+        let catalog = &self.backup.catalog;
+        let objects = catalog.objects().chain(&catalog.incomplete);
+        objects
+            .filter(|object| object.run.timeline == timeline.id)
+            .all(|object| self.runs_without_snapshot.contains(&object.run.id))
     }
 
     fn last_point_problem(&self, timeline: &Timeline) -> Option<String> {

@@ -1,7 +1,5 @@
 //! Tests of the names of objects, and of the entries in segments.
 
-use quorate_state::etcd::Users;
-
 use super::*;
 
 #[test]
@@ -275,28 +273,28 @@ async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_diff
 
 /// Regression: a backup stayed "damaged" after a compaction had overtaken its very first seconds.
 #[tokio::test]
-async fn ended_timeline_without_a_snapshot_is_damage_only_if_it_may_have_had_one() {
-    for (case, has_download, lost_segment, is_damage) in [
-        ("it never had a snapshot", false, None, false),
-        ("its snapshot is lost", true, None, true),
-        ("its oldest objects are lost", true, Some(0), true),
-        ("its first segment is lost", false, Some(0), true),
-        ("the segment of the download is lost", true, Some(1), true),
+async fn ended_timeline_without_a_snapshot_is_damage_unless_its_runs_say_that_they_saved_none() {
+    // Each run says whether it has saved a snapshot, and whether it was killed before its end.
+    for (case, runs, is_damage) in [
+        ("it never had a snapshot", &[(false, false)][..], false),
+        ("nor had its twin", &[(false, false), (false, false)], false),
+        ("its snapshot is lost", &[(true, false)], true),
+        ("that of its twin", &[(false, false), (true, false)], true),
+        ("its end is not known", &[(false, true)], true),
     ] {
         let folder = tempfile::tempdir().unwrap();
         let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
         for (timeline, time) in [(1, 10), (2, 9000)] {
-            let mut recorder = Recorder::begin(PublicKeys::default(), 1, timeline, 1, time);
-            for (number, revision) in (0..3).zip(2..) {
-                recorder.event(event(revision), time).unwrap();
-                recorder.complete(revision).unwrap();
-                if has_download && number == 1 {
-                    recorder.passwords(Users::default()).unwrap();
+            for &(has_snapshot, is_killed) in runs {
+                let mut recorder = Recorder::begin(PublicKeys::default(), 1, timeline, 1, time);
+                recorder.event(event(2), time).unwrap();
+                recorder.complete(2).unwrap();
+                recorder.has_snapshot = has_snapshot;
+                if !is_killed {
+                    recorder.end().unwrap();
                 }
                 let mut upload = recorder.seal().unwrap().unwrap();
-                if lost_segment != Some(number) {
-                    store.upload(&mut upload).await.unwrap();
-                }
+                store.upload(&mut upload).await.unwrap();
             }
         }
         let backup = Backup::open(store, SecretKeys::default(), &drop, &|_, _| {});
