@@ -213,8 +213,10 @@ impl Follower {
 
     /// Seals the present run, leaves it, and logs why.
     async fn end_run(&mut self, reason: &str, attempts_max: u32) -> Result<(), Error> {
-        if let Some(recorder) = &mut self.recorder {
-            recorder.end()?;
+        if let Some(recorder) = &mut self.recorder
+            && self.destination.schedule.awaits_first_snapshot
+        {
+            recorder.end_without_snapshot()?;
         }
         self.seal().await?;
         self.attempts += 1;
@@ -254,7 +256,7 @@ impl Follower {
         }
         // Its last segments may not be uploaded yet.
         self.timelines.insert(left.run.timeline);
-        self.destination.schedule.begin_timeline();
+        self.destination.schedule.reset();
         let timeline = self.recorder.as_ref().map(|it| it.place().run.timeline);
         timeline == Some(left.run.timeline)
     }
@@ -340,6 +342,7 @@ impl Follower {
         let id = self.next_timeline_id(origin);
         let recorder = Recorder::begin(keys, first.cluster, id, after, first.time);
         self.recorder.insert(recorder).origin = origin;
+        self.destination.schedule.awaits_first_snapshot = true;
         self.metrics().log(&format!(
             "following cluster {:x} from revision {}",
             first.cluster, first.poll.revision

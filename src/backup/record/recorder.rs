@@ -38,8 +38,6 @@ pub(crate) struct Recorder {
     last_revision_digest: Option<EventDigest>,
     /// The random id of the cluster, if it runs Quorate, or 0.
     pub origin: u64,
-    /// Whether a snapshot of this run was queued for its upload.
-    pub has_snapshot: bool,
     is_within_revision: bool,
     /// Polls that wait for the events up to their revision.
     polls: VecDeque<(Millis, Poll)>,
@@ -127,7 +125,6 @@ impl Recorder {
             revision_digest: EventDigest::default(),
             last_revision_digest: None,
             origin: 0,
-            has_snapshot: false,
             is_within_revision: false,
             polls: VecDeque::new(),
             recent: VecDeque::new(),
@@ -231,13 +228,13 @@ impl Recorder {
         self.write(self.open.ended, Content::Passwords(users))
     }
 
-    /// Ends the run. If it has begun a timeline that has segments but no snapshot, an entry says so.
-    pub(crate) fn end(&mut self) -> Result<()> {
-        let has_segments = self.open.number > 0 || self.writer.is_some();
-        if self.open.run.parent == 0 && has_segments && !self.has_snapshot {
-            self.write(self.open.ended, Content::EndWithoutSnapshot(()))?;
+    /// Notes that this run has begun a timeline, and ends before its first snapshot. A run without
+    /// any entry stays empty.
+    pub(crate) fn end_without_snapshot(&mut self) -> Result<()> {
+        if self.open.number == 0 && self.writer.is_none() {
+            return Ok(());
         }
-        Ok(())
+        self.write(self.open.ended, Content::EndWithoutSnapshot(()))
     }
 
     /// Whether the segment can be sealed without losing the beginning of a revision.

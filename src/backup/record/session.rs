@@ -229,7 +229,6 @@ impl<'a> Session<'a> {
                         );
                     }
                     uploads.add_snapshot(upload);
-                    self.recorder.has_snapshot = true;
                 }
                 self.recorder.passwords(downloaded.users)?;
                 self.pace.has_news = true;

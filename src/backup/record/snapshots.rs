@@ -40,7 +40,9 @@ pub(super) struct Schedule {
     after_bytes: Option<u64>,
     /// The last snapshot of this run.
     last: Option<Taken>,
-    /// The bytes of changes since then, before compression.
+    /// Whether this run has begun its timeline, and has never queued a snapshot for its upload.
+    pub awaits_first_snapshot: bool,
+    /// The bytes of changes since the last snapshot, before compression.
     pub changed_bytes: u64,
     /// The revision of the users, and that of their recorded passwords.
     pub users_revision: u64,
@@ -75,6 +77,7 @@ impl Schedule {
             every,
             after_bytes,
             last: None,
+            awaits_first_snapshot: false,
             changed_bytes: 0,
             users_revision: 0,
             passwords_revision: 0,
@@ -83,7 +86,7 @@ impl Schedule {
         }
     }
 
-    pub(super) fn begin_timeline(&mut self) {
+    pub(super) fn reset(&mut self) {
         *self = Self::new(self.every, self.after_bytes);
     }
 
@@ -103,7 +106,7 @@ impl Schedule {
             None
         } else if can_upload && self.needs_snapshot() {
             Some(Need::Upload)
-        } else if lacks_passwords && self.has_snapshot() {
+        } else if lacks_passwords && !self.awaits_first_snapshot {
             // Otherwise the pause after this download would delay the first snapshot.
             Some(Need::PasswordsOnly)
         } else {
@@ -133,6 +136,7 @@ impl Schedule {
                 bytes: upload.object.bytes,
             });
             self.changed_bytes = 0;
+            self.awaits_first_snapshot = false;
         }
     }
 
@@ -214,9 +218,14 @@ mod tests {
     /// Regression: while the snapshot of the last timeline was uploaded, a new one downloaded
     /// only passwords. It then had no restore point for ten times as long as that took.
     #[test]
-    fn first_download_of_a_timeline_is_for_its_snapshot() {
+    fn passwords_wait_only_for_the_first_snapshot_of_a_timeline() {
         let mut schedule = Schedule::new(Duration::from_hours(1), None);
         schedule.users_revision = 1;
+        // A run that continues another has restore points before it has a snapshot.
+        let due = schedule.due(false, false);
+        assert!(matches!(due, Some(Need::PasswordsOnly)));
+
+        schedule.awaits_first_snapshot = true;
         assert!(schedule.due(false, false).is_none());
         assert!(matches!(schedule.due(true, false), Some(Need::Upload)));
     }

@@ -274,24 +274,21 @@ async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_diff
 /// Regression: a backup stayed "damaged" after a compaction had overtaken its very first seconds.
 #[tokio::test]
 async fn ended_timeline_without_a_snapshot_is_damage_unless_its_runs_say_that_they_saved_none() {
-    // Each run says whether it has saved a snapshot, and whether it was killed before its end.
     for (case, runs, is_damage) in [
-        ("it never had a snapshot", &[(false, false)][..], false),
-        ("nor had its twin", &[(false, false), (false, false)], false),
-        ("its snapshot is lost", &[(true, false)], true),
-        ("that of its twin", &[(false, false), (true, false)], true),
-        ("its end is not known", &[(false, true)], true),
+        ("its only run says so", &[true][..], false),
+        ("both runs say so", &[true, true], false),
+        ("its only run does not", &[false], true),
+        ("one of two runs does not", &[true, false], true),
     ] {
         let folder = tempfile::tempdir().unwrap();
         let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
         for (timeline, time) in [(1, 10), (2, 9000)] {
-            for &(has_snapshot, is_killed) in runs {
+            for &says_so in runs {
                 let mut recorder = Recorder::begin(PublicKeys::default(), 1, timeline, 1, time);
                 recorder.event(event(2), time).unwrap();
                 recorder.complete(2).unwrap();
-                recorder.has_snapshot = has_snapshot;
-                if !is_killed {
-                    recorder.end().unwrap();
+                if says_so {
+                    recorder.end_without_snapshot().unwrap();
                 }
                 let mut upload = recorder.seal().unwrap().unwrap();
                 store.upload(&mut upload).await.unwrap();
