@@ -23,7 +23,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::{
     apply_progress::ApplyProgress,
-    cold_index::{ColdIndex, ENTRIES_PER_REQUEST, receive_group},
+    cold_index::{ColdIndex, receive_group},
 };
 use crate::{
     admission::memory::{Account, Phase},
@@ -106,7 +106,7 @@ impl SharedApplyLoop {
                 let mut group = group.drain(..);
                 of_thread.run(&mut of_thread.apply.lock(), |apply| {
                     if is_cold {
-                        return apply.do_tasks_with_cold_index(group);
+                        return apply.do_tasks_with_cold_index(group, &mut cold_index);
                     }
                     group.try_for_each(|(queued, task)| apply.do_task(task, queued))
                 });
@@ -226,30 +226,34 @@ impl ApplyLoop {
     }
 
     /// Does these tasks, and lets the disk read for many entries at a time.
-    fn do_tasks_with_cold_index(&mut self, tasks: Drain<'_, QueuedTask>) -> Result<(), Fault> {
-        for (_, task) in tasks.as_slice() {
-            if let Some(first) = task.entries().chunks(ENTRIES_PER_REQUEST).next() {
-                self.request_leaves(first)?;
-            }
-        }
-        for (queued, task) in tasks {
+    fn do_tasks_with_cold_index(
+        &mut self,
+        mut tasks: Drain<'_, QueuedTask>,
+        cold_index: &mut ColdIndex,
+    ) -> Result<(), Fault> {
+        // The entries that may be applied before leaves are requested again.
+        let mut prepared = 0;
+        while let Some((queued, task)) = tasks.next() {
             let ApplyTask::Entries(entries) = task else {
                 self.do_task(task, queued)?;
                 continue;
             };
-            for (number, entries) in entries.chunks(ENTRIES_PER_REQUEST).enumerate() {
-                if number > 0 {
-                    self.request_leaves(entries)?;
+            let mut rest = &entries[..];
+            while !rest.is_empty() {
+                if prepared == 0 {
+                    let later = tasks.as_slice().iter().flat_map(|(_, task)| task.entries());
+                    let disk = self.backend.state().durable.read()?;
+                    let request = |entry| request_written_keys(&*disk, entry);
+                    let upcoming = rest.iter().chain(later);
+                    prepared = cold_index.prepare(upcoming, major_page_faults(), request)?;
                 }
-                self.apply_entries(entries, queued)?;
+                let (now, afterwards) = rest.split_at(prepared.min(rest.len()));
+                self.apply_entries(now, queued)?;
+                prepared -= now.len();
+                rest = afterwards;
             }
         }
         Ok(())
-    }
-
-    fn request_leaves(&self, entries: &[Committed]) -> Result<(), Fault> {
-        let disk = self.backend.state().durable.read()?;
-        Ok(request_written_keys(&*disk, entries)?)
     }
 
     /// Applies entries until [`BATCH_TIME_MAX`] has passed or the generation is full, and at least

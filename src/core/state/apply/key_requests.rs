@@ -8,18 +8,20 @@ use quorate_storage::backend::{DurableRead, Result, index};
 
 use super::{command::Command, proposal::Proposal};
 
-/// Starts to read the leaves of the index that have the keys which these entries write. It changes
-/// nothing, and leaves out what it cannot decode.
+/// Starts to read the leaves of the index that have the keys which this entry may write, and returns
+/// the number of these keys. It changes nothing, and leaves out an entry that it cannot decode.
 ///
 /// # Errors
 /// If the state file cannot be read, or its index is damaged.
-pub fn request_written_keys(disk: &dyn DurableRead, entries: &[Committed]) -> Result<()> {
-    for proposal in entries.iter().filter_map(proposal_of) {
-        for key in written_keys(&proposal.command) {
-            index::request_leaf(disk, key)?;
-        }
+pub fn request_written_keys(disk: &dyn DurableRead, entry: &Committed) -> Result<usize> {
+    let Some(proposal) = proposal_of(entry) else {
+        return Ok(0);
+    };
+    let keys = written_keys(&proposal.command);
+    for key in &keys {
+        index::request_leaf(disk, key)?;
     }
-    Ok(())
+    Ok(keys.len())
 }
 
 /// Returns the first key that an entry writes if its comparisons hold, for reports. It decodes the
