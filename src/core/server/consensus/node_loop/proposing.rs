@@ -47,6 +47,8 @@ impl NodeLoop {
             {
                 return false;
             }
+            // A cluster never returns to etcd mode.
+            self.binds_proposals = self.binds_proposals || !(self.wiring.may_have_etcd)();
             let numbers = self.next_proposal_number..;
             if !leads && self.binds_proposals {
                 self.node
@@ -101,8 +103,6 @@ impl NodeLoop {
 
     /// Forgets expired proposals, and repeats late ones, because not every loss is reported.
     pub(super) fn tick_proposals(&mut self, now: Instant) {
-        // A cluster never returns to etcd mode.
-        self.binds_proposals = self.binds_proposals || !(self.wiring.may_have_etcd)();
         self.in_flight.retain(|sent| sent.deadline > now);
 
         let term = self.node.status().term;

@@ -256,6 +256,26 @@ fn last_member_applies_committed_entries_before_it_reads_locally() {
     assert!(voter.handle.status().is_alone);
 }
 
+/// Regression: a new member learned only at its first tick that no member runs etcd. An earlier
+/// write was not proposed again when the leader failed, and timed out.
+#[test]
+fn proposal_is_bound_as_soon_as_no_member_may_run_etcd() {
+    let mut follower = Stepped::new();
+    follower.raft.binds_proposals = false;
+    follower.receive(wire::Message {
+        r#type: message_type::HEARTBEAT,
+        term: 2,
+        ..Default::default()
+    });
+    follower.handle.queue_proposal(4, "put".into()).unwrap();
+    follower.settle();
+    let forwarded = follower.sent.0.lock().pop().unwrap();
+    assert_eq!(
+        (forwarded.r#type, forwarded.term),
+        (message_type::PROPOSE, 2)
+    );
+}
+
 /// Proposals that together exceed the limit for uncommitted entries.
 fn large_puts() -> Vec<Bytes> {
     let put = |id| {
