@@ -133,6 +133,9 @@ class Run:
             third = len(figures) // 3
             yield f"steady: peak of {title}, second third", max(figures[third:2 * third], default=math.nan)
             yield f"steady: peak of {title}, last third", max(figures[2 * third:], default=math.nan)
+            # Peaks vary with the backlog of flushes. A leak would raise the lowest values too.
+            yield f"steady: lowest {title}, second third", min(figures[third:2 * third], default=math.nan)
+            yield f"steady: lowest {title}, last third", min(figures[2 * third:], default=math.nan)
 
     def copy(self):
         state = self.member.data / "member/snap/db"
