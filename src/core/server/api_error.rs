@@ -402,6 +402,14 @@ const fn memory_text(refusal: MemoryRefusal) -> &'static str {
             "quorate: a member has too little memory for more keys with leases; delete some \
              of them, or give all members more memory"
         }
+        MemoryRefusal::Leases => {
+            "quorate: a member has too little memory for so many leases and their keys; revoke \
+             those that are not needed, or give all members more memory"
+        }
+        MemoryRefusal::TreeRecords => {
+            "quorate: a member has too little memory for more directories and TTLs of the v2 API; \
+             delete some of them, or give all members more memory"
+        }
     }
 }
 

@@ -82,7 +82,7 @@ pub enum SitesRefusal {
     CannotLead,
 }
 
-/// Which keys would exceed the [`MemoryLimit`](crate::apply::MemoryLimit) of a write.
+/// What would exceed the [`MemoryLimit`](crate::apply::MemoryLimit) of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MemoryRefusal {
     #[error("too little memory for the deleted keys")]
@@ -91,6 +91,10 @@ pub enum MemoryRefusal {
     KeysOfLease,
     #[error("too little memory for the keys of all leases")]
     KeysOfAllLeases,
+    #[error("too little memory for so many leases")]
+    Leases,
+    #[error("too little memory for the directories and TTLs of the v2 API")]
+    TreeRecords,
 }
 
 /// Why a write, or a change of a quota, was refused.

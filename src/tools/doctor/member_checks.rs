@@ -154,18 +154,18 @@ fn shrinking_steps(member: &Facts, defrag: Option<&str>) -> String {
     steps.into_iter().map(|step| step + " ").collect()
 }
 
-/// Rates the memory for the keys of leases. etcd has no such limit, and gets no finding.
+/// Rates the memory for leases and their keys. etcd has no such limit, and gets no finding.
 fn lease_memory(member: &Facts) -> Option<Finding> {
     let used = member.metrics.value("quorate_lease_memory_used_ratio")?;
     let verdict = Verdict::ok(format!(
-        "{:.0} % of the memory for the keys of one lease, or of all leases, is in use",
+        "{:.0} % of the memory for one lease, or for all leases, is in use",
         100.0 * used
     ))
     .warning_if(
         used >= 0.8,
-        "Find the largest leases with `quorate client leases`, or give all members more memory. \
-         At 100 %, these leases get no further keys. The limit is that of the smallest voter, even \
-         while it is down.",
+        "Find large or needless leases with `quorate client leases`, or give all members more \
+         memory. At 100 %, further keys or leases are refused. The limit is that of the smallest \
+         voter, even while it is down.",
     );
     Some(verdict.of("memory", Some(&member.name)))
 }

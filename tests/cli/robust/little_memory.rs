@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use futures_util::{StreamExt, stream};
 use http_body_util::Empty;
 use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, LeaseGrantRequest, PutRequest, RequestOp, TxnRequest, request_op::Request,
@@ -284,6 +285,87 @@ async fn keys_of_one_lease_and_of_all_leases_are_limited() {
     enable_users(&cluster.members[0].endpoint()).await;
     let anonymous = clients.kv.put(leased(999, 2)).await.unwrap_err();
     assert_eq!(anonymous.message(), "etcdserver: user name is empty");
+}
+
+/// Regression: leases had no limit. They ended the member, and again after each start.
+#[tokio::test]
+async fn number_of_leases_is_limited() {
+    let mut cluster = small_member().await;
+    let mut clients = cluster.clients().await;
+    let grant = async |clients: &Clients, id| {
+        let request = LeaseGrantRequest { id, ttl: 3600 };
+        clients.lease.clone().lease_grant(request).await
+    };
+    let attach = |key: &str, lease| PutRequest {
+        key: key.to_owned().into(),
+        lease,
+        ..Default::default()
+    };
+    for id in 1..=4 {
+        grant(&clients, id).await.unwrap();
+        clients.kv.put(attach(&id.to_string(), id)).await.unwrap();
+    }
+    // Leases 1 and 2 stay, and only the second one has keys.
+    clients.kv.put(attach("1", 2)).await.unwrap();
+    run(&cluster, "lease revoke 3").await.unwrap();
+    run(&cluster, "lease revoke 4").await.unwrap();
+
+    let grants = stream::iter(5..42_000).map(|id| grant(&clients, id));
+    let results: Vec<_> = grants.buffer_unordered(200).collect().await;
+    let accepted = results.iter().flatten().count();
+    let refused: Vec<_> = results.into_iter().filter_map(Result::err).collect();
+    // A lease counts 400 bytes, its first key 560, and each of these two keys 73.
+    assert_eq!(2 + accepted, ((16 << 20) - 560 - 2 * 73) / 400 + 1);
+    assert!(refused.iter().all(is_lack_of_memory), "{refused:?}");
+
+    cluster.members[0].kill();
+    cluster.members[0].restart().await;
+    let mut clients = cluster.clients().await;
+    assert!(is_lack_of_memory(&grant(&clients, 3).await.unwrap_err()));
+    let exists = grant(&clients, 1).await.unwrap_err();
+    assert_eq!(exists.message(), "etcdserver: lease already exists");
+    let further = clients.kv.put(attach("new", 1)).await.unwrap_err();
+    assert!(is_lack_of_memory(&further), "{further}");
+    clients.kv.put(attach("2", 2)).await.unwrap();
+    let findings = doctor::examine(&cluster, &["--skip-hash"]).await;
+    doctor::assert_has(&findings, &["warning memory 100"]);
+
+    run(&cluster, "lease revoke 2").await.unwrap();
+    grant(&clients, 3).await.unwrap();
+    clients.kv.put(attach("new", 3)).await.unwrap();
+}
+
+/// Regression: their records had no limit, so a thousand deep paths ended a small member.
+#[tokio::test]
+async fn directories_and_ttls_of_the_v2_api_are_limited() {
+    let mut cluster = small_member().await;
+    let call = async |member: &Member, method: &str, path: &str| {
+        let request = http::Request::builder().method(method);
+        let request = request.uri(format!("/v2/keys/{path}"));
+        let request = request.header("host", "member").body(Empty::<Bytes>::new());
+        let (code, answer) = read(send(&member.endpoint(), request.unwrap()).await).await;
+        let is_refused = answer.to_string().contains("too little memory");
+        assert_ne!(matches!(code, 200 | 201), is_refused, "{answer}");
+        !is_refused
+    };
+    // The 50 directories of such a path count as 93 kB.
+    let deep = |number: usize| format!("{number:060}/").repeat(50) + "file?value=1";
+    let mut accepted = 0;
+    while accepted < 200 && call(&cluster.members[0], "PUT", &deep(accepted)).await {
+        accepted += 1;
+    }
+    assert!((85..95).contains(&accepted), "{accepted}");
+
+    cluster.members[0].kill();
+    cluster.members[0].restart().await;
+    let member = &cluster.members[0];
+    assert!(!call(member, "PUT", &deep(accepted)).await);
+    assert!(!call(member, "PUT", "file?value=1&ttl=3600").await);
+    assert!(call(member, "PUT", "file?value=1").await);
+    assert!(call(member, "PUT", &deep(0)).await);
+
+    assert!(call(member, "DELETE", &format!("{:060}?recursive=true", 0)).await);
+    assert!(call(member, "PUT", &deep(accepted)).await);
 }
 
 /// Regression: the member held all previous values twice, and was ended by the system.

@@ -211,13 +211,14 @@ impl Applier {
             memory_limit,
         } = proposal;
         let before = self.state.store.current_revision();
-        let mut done = self.command(command, author, *memory_limit, entry, reads)?;
+        let limit = memory_limit.in_format(self.state.members.read().format());
+        let mut done = self.command(command, author, limit, entry, reads)?;
         if done.outcome.is_err()
             && let Some(writes) = self.state.writes_despite_refusal(command)
         {
             // Members that run etcd 3.5 or 3.6 apply these writes, so this one must do the same.
             // The refused attempt has changed nothing.
-            done = self.command(&writes, author, *memory_limit, entry, reads)?;
+            done = self.command(&writes, author, limit, entry, reads)?;
         }
 
         let added = self.state.store.current_revision() - before;
@@ -287,9 +288,12 @@ impl Applier {
             Command::Tree(write) => self.tree(write, author, limit, reads),
             Command::TreeTxn(write) => self.tree_txn(write, limit, reads),
             Command::Compact(request) => Ok(self.compact(request)),
-            Command::LeaseGrant(request) => {
-                Ok(leases::grant(&self.state, self.etcd_settings, request))
-            }
+            Command::LeaseGrant(request) => Ok(leases::grant(
+                &self.state,
+                self.etcd_settings,
+                request,
+                limit,
+            )),
             Command::LeaseRevoke(request) => {
                 Ok(leases::revoke(&self.state, &mut self.disk, request.id)?)
             }

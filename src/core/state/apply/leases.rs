@@ -5,13 +5,14 @@ use quorate_storage::backend::BackendError;
 
 use super::{
     etcd_mode::EtcdSettings,
+    memory_limit::MemoryLimit,
     outcome::{Applied, Effect, Reply},
     shared_state::SharedState,
 };
 use crate::{
     lease::LEASE_TTL_SECS_MAX,
     mvcc::{WriteTxn, WriterDisk},
-    refusal::Refusal,
+    refusal::{MemoryRefusal, Refusal},
 };
 
 /// For at most this many keys of a revoked lease, apply asserts that they belong to it. Each check
@@ -23,6 +24,7 @@ pub(super) fn grant(
     state: &SharedState,
     settings: EtcdSettings,
     request: &LeaseGrantRequest,
+    limit: MemoryLimit,
 ) -> Applied {
     let id = request.id;
     let mut ttl_secs = request.ttl;
@@ -32,10 +34,11 @@ pub(super) fn grant(
         }
         ttl_secs = ttl_secs.max(settings.lease_ttl_secs_min);
     }
-    let is_new = state
-        .lessor
-        .write()
-        .grant(id, ttl_secs, &state.generation());
+    let mut lessor = state.lessor.write();
+    if lessor.get(id).is_none() && limit.is_exceeded_by_leases(&lessor) {
+        return Applied::refused(MemoryRefusal::Leases.into());
+    }
+    let is_new = lessor.grant(id, ttl_secs, &state.generation());
     if !is_new {
         return Applied::refused(Refusal::LeaseExists);
     }

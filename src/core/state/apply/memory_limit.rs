@@ -1,8 +1,11 @@
-//! Refuses writes that lead to a delete for which the members have too little memory.
+//! Refuses writes for which the members have too little memory.
 //!
 //! A delete is applied and flushed in one step. One that exceeds the memory would end each member,
 //! and again after each start. The end of a lease is such a delete too, so the keys of a lease have
-//! the same limit. The keys of all leases are limited as well, because they stay in memory.
+//! the same limit.
+//!
+//! What is *resident*, and so stays in memory, is limited as well: the leases, their keys, and the
+//! records of the tree.
 //!
 //! The proposing member writes the limit of the smallest voter into the entry. So all members reach
 //! the same verdict, about exactly the keys that the write would meet.
@@ -14,34 +17,56 @@ use quorate_storage::backend::{KeyTotals, Result};
 use crate::{
     key_range::KeyRange,
     lease::Lessor,
+    membership::FORMAT_OF_RESIDENT_LIMITS,
     mvcc::{View, WriteTxn},
     refusal::{MemoryRefusal, Refusal},
+    tree::Records,
 };
 
-/// A lease whose keys take at most this much memory may always get them. Otherwise one client could
-/// stop all locks and elections.
+/// A lease whose keys take at most this much memory gets them even if the keys of all leases are over
+/// their limit. Otherwise a few large leases could stop all locks and elections.
 const SMALL_LEASE_BYTES: i64 = 1024;
+/// The measured memory of a lease, and what its first key adds besides [`memory_to_attach`].
+const LEASE_BYTES: i64 = 400;
+const FIRST_KEY_BYTES: i64 = 560;
+/// The memory of a record of the tree besides its name.
+const RECORD_BYTES: i64 = 300;
 
-/// The memory that the keys of one delete may take. The keys of all leases may take half as much.
+/// The memory that the keys of one delete may take, and likewise all leases with their keys. Those
+/// keys alone may take half as much, and so may the records of the tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemoryLimit {
     /// 0 stands for no limit.
     pub(super) mebibytes: u32,
+    /// Whether the cluster has [`FORMAT_OF_RESIDENT_LIMITS`]. This is not a part of the entry.
+    has_resident_limits: bool,
 }
 
 impl MemoryLimit {
     /// No limit, as in the entries of etcd.
-    pub const NONE: Self = Self { mebibytes: 0 };
+    pub const NONE: Self = Self {
+        mebibytes: 0,
+        has_resident_limits: false,
+    };
 
     /// Returns a limit of this many bytes, rounded up to whole MiB.
     pub fn of_bytes(bytes: usize) -> Self {
         Self {
             mebibytes: u32::try_from(bytes.div_ceil(1 << 20)).unwrap_or(u32::MAX),
+            ..Self::NONE
         }
     }
 
-    /// Returns the used part of the limit for one lease or of that for all leases, whichever is more.
-    /// Above 1, further keys are refused. Without a limit, it is 0.
+    /// Returns this limit with the rules of a format of the cluster.
+    pub(super) fn in_format(self, format: u32) -> Self {
+        Self {
+            has_resident_limits: format >= FORMAT_OF_RESIDENT_LIMITS,
+            ..self
+        }
+    }
+
+    /// Returns the used part of the fullest limit for leases. Above 1, further keys or leases are
+    /// refused. Without a limit, it is 0.
     pub fn used_by_leases(self, lessor: &Lessor) -> f64 {
         let Some(bytes_max) = self.bytes() else {
             return 0.0;
@@ -49,7 +74,8 @@ impl MemoryLimit {
         let of_each = lessor
             .iter()
             .map(|(_, lease)| memory_to_delete(lease.totals()));
-        let of_all = 2 * memory_to_attach(lessor.totals());
+        let of_all_keys = 2 * memory_to_attach(lessor.totals());
+        let of_all = of_all_keys.max(memory_of_leases(lessor));
         of_each.fold(of_all, i64::max) as f64 / bytes_max as f64
     }
 
@@ -63,17 +89,35 @@ impl MemoryLimit {
         check.do_deletes_fit(view)
     }
 
+    /// Whether there is no memory for a further lease, or for a further key of any lease.
+    pub(super) fn is_exceeded_by_leases(self, lessor: &Lessor) -> bool {
+        self.resident_bytes()
+            .is_some_and(|bytes_max| memory_of_leases(lessor) > bytes_max)
+    }
+
+    /// Whether there is no memory for a further directory or TTL of the tree.
+    pub(super) fn is_exceeded_by_records(self, records: &Records) -> bool {
+        let KeyTotals { count, bytes } = records.totals();
+        self.resident_bytes()
+            .is_some_and(|bytes_max| RECORD_BYTES * count + bytes > bytes_max / 2)
+    }
+
     fn bytes(self) -> Option<i64> {
-        (self != Self::NONE).then(|| i64::from(self.mebibytes) << 20)
+        (self.mebibytes != 0).then(|| i64::from(self.mebibytes) << 20)
+    }
+
+    fn resident_bytes(self) -> Option<i64> {
+        self.bytes().filter(|_| self.has_resident_limits)
     }
 
     /// Begins to check the operations of one command.
     pub(super) fn begin_check(self) -> MemoryCheck {
         MemoryCheck {
-            bytes_max: self.bytes(),
+            limit: self,
             attached: KeyTotals::default(),
             deleted: Vec::new(),
             has_full_lease: false,
+            has_too_many_leases: false,
             beyond_all_leases: Vec::new(),
         }
     }
@@ -91,13 +135,21 @@ fn memory_to_attach(keys: KeyTotals) -> i64 {
     72 * keys.count + keys.bytes
 }
 
+/// Returns the memory that all leases take with their keys.
+fn memory_of_leases(lessor: &Lessor) -> i64 {
+    let of_leases = LEASE_BYTES * lessor.len() as i64;
+    let of_first_keys = FIRST_KEY_BYTES * lessor.with_keys() as i64;
+    of_leases + of_first_keys + memory_to_attach(lessor.totals())
+}
+
 /// Adds up the operations of one command, before any of them runs.
 pub(super) struct MemoryCheck {
-    bytes_max: Option<i64>,
+    limit: MemoryLimit,
     /// The keys that the command attaches, to whichever lease.
     attached: KeyTotals,
     deleted: Vec<KeyRange>,
     has_full_lease: bool,
+    has_too_many_leases: bool,
     /// The keys that it attaches to large leases, although all leases together are over their limit.
     beyond_all_leases: Vec<Bytes>,
 }
@@ -109,7 +161,7 @@ impl MemoryCheck {
         if put.lease == 0 {
             return;
         }
-        let (Some(bytes_max), Some(lease)) = (self.bytes_max, lessor.get(put.lease)) else {
+        let (Some(bytes_max), Some(lease)) = (self.limit.bytes(), lessor.get(put.lease)) else {
             return;
         };
         if lease.attached().contains(&put.key) {
@@ -117,6 +169,7 @@ impl MemoryCheck {
         }
         self.attached += KeyTotals::of(&put.key);
         self.has_full_lease |= memory_to_delete(lease.totals()) > bytes_max;
+        self.has_too_many_leases = self.limit.is_exceeded_by_leases(lessor);
         let is_small = memory_to_attach(lease.totals() + self.attached) <= SMALL_LEASE_BYTES;
         if !is_small && memory_to_attach(lessor.totals()) > bytes_max / 2 {
             self.beyond_all_leases.push(put.key.clone());
@@ -143,6 +196,9 @@ impl MemoryCheck {
         if self.has_full_lease {
             return Ok(Err(MemoryRefusal::KeysOfLease.into()));
         }
+        if self.has_too_many_leases {
+            return Ok(Err(MemoryRefusal::Leases.into()));
+        }
         for key in &self.beyond_all_leases {
             // A key that only changes its lease needs no further memory.
             if txn.get(key)?.is_none_or(|found| found.version.lease == 0) {
@@ -156,7 +212,7 @@ impl MemoryCheck {
     }
 
     fn do_deletes_fit(self, view: &View) -> Result<bool> {
-        let Some(bytes_max) = self.bytes_max else {
+        let Some(bytes_max) = self.limit.bytes() else {
             return Ok(true);
         };
         let mut deleted = KeyTotals::default();
@@ -187,7 +243,25 @@ fn without_overlaps(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_storage::backend::Generation;
+
     use super::*;
+
+    /// An earlier build has accepted these grants, and its log may be applied again.
+    #[test]
+    fn leases_have_no_limit_in_earlier_formats() {
+        let mut lessor = Lessor::default();
+        let out = Generation::default();
+        for id in 1..=3000 {
+            lessor.grant(id, 60, &out);
+        }
+        let is_exceeded = |format| {
+            let limit = MemoryLimit::of_bytes(1 << 20).in_format(format);
+            limit.is_exceeded_by_leases(&lessor)
+        };
+        assert!(!is_exceeded(FORMAT_OF_RESIDENT_LIMITS - 1));
+        assert!(is_exceeded(FORMAT_OF_RESIDENT_LIMITS));
+    }
 
     #[test]
     fn overlapping_ranges_count_each_key_once() {

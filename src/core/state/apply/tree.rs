@@ -12,7 +12,7 @@ use super::{
         key_range::KeyRange,
         lease::Lessor,
         mvcc::WriteTxn,
-        refusal::Refusal,
+        refusal::{MemoryRefusal, Refusal},
         tree::{
             Action, Event, KeyChange, Reader, Records, Scope, TreeRefusal, TreeReply, TreeWrite,
             entries, path, plan,
@@ -53,6 +53,10 @@ pub(crate) fn write(
                     Ok(changes) => changes,
                     Err(refusal) => return Ok(Err(refusal)),
                 };
+            // A delete may add the record of an emptied directory, but it must stay possible.
+            if write.action().stores() && changes.adds_records_beyond(limit, state) {
+                return Ok(Err(MemoryRefusal::TreeRecords.into()));
+            }
             // The leader checks an expiry before it proposes it, so that it does not repeat a refused entry.
             if write.action() != Action::Expire
                 && let Err(refusal) = changes.check_memory(txn, limit)?
@@ -114,6 +118,9 @@ pub(crate) fn transaction(
         Ok(changes) => changes,
         Err(refusal) => return Ok(Err(refusal)),
     };
+    if changes.adds_records_beyond(limit, state) {
+        return Ok(Err(MemoryRefusal::TreeRecords.into()));
+    }
     let reply = run_txn(txn, lessor, request, &checked, reads)?;
     changes.apply(state, txn, lessor, reads)?;
     Ok(Ok(TxnReply {
@@ -150,6 +157,13 @@ impl Changes {
                 .read()
                 .check(&state.store, planned_writes, &directories(&versions))?;
         Ok(verdict.map(|()| Self { of_keys, versions }))
+    }
+
+    /// Whether they add a directory or a TTL, although those exceed `limit` already.
+    fn adds_records_beyond(&self, limit: MemoryLimit, state: &SharedState) -> bool {
+        let records = state.tree.records.read();
+        limit.is_exceeded_by_records(&records)
+            && self.versions.iter().any(|it| records.is_further(it))
     }
 
     /// Checks that the deletes of directories fit into `limit`.

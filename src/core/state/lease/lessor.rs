@@ -103,6 +103,8 @@ pub struct Lessor {
     leases: BTreeMap<i64, Lease>,
     /// The keys of all leases.
     totals: KeyTotals,
+    /// The number of leases that have a key.
+    with_keys: usize,
 }
 
 impl Lessor {
@@ -145,12 +147,22 @@ impl Lessor {
             lease.totals += KeyTotals::of(value);
             totals += KeyTotals::of(value);
         }
-        Ok(Self { leases, totals })
+        let with_keys = leases.values().filter(|it| it.totals.count > 0).count();
+        Ok(Self {
+            leases,
+            totals,
+            with_keys,
+        })
     }
 
     /// Returns the size of the keys of all leases.
     pub(crate) fn totals(&self) -> KeyTotals {
         self.totals
+    }
+
+    /// Returns the number of leases that have a key.
+    pub(crate) fn with_keys(&self) -> usize {
+        self.with_keys
     }
 
     pub fn get(&self, id: i64) -> Option<&Lease> {
@@ -196,6 +208,7 @@ impl Lessor {
     /// there is no such lease.
     pub fn remove(&mut self, id: i64, out: &Generation) -> Option<KeyList> {
         let lease = self.leases.remove(&id)?;
+        self.with_keys -= usize::from(lease.totals.count > 0);
         let attached = std::mem::take(&mut *lease.keys.0.write());
         let mut keys = KeyListBuilder::default();
         let mut revisions = Vec::with_capacity(attached.len());
@@ -229,6 +242,7 @@ impl Lessor {
         if let Some(before) = lease.keys.0.write().insert(key.as_ref().into(), revision) {
             out.delete_small(Table::Attach, &table::attach_key(id, before));
         } else {
+            self.with_keys += usize::from(lease.totals.count == 0);
             lease.totals += KeyTotals::of(key);
             self.totals += KeyTotals::of(key);
         }
@@ -237,13 +251,21 @@ impl Lessor {
 
     /// Detaches `key` from lease `id`.
     pub fn detach(&mut self, id: i64, key: &[u8], out: &Generation) {
-        if let Some(lease) = self.leases.get_mut(&id)
-            && let Some(revision) = lease.keys.0.write().remove(key)
-        {
-            lease.totals -= KeyTotals::of(key);
-            self.totals -= KeyTotals::of(key);
-            out.delete_attachments(id, &[revision]);
+        let Some(lease) = self.leases.get_mut(&id) else {
+            return;
+        };
+        let mut keys = lease.keys.0.write();
+        let Some(revision) = keys.remove(key) else {
+            return;
+        };
+        if keys.is_empty() {
+            // An emptied map would keep its first node.
+            *keys = Keys::new();
+            self.with_keys -= 1;
         }
+        lease.totals -= KeyTotals::of(key);
+        self.totals -= KeyTotals::of(key);
+        out.delete_attachments(id, &[revision]);
     }
 }
 

@@ -13,7 +13,10 @@ use quorate_storage::backend::{BackendError, Result};
 /// format. Members and states with a lower one are refused.
 pub const OLDEST_FORMAT: u32 = 6;
 /// The newest format that this build knows.
-pub const FORMAT: u32 = FORMAT_OF_TOKEN_DELETES;
+pub const FORMAT: u32 = FORMAT_OF_RESIDENT_LIMITS;
+/// The first format in which a [`MemoryLimit`](crate::apply::MemoryLimit) also limits the number of
+/// leases, and the records of the tree.
+pub(crate) const FORMAT_OF_RESIDENT_LIMITS: u32 = 12;
 /// The first format in which a renewal of tokens may also delete expired ones.
 pub const FORMAT_OF_TOKEN_DELETES: u32 = 11;
 /// The first format in which a proposal may have a [`MemoryLimit`](crate::apply::MemoryLimit).

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use prost::Message;
 use quorate_storage::{
     backend::{
-        BackendError, Generation, Result, Row, Table,
+        BackendError, Generation, KeyTotals, Result, Row, Table,
         table::{TREE_OLDEST_ROW, from_revision_key, revision_key},
     },
     revision::Revision,
@@ -40,6 +40,8 @@ pub struct Records {
     deadlines: BTreeSet<(u64, Bytes)>,
     /// The oldest main revision that can be read.
     oldest: i64,
+    /// The number and the names of the directories and TTLs that exist now.
+    totals: KeyTotals,
 }
 
 impl Records {
@@ -76,6 +78,16 @@ impl Records {
     /// The oldest main revision that can be read.
     pub fn oldest(&self) -> i64 {
         self.oldest
+    }
+
+    /// Returns the number of the directories and TTLs that exist now, and the length of their names.
+    pub(crate) fn totals(&self) -> KeyTotals {
+        self.totals
+    }
+
+    /// Whether `version` would add to [`Self::totals`].
+    pub(crate) fn is_further(&self, version: &Record) -> bool {
+        is_counted(version) && self.get(&version.name, i64::MAX).is_none()
     }
 
     /// Returns a record as it was at main revision `main`, and the main revision of its last
@@ -223,12 +235,18 @@ impl Records {
         (self.changes.len() > CHANGES_MAX && first < main - HISTORY_REVISIONS).then_some(first)
     }
 
-    /// Adds a version to the three collections in memory.
+    /// Adds a version to the three collections in memory, and counts it.
     fn remember(&mut self, revision: Revision, record: Record) {
         let versions = self
             .versions
             .entry(record.name.clone())
             .or_insert_with(|| VecDeque::with_capacity(1));
+        if versions.back().is_some_and(|(_, it)| is_counted(it)) {
+            self.totals -= KeyTotals::of(&record.name);
+        }
+        if is_counted(&record) {
+            self.totals += KeyTotals::of(&record.name);
+        }
         if let Some(replaced) = versions.back().and_then(|(_, replaced)| deadline(replaced)) {
             self.deadlines.remove(&replaced);
         }
@@ -278,6 +296,11 @@ impl Records {
         }
         forgotten
     }
+}
+
+/// Whether a version is that of a directory or a TTL, and does not delete it.
+fn is_counted(version: &Record) -> bool {
+    version.exists() && version.name != LAST_WRITE
 }
 
 /// Returns the newest version up to `main` with its main revision, unless it is a deletion.

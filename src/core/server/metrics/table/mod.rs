@@ -175,7 +175,7 @@ metrics! {
     memory: IntGauge("quorate_memory_bytes"),
         "The memory that the member divides into its shares";
     lease_memory_used: Gauge("quorate_lease_memory_used_ratio"),
-        "The used part of the memory for the keys of the largest lease or of all, whichever is more";
+        "The used part of the memory for the largest lease or for all leases, whichever is more";
     snapshots_to_clients: IntGauge("quorate_snapshots_to_clients"),
         "Snapshots that are being sent to clients";
     disk_available: IntGauge("quorate_disk_available_bytes"),
@@ -197,7 +197,7 @@ metrics! {
     writes_refused: IntCounter("quorate_writes_refused_total"),
         "Writes that were refused because the member is overloaded";
     writes_refused_for_memory: IntCounter("quorate_writes_refused_for_memory_total"),
-        "Deletes, and puts with leases, that were refused because a member has too little memory";
+        "Writes and grants of leases that were refused because a member has too little memory";
 
     // Proposals.
     proposals_committed: IntGauge("etcd_server_proposals_committed_total"),
