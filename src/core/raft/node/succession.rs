@@ -6,7 +6,8 @@
 //! 2. It asks for pre-votes at once, and again at each tick (section 9.6 of Ongaro's dissertation).
 //!    Members that still follow the leader ignore that, so one suspicion deposes no leader.
 //! 3. If several members ask, the one with the longest log goes first, and then the lowest id.
-//!    The others withdraw, so that the votes are not split.
+//!    The others withdraw, so that the votes are not split. A member whose disk or apply lags lets
+//!    the others go first.
 //! 4. After one more election timeout, only Raft's random timeouts apply.
 //! 5. But a member that hears no quorum keeps asking at each tick, without that order. When it hears
 //!    one again, the search begins anew. So an election follows the end of an outage at once.
@@ -14,7 +15,7 @@
 //! This only decides when a member campaigns. The rules for votes, and so safety, are unchanged.
 //! Without pre-votes none of it happens, because each campaign would depose the leader.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::VecDeque};
 
 use raft::{
     StateRole,
@@ -42,6 +43,8 @@ pub(super) struct Succession {
     /// The term whose leader was reported as stopped.
     stopped_term: u64,
     stopped: usize,
+    /// The commit index at each tick of the last election timeout, the oldest first.
+    recent_commits: VecDeque<u64>,
 }
 
 impl Node {
@@ -66,6 +69,11 @@ impl Node {
         succession.searching = succession.searching.saturating_sub(1);
         succession.withdrawn = succession.withdrawn.saturating_sub(1);
         succession.stopped = succession.stopped.saturating_sub(1);
+        let commits = &mut succession.recent_commits;
+        if commits.len() == self.options.election_ticks {
+            commits.pop_front();
+        }
+        commits.push_back(self.raw.raft.raft_log.committed);
 
         let silent_ticks_max = if self.was_leader_reported() {
             SILENT_TICKS_AFTER_STOP
@@ -147,7 +155,7 @@ impl Node {
             }
             return false;
         }
-        if self.disk.lags() {
+        if self.lags() {
             return false;
         }
         // The sender ignored earlier requests while it still followed the leader.
@@ -162,9 +170,16 @@ impl Node {
         let term = self.raw.raft.term;
         self.raw.raft.become_follower(term, 0);
         self.begin_search(term);
-        // A member with a slow disk lets the others go first.
-        self.succession.withdrawn = if self.disk.lags() { WITHDRAWN_TICKS } else { 0 };
+        self.succession.withdrawn = if self.lags() { WITHDRAWN_TICKS } else { 0 };
         self.campaign_unless_withdrawn();
+    }
+
+    /// Whether the disk lags, or an entry that was committed an election timeout ago is not applied.
+    /// A new leader renews no lease until it has applied all earlier entries.
+    fn lags(&self) -> bool {
+        let commits = &self.succession.recent_commits;
+        let apply_lags = commits.len() == self.options.election_ticks && commits[0] > self.applied;
+        apply_lags || self.disk.lags()
     }
 
     fn begin_search(&mut self, term: u64) {

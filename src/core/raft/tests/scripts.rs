@@ -24,6 +24,7 @@
 //! cut 1 2                no messages pass between 1 and the others that are named
 //! heal                   all links work
 //! stall 1                the disk of member 1 syncs nothing
+//! lag 1                  member 1 reports no further entry as applied
 //! pause 1                the process of member 1 is paused; messages to it are queued
 //! stopped 1 2 3          members 2 and 3 find that member 1 refuses connections
 //! forward 2 7 a          member 2 forwards a proposal with number 7, bound to its term
@@ -80,6 +81,7 @@ struct Member {
     received: AppliedState,
     unsynced: VecDeque<LogWrite>,
     is_stalled: bool,
+    lags: bool,
 }
 
 #[derive(Default)]
@@ -114,6 +116,7 @@ impl Member {
             received,
             unsynced: VecDeque::new(),
             is_stalled: false,
+            lags: false,
         }
     }
 }
@@ -138,6 +141,7 @@ impl Cluster {
                 self.note(&format!("{role:?} in term {term}"));
             }
             "campaign" => self.node(number(1)).campaign(),
+            "lag" => self.member(number(1)).lags = true,
             "hasten" => self.node(number(1)).hasten_mark(),
             "tick" => {
                 for _ in 0..number(2) {
@@ -383,7 +387,9 @@ impl Cluster {
             } else if !text.is_empty() {
                 self.note(&format!("{id} applies {}: {text}", entry.index));
             }
-            self.node(id).applied(entry.index);
+            if !self.member(id).lags {
+                self.node(id).applied(entry.index);
+            }
         }
         if let Some(point) = effects.install_snapshot {
             let member = self.member(id);
