@@ -39,8 +39,8 @@ pub struct MemoryShares {
     pub recent_entries: usize,
     /// Applied changes that are not in the state file yet.
     pub unflushed_changes: usize,
-    /// The keys of one delete, or of one lease. They are deleted in one step. The keys of all
-    /// leases stay in memory, and may take half as much.
+    /// The keys of one delete, or of one lease. They are deleted in one step. The limits for
+    /// leases and for the records of the v2 API follow from it, because those stay in memory.
     pub deleted_keys: usize,
     /// The keys that one range sorts.
     pub sorted_keys: usize,

@@ -408,7 +408,7 @@ const fn memory_text(refusal: MemoryRefusal) -> &'static str {
         }
         MemoryRefusal::TreeRecords => {
             "quorate: a member has too little memory for more directories and TTLs of the v2 API; \
-             delete some of them, or give all members more memory"
+             delete some of them, then compact, or give all members more memory"
         }
     }
 }

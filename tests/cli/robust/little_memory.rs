@@ -366,6 +366,27 @@ async fn directories_and_ttls_of_the_v2_api_are_limited() {
 
     assert!(call(member, "DELETE", &format!("{:060}?recursive=true", 0)).await);
     assert!(call(member, "PUT", &deep(accepted)).await);
+
+    // Regression: deleted directories did not count, although they stay in memory as history.
+    let delete = |number: usize| format!("{number:060}?recursive=true");
+    for number in 1..=accepted {
+        assert!(call(member, "DELETE", &delete(number)).await);
+    }
+    assert!(!call(member, "PUT", &deep(0)).await);
+    let mut clients = cluster.clients().await;
+    let put = PutRequest {
+        key: "v3".into(),
+        ..Default::default()
+    };
+    let header = clients.kv.put(put).await.unwrap().into_inner().header;
+    let compaction = format!("compaction {}", header.unwrap().revision);
+    run(&cluster, &compaction).await.unwrap();
+
+    // Regression: the limit of a delete counted only the files.
+    for number in 0..60 {
+        assert!(call(member, "PUT", &format!("all/{}", deep(number))).await);
+    }
+    assert!(!call(member, "DELETE", "all?recursive=true").await);
 }
 
 /// Regression: the member held all previous values twice, and was ended by the system.

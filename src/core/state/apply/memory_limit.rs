@@ -33,7 +33,7 @@ const FIRST_KEY_BYTES: i64 = 560;
 const RECORD_BYTES: i64 = 300;
 
 /// The memory that the keys of one delete may take, and likewise all leases with their keys. Those
-/// keys alone may take half as much, and so may the records of the tree.
+/// keys alone may take half as much, and so may the records of the tree, and their history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemoryLimit {
     /// 0 stands for no limit.
@@ -102,6 +102,12 @@ impl MemoryLimit {
             .is_some_and(|bytes_max| RECORD_BYTES * count + bytes > bytes_max / 2)
     }
 
+    /// Whether there is no memory for a further version of any record of the tree.
+    pub(super) fn is_exceeded_by_history(self, records: &Records) -> bool {
+        self.resident_bytes()
+            .is_some_and(|bytes_max| records.history_bytes() > bytes_max / 2)
+    }
+
     fn bytes(self) -> Option<i64> {
         (self.mebibytes != 0).then(|| i64::from(self.mebibytes) << 20)
     }
@@ -116,6 +122,7 @@ impl MemoryLimit {
             limit: self,
             attached: KeyTotals::default(),
             deleted: Vec::new(),
+            deleted_records: KeyTotals::default(),
             has_full_lease: false,
             has_too_many_leases: false,
             beyond_all_leases: Vec::new(),
@@ -148,6 +155,8 @@ pub(super) struct MemoryCheck {
     /// The keys that the command attaches, to whichever lease.
     attached: KeyTotals,
     deleted: Vec<KeyRange>,
+    /// The names of the records of the tree that are deleted with these ranges.
+    deleted_records: KeyTotals,
     has_full_lease: bool,
     has_too_many_leases: bool,
     /// The keys that it attaches to large leases, although all leases together are over their limit.
@@ -187,6 +196,13 @@ impl MemoryCheck {
         self.deleted.push(range);
     }
 
+    /// A deleted record of the tree counts like a deleted key.
+    pub(super) fn add_deleted_record(&mut self, name: &[u8]) {
+        if self.limit.has_resident_limits {
+            self.deleted_records += KeyTotals::of(name);
+        }
+    }
+
     /// Returns whether the operations fit. `txn` must not have changed anything yet.
     ///
     /// # Errors
@@ -215,7 +231,7 @@ impl MemoryCheck {
         let Some(bytes_max) = self.limit.bytes() else {
             return Ok(true);
         };
-        let mut deleted = KeyTotals::default();
+        let mut deleted = self.deleted_records;
         for range in without_overlaps(self.deleted) {
             deleted += view.totals(&range, &mut { usize::MAX })?;
         }

@@ -159,11 +159,14 @@ impl Changes {
         Ok(verdict.map(|()| Self { of_keys, versions }))
     }
 
-    /// Whether they add a directory or a TTL, although those exceed `limit` already.
+    /// Whether they add to the directories and TTLs, or to their history, although that exceeds
+    /// `limit` already.
     fn adds_records_beyond(&self, limit: MemoryLimit, state: &SharedState) -> bool {
         let records = state.tree.records.read();
-        limit.is_exceeded_by_records(&records)
-            && self.versions.iter().any(|it| records.is_further(it))
+        let adds_record = self.versions.iter().any(|it| records.is_further(it));
+        let adds_version = !self.versions.is_empty();
+        (adds_record && limit.is_exceeded_by_records(&records))
+            || (adds_version && limit.is_exceeded_by_history(&records))
     }
 
     /// Checks that the deletes of directories fit into `limit`.
@@ -178,6 +181,9 @@ impl Changes {
                 let (start, end) = path::range_below(directory);
                 memory.add_range(KeyRange::Between(start, end));
             }
+        }
+        for deletion in self.versions.iter().filter(|it| !it.exists()) {
+            memory.add_deleted_record(&deletion.name);
         }
         memory.finish(txn)
     }

@@ -42,6 +42,8 @@ pub struct Records {
     oldest: i64,
     /// The number and the names of the directories and TTLs that exist now.
     totals: KeyTotals,
+    /// The length of the names and values of all versions.
+    version_bytes: i64,
 }
 
 impl Records {
@@ -83,6 +85,11 @@ impl Records {
     /// Returns the number of the directories and TTLs that exist now, and the length of their names.
     pub(crate) fn totals(&self) -> KeyTotals {
         self.totals
+    }
+
+    /// Returns the bytes of all versions, except for the names in [`Self::totals`].
+    pub(crate) fn history_bytes(&self) -> i64 {
+        self.version_bytes - self.totals.bytes
     }
 
     /// Whether `version` would add to [`Self::totals`].
@@ -244,6 +251,7 @@ impl Records {
         if versions.back().is_some_and(|(_, it)| is_counted(it)) {
             self.totals -= KeyTotals::of(&record.name);
         }
+        self.version_bytes += bytes_of(&record);
         if is_counted(&record) {
             self.totals += KeyTotals::of(&record.name);
         }
@@ -286,7 +294,8 @@ impl Records {
                 let is_momentary = !record.exists() || name == LAST_WRITE;
                 *revision < changed || (*revision == changed && is_momentary)
             };
-            while let Some((revision, _)) = versions.pop_front_if(is_needless) {
+            while let Some((revision, record)) = versions.pop_front_if(is_needless) {
+                self.version_bytes -= bytes_of(&record);
                 forgotten.push(revision_key(revision));
             }
             if versions.is_empty() {
@@ -296,6 +305,10 @@ impl Records {
         }
         forgotten
     }
+}
+
+fn bytes_of(version: &Record) -> i64 {
+    (version.name.len() + version.value.len()) as i64
 }
 
 /// Whether a version is that of a directory or a TTL, and does not delete it.
