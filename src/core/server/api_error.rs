@@ -403,7 +403,7 @@ const fn memory_text(refusal: MemoryRefusal) -> &'static str {
              of them, or give all members more memory"
         }
         MemoryRefusal::Leases => {
-            "quorate: a member has too little memory for so many leases and their keys; revoke \
+            "quorate: a member has too little memory for more leases and their keys; revoke \
              those that are not needed, or give all members more memory"
         }
         MemoryRefusal::TreeRecords => {

@@ -91,7 +91,7 @@ pub enum MemoryRefusal {
     KeysOfLease,
     #[error("too little memory for the keys of all leases")]
     KeysOfAllLeases,
-    #[error("too little memory for so many leases")]
+    #[error("too little memory for more leases")]
     Leases,
     #[error("too little memory for the directories and TTLs of the v2 API")]
     TreeRecords,
