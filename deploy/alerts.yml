@@ -145,7 +145,7 @@ groups:
           summary: "More than 5 % of the requests to {{ $labels.instance }} fail."
 
       - alert: QuorateLowSpace
-        expr: etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*quorate.*"} / etcd_server_quota_backend_bytes > 0.8
+        expr: quorate_quota_used_percent{job=~".*quorate.*"} >= 80
         for: 5m
         labels: {severity: warning}
         annotations:

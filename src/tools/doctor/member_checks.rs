@@ -76,7 +76,13 @@ fn space(member: &Facts) -> Option<Verdict> {
     let counted = if is_quorate {
         // It charges less than its pages if the data would be smaller in etcd.
         let charged = metrics.value("etcd_mvcc_db_total_size_in_use_in_bytes");
-        charged.unwrap_or(in_use)
+        // The deletes that a compaction keeps are left out only of this figure, which is rounded down.
+        let percent = metrics.value("quorate_quota_used_percent");
+        let counted_max = match percent {
+            Some(percent) if quota > 0.0 => (percent + 1.0) / 100.0 * quota,
+            _ => f64::INFINITY,
+        };
+        charged.unwrap_or(in_use).min(counted_max)
     } else {
         size
     };

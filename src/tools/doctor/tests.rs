@@ -362,6 +362,20 @@ fn scarce_resources_are_found() {
     );
 }
 
+/// Regression: after the recovery from NOSPACE, the warning stayed until the next compaction.
+#[test]
+fn deletes_that_a_compaction_keeps_do_not_fill_the_quota() {
+    let mut members = quorate(1);
+    set(
+        &mut members[0],
+        "etcd_mvcc_db_total_size_in_use_in_bytes 9e+08\nquorate_quota_used_percent 1",
+    );
+    let findings = diagnose(&mut view(&members), &members);
+    let space = findings.iter().find(|it| it.check == "space").unwrap();
+    let evidence = &space.verdict.evidence;
+    assert!(evidence.starts_with("20 MB of 1.0 GB;"), "{evidence}");
+}
+
 /// Regression: the size of the file stood beside the quota, as in "1.2 GB of 1.0 GB".
 #[test]
 fn quota_is_shown_with_the_size_that_counts_for_it() {
