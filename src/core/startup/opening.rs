@@ -6,7 +6,7 @@
 //! lost it, unless it has only those first entries. A member that joins a running cluster starts
 //! with an empty log.
 
-use std::sync::Arc;
+use std::{io, path::Path, sync::Arc, time::Duration};
 
 use quorate_config::ServerConfig;
 use quorate_offline::DataPaths;
@@ -14,6 +14,7 @@ use quorate_offline::{
     OfflineError, check_origin, commit_for_repair, log_lost, recovery::force_new_cluster, scan_log,
 };
 use quorate_raft::{HardState, LogFault, LogState, LogStore, LogWrite, bootstrap, recovered_state};
+use quorate_runtime::{background::return_free_memory_now, blocking::spawn_blocking};
 use quorate_server::Identity;
 use quorate_state::{
     apply::{Applier, EtcdSettings, SharedState, read_applied},
@@ -25,13 +26,17 @@ use quorate_storage::{
         DataDir, DataDirError, LogOwner, StoredIdentity,
         paths::{log_dir, log_files, state_file},
     },
+    disk_space::DiskSpace,
     wal::{LogScan, LogSettings, SegmentLog},
 };
+use tokio_util::sync::CancellationToken;
 
 use super::{error::ServeError, new_member::NewMember};
 
 /// Term of the first log entries.
 const FIRST_TERM: u64 = 1;
+/// How long a stop waits for the data directory to open. A slow disk can take minutes for that.
+const OPENING_GRACE: Duration = Duration::from_secs(1);
 
 /// Member ids and their peer URLs.
 type Seeds = Vec<(u64, Vec<String>)>;
@@ -59,9 +64,55 @@ pub fn open_member(
     open_or_create(config, settings, || Ok(NewMember::from_flags(config)?))
 }
 
+/// Opens the data directory of `config`, or creates it for `new_member`. Returns `None` if that
+/// takes longer than [`OPENING_GRACE`] after `stop`.
+///
+/// The work then continues on its thread. The end of the process may interrupt it, as a crash would.
+///
+/// # Errors
+/// If the directory is unusable, damaged, or belongs to another member.
+pub(super) async fn open_unless_stopped(
+    config: &ServerConfig,
+    new_member: Option<NewMember>,
+    stop: &CancellationToken,
+) -> Result<Option<OpenedMember>, ServeError> {
+    let config = config.clone();
+    let opening = spawn_blocking(move || {
+        // Without `new_member`, the directory had data a moment ago. If it must be created now, it
+        // was emptied since.
+        let data_dir = config.data_dir.display().to_string();
+        let new_member = || new_member.ok_or(ServeError::IdentityGone { data_dir });
+        let opened = open_or_create(&config, log_settings(&config), new_member);
+        return_free_memory_now();
+        opened
+    });
+    let give_up = async {
+        stop.cancelled().await;
+        tokio::time::sleep(OPENING_GRACE).await;
+    };
+    tokio::select! {
+        opened = opening => {
+            opened.map_err(|error| ServeError::Runtime(io::Error::other(error)))?.map(Some)
+        }
+        () = give_up => {
+            tracing::warn!("stopping before the data directory is open");
+            Ok(None)
+        }
+    }
+}
+
+/// Chooses the size of the log's segments by the size of their disk.
+pub(super) fn log_settings(config: &ServerConfig) -> LogSettings {
+    // The directory may not exist yet.
+    let path = Path::new(".").join(config.wal_dir.as_ref().unwrap_or(&config.data_dir));
+    path.ancestors()
+        .find_map(DiskSpace::of)
+        .map_or_else(LogSettings::default, LogSettings::for_disk)
+}
+
 /// Opens the data directory of `config`, or creates a new one for the member that `new_member`
 /// returns.
-pub(crate) fn open_or_create(
+fn open_or_create(
     config: &ServerConfig,
     settings: LogSettings,
     new_member: impl FnOnce() -> Result<NewMember, ServeError>,

@@ -24,6 +24,7 @@ use super::{
     initial_users, joining,
     managed::{entering::FetchSnapshot, network::participant, running::Managed},
     offers::Offers,
+    opening::open_unless_stopped,
     ports::{Monitoring, ServingPorts},
     preload::preload_state,
     preparation::{Prepared, prepare},
@@ -202,9 +203,12 @@ fn serve(
         Some(join) => Some((join, participant(config, join, &member_tls)?)),
         None => None,
     };
+    let Some(opened) = jobs.block_on(open_unless_stopped(config, new_member, told_to_stop))? else {
+        return Ok(None);
+    };
     // A fault or a removal cancels this too.
     let stop = &CancellationToken::new();
-    let member = RunningMember::start(config, new_member, stop, &metrics, peers, &member_tls)?;
+    let member = RunningMember::start(config, opened, stop, &metrics, peers, &member_tls)?;
     let managed = join.map(|(join, participant)| Managed::new(join, participant, &member));
     if let Some(managed) = &managed {
         managed.manager.suspect_rivals_at(rivals.to_vec());

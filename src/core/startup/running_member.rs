@@ -1,13 +1,12 @@
 //! A running member without its ports: data directory, threads, and connections to other members.
 
 use std::{
-    path::Path,
     sync::{
         Arc, OnceLock, Weak,
         atomic::{AtomicBool, Ordering},
     },
     thread::JoinHandle,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use futures_util::future::BoxFuture;
@@ -31,15 +30,14 @@ use quorate_server::{
     peers_of,
     watch::handle::WatchHandle,
 };
-use quorate_storage::{data_dir::DataDir, disk_space::DiskSpace, wal::LogSettings};
+use quorate_storage::data_dir::DataDir;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use super::{
     directories::open_directories,
     error::ServeError,
-    new_member::NewMember,
-    opening::{OpenedMember, open_or_create},
+    opening::{OpenedMember, log_settings},
     tls_files::MemberTls,
 };
 
@@ -47,6 +45,8 @@ use super::{
 const CUT_ENTRIES_MIN: u64 = 256;
 /// Beyond the size of this many segments, flushed entries are kept only for lagging followers.
 const KEPT_SEGMENTS: u64 = 2;
+/// How long a stop waits for entries to be applied. The next start reads the rest from the log.
+const APPLY_GRACE: Duration = Duration::from_secs(1);
 
 /// Stores the first fault of any thread, and stops the server.
 #[derive(Clone)]
@@ -186,25 +186,18 @@ pub(crate) struct RunningMember {
 }
 
 impl RunningMember {
-    /// Opens the data directory, or creates it for `new_member`, and starts the threads.
+    /// Starts the threads of a member.
     ///
     /// # Errors
-    /// If the directory is unusable, or belongs to another member.
+    /// If its log does not fit its state, or a thread cannot be started.
     pub(crate) fn start(
         config: &ServerConfig,
-        new_member: Option<NewMember>,
+        opened: OpenedMember,
         stop: &CancellationToken,
         metrics: &Arc<Metrics>,
         peers: &Handle,
         member_tls: &MemberTls,
     ) -> Result<Self, ServeError> {
-        // Without `new_member`, the directory had data a moment ago. If it must be created now, it
-        // was emptied since.
-        let new_member = || {
-            new_member.ok_or_else(|| ServeError::IdentityGone {
-                data_dir: config.data_dir.display().to_string(),
-            })
-        };
         let OpenedMember {
             dir,
             state,
@@ -212,7 +205,7 @@ impl RunningMember {
             log,
             identity,
             seeds,
-        } = open_or_create(config, log_settings(config), new_member)?;
+        } = opened;
         let log: Arc<dyn LogStore> = Arc::new(MeasuredLog::new(log, Arc::clone(metrics)));
         // A removed member still starts, because the others may need its vote to commit the
         // removal. See `server/members/removal.rs`.
@@ -391,8 +384,15 @@ impl RunningMember {
         if jobs.block_on(raft).is_err() {
             faults.report("the thread raft panicked".into());
         }
+        let give_up = flush.clone();
+        let giving_up = jobs.spawn(async move {
+            tokio::time::sleep(APPLY_GRACE).await;
+            tracing::warn!("stopping without applying all entries; they stay in the raft log");
+            give_up.stop();
+        });
         // These threads have already reported a panic.
         let _ = apply.join();
+        giving_up.abort();
         flush.stop();
         let _ = flusher.join();
         checks.stop();
@@ -443,15 +443,6 @@ fn stop_when_removed(
         }
         stop.cancel();
     })
-}
-
-/// Chooses the size of the log's segments by the size of their disk.
-fn log_settings(config: &ServerConfig) -> LogSettings {
-    // The directory may not exist yet.
-    let path = Path::new(".").join(config.wal_dir.as_ref().unwrap_or(&config.data_dir));
-    path.ancestors()
-        .find_map(DiskSpace::of)
-        .map_or_else(LogSettings::default, LogSettings::for_disk)
 }
 
 /// Starts a thread whose panic stops the member.

@@ -174,8 +174,14 @@ impl ApplyLoop {
         !self.tasks.is_empty()
     }
 
+    /// Whether the member stops without the remaining tasks. Its log keeps their entries.
+    fn is_abandoned(&self) -> bool {
+        self.flush.is_stopped()
+    }
+
     fn do_task(&mut self, task: ApplyTask, queued: Instant) -> Result<(), Fault> {
         match task {
+            _ if self.is_abandoned() => Ok(()),
             ApplyTask::Entries(entries) => self.apply_entries(&entries, queued),
             ApplyTask::Leadership {
                 term,
@@ -213,7 +219,7 @@ impl ApplyLoop {
     fn apply_entries(&self, mut entries: &[Committed], committed: Instant) -> Result<(), Fault> {
         let applying_since = &self.metrics.activity.applying_since;
         *applying_since.lock() = Some(committed);
-        while !entries.is_empty() {
+        while !entries.is_empty() && !self.is_abandoned() {
             let batch = self.apply_batch(entries, committed)?;
             let last = &entries[batch.entries - 1];
             entries = &entries[batch.entries..];
@@ -239,7 +245,7 @@ impl ApplyLoop {
                 continue;
             };
             let mut rest = &entries[..];
-            while !rest.is_empty() {
+            while !rest.is_empty() && !self.is_abandoned() {
                 if prepared == 0 {
                     let later = tasks.as_slice().iter().flat_map(|(_, task)| task.entries());
                     let disk = self.backend.state().durable.read()?;
