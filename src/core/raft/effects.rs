@@ -131,6 +131,9 @@ pub struct Followers {
     pub matched: BTreeMap<u64, u64>,
     /// The other members that have responded within two ticks.
     pub responsive: BTreeSet<u64>,
+    /// The other members that have stored and applied what was committed an election timeout ago.
+    /// A member that runs etcd does not report the latter.
+    pub keeping_up: BTreeSet<u64>,
 }
 
 /// Why a proposal was not accepted. It may be proposed again later.

@@ -19,12 +19,18 @@ struct Stored {
     state: LogState,
     entries: BTreeMap<u64, LogEntry>,
     fail_writes: bool,
+    most_entries_read: usize,
 }
 
 impl MemoryLog {
     /// Makes all further writes fail, like a broken disk.
     pub fn fail_writes(&self) {
         self.stored.lock().fail_writes = true;
+    }
+
+    /// Returns the number of entries in the largest read so far.
+    pub fn most_entries_read(&self) -> usize {
+        self.stored.lock().most_entries_read
     }
 
     /// Returns all entries, for checkers.
@@ -60,7 +66,7 @@ impl LogStore for MemoryLog {
     }
 
     fn entries(&self, low: u64, high: u64, bytes_max: u64) -> Result<Vec<LogEntry>, LogFault> {
-        let stored = self.stored.lock();
+        let mut stored = self.stored.lock();
         let LogState { start, last, .. } = stored.state;
         if low <= start.index || high > last.index + 1 {
             return Err(LogFault::Missing {
@@ -72,7 +78,7 @@ impl LogStore for MemoryLog {
             });
         }
         let mut bytes = 0;
-        Ok(stored
+        let entries: Vec<_> = stored
             .entries
             .range(low..high)
             .map(|(_, entry)| entry)
@@ -82,7 +88,9 @@ impl LogStore for MemoryLog {
                 first || bytes <= bytes_max
             })
             .cloned()
-            .collect())
+            .collect();
+        stored.most_entries_read = stored.most_entries_read.max(entries.len());
+        Ok(entries)
     }
 
     fn write(&self, writes: &[LogWrite]) -> Result<(), LogFault> {

@@ -8,6 +8,8 @@ mod leases;
 mod long_write;
 mod old_leader;
 #[cfg(target_os = "linux")]
+mod slow_apply;
+#[cfg(target_os = "linux")]
 mod stalled_disk;
 
 use crate::common::{

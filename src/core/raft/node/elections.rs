@@ -1,9 +1,13 @@
 //! Elections: when a member may campaign, its timeouts, and transfers of leadership.
 
 use quorate_proto::is_witness;
-use raft::eraftpb::{Message, MessageType};
+use raft::{
+    RawNode,
+    eraftpb::{Message, MessageType},
+};
 
 use super::Node;
+use crate::raft_storage::RaftStorage;
 
 /// The state of the election timer, in ticks.
 #[derive(Clone, Copy)]
@@ -18,7 +22,7 @@ impl Node {
     pub fn skip_first_wait(&mut self) {
         for _ in 1..self.options.election_ticks {
             self.set_election_timeout();
-            self.raw.tick();
+            self.tick_library();
         }
     }
 
@@ -43,7 +47,40 @@ impl Node {
         if raft.lead_transferee.is_some() && is_syncing && !has_stalled {
             raft.election_elapsed = raft.election_elapsed.saturating_sub(1);
         }
-        self.raw.tick();
+        self.tick_library();
+    }
+
+    /// Passes a tick to the `raft` crate, which campaigns if its timeout ends.
+    fn tick_library(&mut self) {
+        let raft = &self.raw.raft;
+        let times_out = self.silent_ticks() >= raft.randomized_election_timeout();
+        if times_out && raft.promotable() && !self.is_leader() {
+            self.begin_campaign(|raw| {
+                raw.tick();
+                Ok(())
+            });
+        } else {
+            self.raw.tick();
+        }
+    }
+
+    /// Lets `begin` start a campaign, unless a committed change of membership is not applied.
+    ///
+    /// The `raft` crate checks that too. But version 0.7 would load all entries that are not
+    /// applied into memory at once, for each attempt.
+    pub(super) fn begin_campaign(
+        &mut self,
+        begin: impl FnOnce(&mut RawNode<RaftStorage>) -> raft::Result<()>,
+    ) {
+        if self.has_unapplied_change() {
+            return;
+        }
+        let log = &mut self.raw.raft.raft_log;
+        let applied = std::mem::replace(&mut log.applied, log.committed);
+        if let Err(error) = begin(&mut self.raw) {
+            tracing::debug!("the consensus library began no campaign: {error}");
+        }
+        self.raw.raft.raft_log.applied = applied;
     }
 
     /// Whether this member's term or vote is not durable yet.
@@ -60,8 +97,7 @@ impl Node {
     /// Starts an election now, unless committed membership changes are not applied yet.
     pub fn campaign(&mut self) {
         if self.may_campaign() {
-            // An error means that no election was started.
-            let _ = self.raw.campaign();
+            self.begin_campaign(RawNode::campaign);
         }
     }
 

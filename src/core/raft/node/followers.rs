@@ -110,7 +110,13 @@ impl Node {
             .filter(|(id, _)| may_lead(*id) && runs(*id, self.options.election_ticks))
             .max_by_key(|&(id, matched)| {
                 let is_target = raft.lead_transferee == Some(id);
-                (runs(id, RESPONSIVE_TICKS), is_target, matched, id)
+                (
+                    runs(id, RESPONSIVE_TICKS),
+                    is_target,
+                    self.keeps_up(id),
+                    matched,
+                    id,
+                )
             })
             .map(|(id, _)| id)
     }
@@ -160,8 +166,11 @@ impl Node {
         matched.insert(self.options.id, raft.raft_log.persisted);
         let is_responsive = |id: &u64| self.last_contact.is_running(*id, RESPONSIVE_TICKS);
         let responsive = matched.keys().copied().filter(is_responsive).collect();
+        let keeps_up = |id: &u64| self.keeps_up(*id);
+        let keeping_up = matched.keys().copied().filter(keeps_up).collect();
         Some(Followers {
             matched,
+            keeping_up,
             responsive,
         })
     }

@@ -69,7 +69,11 @@ impl Node {
         self.keep_transfer_alive(&message);
         self.take_receipt(&message);
         self.note_staleness(&message);
+        self.note_apply_lag(&message);
         self.drop_obsolete_probes(&message);
+        if message.get_msg_type() == MessageType::MsgTimeoutNow {
+            return self.begin_campaign(|raw| raw.step(message));
+        }
         let timer = self.timer_before_vote(&message);
         let is_notice = is_commit_notice(&message) && message.term == self.raw.raft.term;
         let is_read = message.get_msg_type() == MessageType::MsgReadIndex;

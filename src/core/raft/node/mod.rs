@@ -20,6 +20,7 @@
 //! | [`availability`] | when this member cannot serve |
 //! | [`stalls`] | waiting for a leader that stalls briefly again and again |
 //! | [`slow_disk`] | serving while this member's disk is slow |
+//! | [`slow_apply`] | serving while this member's state machine is slow |
 //! | [`requests`] | proposals and read-index rounds of this member |
 //! | [`incoming`] | messages from other members |
 //! | [`membership`] | applied changes of membership, and the removal of this member |
@@ -43,6 +44,7 @@ mod probes;
 mod requests;
 mod retention;
 mod shortcuts;
+mod slow_apply;
 mod slow_disk;
 mod snapshots;
 mod stalls;
@@ -56,7 +58,8 @@ use std::{
 use raft::{Config, ProgressState, RawNode, ReadOnlyOption, StateRole, eraftpb::Message};
 
 use self::{
-    marks::Marks, probes::Probes, slow_disk::DiskLag, stalls::Stalls, succession::Succession,
+    marks::Marks, probes::Probes, slow_apply::ApplyLag, slow_disk::DiskLag, stalls::Stalls,
+    succession::Succession,
 };
 use crate::{
     AppliedState, Committed, HardState, Leadership, LogPoint, LogState, LogStore, LogWrite,
@@ -135,6 +138,7 @@ pub struct Node {
     succession: Succession,
     stalls: Stalls,
     disk: DiskLag,
+    apply_lag: ApplyLag,
     /// `None` until this member has heard its first leader.
     ticks_without_leader: Option<usize>,
     forwarded_proposals: RequestNumbers,
@@ -145,13 +149,14 @@ pub struct Node {
     returned: u64,
     hard_state: HardState,
     leadership: Leadership,
-    /// See [`Self::hold_committed`].
-    hold_committed: bool,
+    /// No committed entry between the applied index and this one changes the membership.
+    searched_for_changes: u64,
     /// The highest index reported as applied. The `raft` crate may learn it later.
     applied: u64,
     /// The time in milliseconds since 1970, set by the caller. See [`super::term_max`] for its use.
     pub unix_millis: u64,
-    /// The bytes of entries that may be kept for a follower that is catching up. The caller sets it.
+    /// The bytes of entries that the log may keep for a member that is catching up, which may be
+    /// this one. The caller sets it.
     pub catch_up_bytes: u64,
 }
 
@@ -223,6 +228,7 @@ impl Node {
             succession: Succession::default(),
             stalls: Stalls::default(),
             disk: DiskLag::default(),
+            apply_lag: ApplyLag::default(),
             ticks_without_leader: None,
             forwarded_proposals: RequestNumbers::default(),
             forwarded_reads: RequestNumbers::default(),
@@ -233,7 +239,7 @@ impl Node {
                 term: state.hard_state.term,
                 ..Leadership::default()
             },
-            hold_committed: false,
+            searched_for_changes: 0,
             applied: applied_index,
         }
     }
@@ -248,6 +254,7 @@ impl Node {
         self.tick_availability();
         self.tick_transfer();
         self.tick_disk();
+        self.tick_apply_lag();
         self.tick_stalls();
         self.tick_succession();
         self.tick_marks();

@@ -17,11 +17,12 @@ impl Node {
             self.send_more();
         }
         self.send_mark();
-        let is_held = self.hold_committed && self.only_committed();
+        let holds_committed = self.apply_lag.holds_committed;
+        let is_held = holds_committed && self.only_committed();
         if self.raw.has_ready() && !is_held {
             self.take_ready();
         }
-        if !self.hold_committed {
+        if !holds_committed {
             self.deliver_unsynced();
         }
         if self.out.is_empty() {
@@ -34,12 +35,6 @@ impl Node {
     /// Whether [`Self::poll`] has more log entries for followers, even without further inputs.
     pub fn has_more_to_send(&self) -> bool {
         self.raw.store().is_sending_postponed()
-    }
-
-    /// Turns backpressure from an overloaded state machine on or off. While it is on, committed
-    /// entries alone cause no effects. A limited batch of them still accompanies each other effect.
-    pub fn hold_committed(&mut self, hold: bool) {
-        self.hold_committed = hold;
     }
 
     /// Reports that all writes up to this number are durable.
@@ -100,7 +95,7 @@ impl Node {
 
     /// Turns the next batch of output of the `raft` crate, which it calls a "ready", into effects.
     fn take_ready(&mut self) {
-        let mut ready = self.raw.ready();
+        let mut ready = self.next_ready();
         let number = ready.number();
         self.disk.last_ready = number;
         let hard_state = self.current_hard_state();
@@ -166,10 +161,11 @@ impl Node {
         self.release_or_hold(number, held, committed, changes_membership);
     }
 
-    pub(super) fn send(&mut self, message: Message) {
+    pub(super) fn send(&mut self, mut message: Message) {
         if is_witness(message.to) && !self.is_for_witness(&message) {
             return;
         }
+        self.report_apply_lag(&mut message);
         if message.get_msg_type() == MessageType::MsgTimeoutNow && self.is_leader() {
             // The target has caught up, and gets a whole election timeout to sync its vote.
             self.raw.raft.election_elapsed = 0;

@@ -22,7 +22,7 @@ const UNSYNCED_BYTES_MAX: usize = 64 * 1024 * 1024;
 const BYTES_PER_TICK_MIN: usize = 1024 * 1024;
 /// A disk is slow when it has lagged for this many election timeouts.
 const SLOW_AFTER_ELECTIONS: usize = 2;
-/// A member transfers its leadership for a slow disk at most once in this many election timeouts.
+/// A member transfers its leadership for being slow at most once in this many election timeouts.
 const TRANSFER_PAUSE_ELECTIONS: usize = 60;
 /// With a disk that syncs nothing, it tries again after this many.
 const STALLED_TRANSFER_PAUSE_ELECTIONS: usize = 2;
@@ -121,11 +121,12 @@ impl Node {
             tracing::info!("the disk of the raft log has caught up");
         }
         if (lags && disk.is_slow) || self.is_blocked_by_disk() {
-            self.transfer_to_faster_disk();
+            self.transfer_to_faster_member("the disk of the raft log is slow");
         }
     }
 
-    fn transfer_to_faster_disk(&mut self) {
+    /// Transfers leadership, unless this member has tried that recently. `reason` is logged.
+    pub(super) fn transfer_to_faster_member(&mut self, reason: &str) {
         let elections = if self.has_disk_stalled() {
             STALLED_TRANSFER_PAUSE_ELECTIONS
         } else {
@@ -144,7 +145,7 @@ impl Node {
         };
         tracing::warn!(
             target = %format!("{target:x}"),
-            "the disk of the raft log is slow; transferring leadership"
+            "{reason}; transferring leadership"
         );
         self.disk.ticks_since_transfer = Some(0);
         self.transfer_leader(target);

@@ -47,6 +47,13 @@ pub(super) struct Succession {
     recent_commits: VecDeque<u64>,
 }
 
+impl Succession {
+    /// The commit index an election timeout ago, or at the first tick if that was later.
+    pub(super) fn earlier_commit(&self) -> u64 {
+        self.recent_commits.front().copied().unwrap_or(0)
+    }
+}
+
 impl Node {
     /// Reports that the process of `member` has probably ended. A wrong report is harmless.
     pub fn report_stopped(&mut self, member: u64) {
@@ -174,12 +181,9 @@ impl Node {
         self.campaign_unless_withdrawn();
     }
 
-    /// Whether the disk lags, or an entry that was committed an election timeout ago is not applied.
-    /// A new leader renews no lease until it has applied all earlier entries.
+    /// Whether this member would be a slow leader.
     fn lags(&self) -> bool {
-        let commits = &self.succession.recent_commits;
-        let apply_lags = commits.len() == self.options.election_ticks && commits[0] > self.applied;
-        apply_lags || self.disk.lags()
+        self.apply_lags() || self.disk.lags()
     }
 
     fn begin_search(&mut self, term: u64) {

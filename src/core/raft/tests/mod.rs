@@ -6,6 +6,7 @@ mod received_snapshot;
 mod removed_leader;
 mod scripts;
 mod simulation;
+mod slow_apply;
 
 use std::sync::Arc;
 

@@ -504,7 +504,9 @@ fn describe(message: &wire::Message, kind: MessageType) -> String {
         }
         _ => {}
     }
-    if *reject {
+    if *reject && kind == MessageType::MsgHeartbeatResponse {
+        text.push_str(" lagging");
+    } else if *reject {
         text.push_str(" rejected");
     }
     text

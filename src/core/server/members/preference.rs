@@ -77,8 +77,9 @@ pub(crate) async fn run_leader_preference(server: &ServerHandle) {
     }
 }
 
-/// Returns the preferred members that respond, have the log up to `committed`, and have no cut
-/// link. There are none unless this member leads and is not preferred itself.
+/// Returns the preferred members that respond, have the log up to `committed`, keep up in
+/// applying it, and have no cut link.
+/// There are none unless this member leads and is not preferred itself.
 async fn healthy_successors(server: &ServerHandle, committed: u64) -> Vec<u64> {
     let (voters, mut preferred) = {
         let members = server.state.members.read();
@@ -95,7 +96,8 @@ async fn healthy_successors(server: &ServerHandle, committed: u64) -> Vec<u64> {
     };
     let detours = server.transport.detours();
     preferred.retain(|id| {
-        let is_current = followers.matched.get(id).is_some_and(|it| *it >= committed);
+        let has_log = followers.matched.get(id).is_some_and(|it| *it >= committed);
+        let is_current = has_log && followers.keeping_up.contains(id);
         let is_cut = |other: &u64| server.transport.is_link_cut(*id, *other);
         let has_cut_link = detours.iter().any(|it| it.to == *id) || voters.iter().any(is_cut);
         let alarms = server.state.alarms.read();

@@ -170,7 +170,9 @@ fn a_long_log_is_replayed_in_parts_as_fast_as_it_is_applied() {
     node.hold_committed(true);
     node.read_index(1);
     node.tick();
-    while node.poll().is_some() {}
+    node.campaign();
+    let while_held: Vec<usize> = std::iter::from_fn(|| node.poll()).map(bytes).collect();
+    assert_eq!(while_held, [0], "the campaign has effects, but no entries");
     node.hold_committed(false);
     let rest: usize = std::iter::from_fn(|| node.poll()).map(bytes).sum();
     assert!(rest > 0 && first + rest <= 10 << 20);

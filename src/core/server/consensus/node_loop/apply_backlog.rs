@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 /// Bytes of committed entries that may wait for the apply thread. Beyond that, committed entries
-/// stay in the log, and a follower accepts no further entries.
+/// stay in the log.
 const APPLY_BACKLOG_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// Committed entries that wait for the apply thread: the last index and size of each batch.

@@ -82,7 +82,7 @@ impl NodeLoop {
             // The leader sends dropped entries again. By then apply or the disk may have caught up.
             // An empty append behind them is dropped too. Its rejection would bring a probe too
             // early, and a dropped probe is repeated only after an election timeout.
-            let is_full = self.backlog.is_full() || self.node.is_log_backlog_full();
+            let is_full = self.node.is_apply_backlog_full() || self.node.is_log_backlog_full();
             if is_full
                 && message.r#type == message_type::APPEND
                 && (!message.entries.is_empty() || message.index > self.node.status().last_index)

@@ -1,0 +1,156 @@
+//! A member whose committed entries are held, because its state machine is overloaded.
+
+use std::sync::Arc;
+
+use quorate_proto::peer as wire;
+
+use super::{VOTE_KIND, node_of, settle};
+use crate::{memory_log::MemoryLog, *};
+
+const APPEND_KIND: i32 = 3;
+const APPEND_RESPONSE_KIND: i32 = 4;
+const VOTE_RESPONSE_KIND: i32 = 6;
+const HEARTBEAT_RESPONSE_KIND: i32 = 9;
+const TIMEOUT_NOW_KIND: i32 = 14;
+const MEBIBYTE: usize = 1 << 20;
+
+/// Member 2 of three, which has applied the first entries and holds all further ones.
+fn overloaded_follower() -> (Node, Arc<MemoryLog>) {
+    let (mut node, log) = node_of(1..=3);
+    settle(&mut node, &log);
+    node.hold_committed(true);
+    (node, log)
+}
+
+fn message(kind: i32, term: u64) -> wire::Message {
+    wire::Message {
+        r#type: kind,
+        from: 1,
+        to: 2,
+        term,
+        ..wire::Message::default()
+    }
+}
+
+/// Lets member 1 append and commit `entry` in term 2. Returns the index that is acknowledged.
+fn append(node: &mut Node, log: &MemoryLog, entry: wire::Entry) -> u64 {
+    let last = log.state().unwrap().last;
+    let index = last.index + 1;
+    node.step(wire::Message {
+        index: last.index,
+        log_term: last.term,
+        commit: index,
+        entries: vec![wire::Entry {
+            index,
+            term: 2,
+            ..entry
+        }],
+        ..message(APPEND_KIND, 2)
+    });
+    settle(node, log).last().unwrap().index
+}
+
+fn large_entry() -> wire::Entry {
+    wire::Entry {
+        data: vec![7; MEBIBYTE].into(),
+        ..wire::Entry::default()
+    }
+}
+
+#[test]
+fn follower_acknowledges_entries_until_its_log_has_no_space() {
+    let (mut node, log) = overloaded_follower();
+    node.catch_up_bytes = 8 * MEBIBYTE as u64;
+    for index in 4..12 {
+        assert!(!node.is_apply_backlog_full(), "before entry {index}");
+        assert_eq!(append(&mut node, &log, large_entry()), index);
+    }
+    assert!(node.is_apply_backlog_full());
+    assert_eq!(node.status().applied, 3);
+
+    node.hold_committed(false);
+    settle(&mut node, &log);
+    assert_eq!(node.status().applied, 11);
+    node.hold_committed(true);
+    assert!(!node.is_apply_backlog_full());
+}
+
+/// Each way to begin a campaign.
+const CAMPAIGNS: [fn(&mut Node); 3] = [
+    Node::campaign,
+    |node| (0..20).for_each(|_| node.tick()),
+    |node| _ = node.step(message(TIMEOUT_NOW_KIND, 2)),
+];
+
+fn asks_for_votes(node: &mut Node, log: &MemoryLog) -> bool {
+    settle(node, log).iter().any(|it| it.r#type == VOTE_KIND)
+}
+
+#[test]
+fn campaign_does_not_load_the_held_entries_at_once() {
+    for campaign in CAMPAIGNS {
+        let (mut node, log) = overloaded_follower();
+        for _ in 0..16 {
+            append(&mut node, &log, large_entry());
+        }
+        campaign(&mut node);
+        assert!(asks_for_votes(&mut node, &log));
+        assert_eq!(log.most_entries_read(), 3, "the first entries at the start");
+    }
+}
+
+#[test]
+fn held_change_of_membership_prevents_a_campaign() {
+    let change = wire::Entry {
+        r#type: LogKind::ConfChange as i32,
+        data: conf_change::encode(MembershipChange::AddVoter(4)),
+        ..wire::Entry::default()
+    };
+    for campaign in CAMPAIGNS {
+        let (mut node, log) = overloaded_follower();
+        for entry in [large_entry(), change.clone(), large_entry()] {
+            append(&mut node, &log, entry);
+        }
+        for _ in 0..2 {
+            campaign(&mut node);
+            assert!(!asks_for_votes(&mut node, &log));
+        }
+        node.hold_committed(false);
+        settle(&mut node, &log);
+        campaign(&mut node);
+        assert!(asks_for_votes(&mut node, &log));
+    }
+}
+
+#[test]
+fn leader_hands_over_before_held_entries_stop_all_proposals() {
+    let (mut node, log) = node_of(1..=3);
+    settle(&mut node, &log);
+    node.campaign();
+    settle(&mut node, &log);
+    let term = node.status().term;
+    node.step(message(VOTE_RESPONSE_KIND, term));
+    let replicate = |node: &mut Node| {
+        settle(node, &log);
+        node.step(wire::Message {
+            index: node.status().last_index,
+            ..message(APPEND_RESPONSE_KIND, term)
+        });
+        settle(node, &log);
+    };
+    let transfers_within_an_election = |node: &mut Node| {
+        (0..11).any(|_| {
+            node.step(message(HEARTBEAT_RESPONSE_KIND, term));
+            node.tick();
+            let sent = settle(node, &log);
+            sent.iter().any(|it| it.r#type == TIMEOUT_NOW_KIND)
+        })
+    };
+    replicate(&mut node);
+    node.hold_committed(true);
+    for mebibytes in [8, 16, 24] {
+        node.propose(&vec![large_entry().data; 8]).unwrap();
+        replicate(&mut node);
+        assert_eq!(transfers_within_an_election(&mut node), mebibytes > 16);
+    }
+}

@@ -1,0 +1,104 @@
+//! A member that is slow to apply entries, or to open its files, delays neither its cluster nor its
+//! own stop. A frozen thread and a pipe stand in for its disk.
+
+use std::fs;
+
+use quorate_proto::etcdserverpb::PutRequest;
+use rustix::{
+    fs::{CWD, Mode, mkfifoat},
+    process::Signal,
+};
+
+use crate::common::{
+    Clients, Cluster, Member, auth::put, frozen_thread::FrozenThread, retry, wait_for, wait_until,
+};
+
+/// Writes this many values of 1 MiB at `member`, and returns the last revision.
+async fn write_mebibytes(member: &Member, count: usize) -> i64 {
+    let mut clients = Clients::to(&member.endpoint()).await;
+    let request = PutRequest {
+        key: "large".into(),
+        value: vec![7; 1 << 20].into(),
+        ..PutRequest::default()
+    };
+    let mut revision = 0;
+    for _ in 0..count {
+        let response = clients.kv.put(request.clone()).await.unwrap();
+        revision = response.into_inner().header.unwrap().revision;
+    }
+    revision
+}
+
+async fn wait_for_revision(member: &Member, revision: i64) {
+    wait_until("the member has applied all entries", async || {
+        let status = Clients::to(&member.endpoint()).await.status().await;
+        status.unwrap().header.unwrap().revision >= revision
+    })
+    .await;
+}
+
+/// Regression: with 32 MiB to apply, a follower accepted no entries, so the quorum waited for it.
+#[tokio::test]
+async fn quorum_can_rely_on_a_follower_that_applies_nothing() {
+    let mut cluster = Cluster::start(3, &["--compression=false"]).await;
+    cluster.move_leader(0).await;
+    let frozen = FrozenThread::named(&cluster.members[1], "apply").await;
+    write_mebibytes(&cluster.members[0], 48).await;
+
+    cluster.members[0].kill();
+    let mut clients = Clients::to(&cluster.members[2].endpoint()).await;
+    retry("a write succeeds", async || {
+        clients.kv.put(put("after")).await.ok()
+    })
+    .await;
+    let revision = write_mebibytes(&cluster.members[2], 8).await;
+
+    drop(frozen);
+    wait_for_revision(&cluster.members[1], revision).await;
+}
+
+/// Regression: the stop took as long as applying all entries.
+#[tokio::test]
+async fn stop_leaves_unapplied_entries_in_the_log() {
+    let mut cluster = Cluster::stable(2, &[]).await;
+    let frozen = FrozenThread::named(&cluster.members[0], "apply").await;
+    let revision = write_mebibytes(&cluster.members[1], 3).await;
+
+    let member = &mut cluster.members[0];
+    member.signal(Signal::TERM);
+    wait_until("the member gives up applying", async || {
+        member.log_text().contains("without applying all entries")
+    })
+    .await;
+    drop(frozen);
+    let status = wait_for("the member exits", async || member.exited()).await;
+    assert!(status.success());
+
+    member.restart().await;
+    let log = member.log_of_this_run();
+    let opened = log.lines().find(|line| line.contains("opened data"));
+    assert!(opened.unwrap().contains(r#""revision":1}"#), "{log}");
+    wait_for_revision(member, revision).await;
+}
+
+/// Regression: a signal had no effect until the whole log was read.
+#[tokio::test]
+async fn stop_does_not_wait_for_the_data_directory() {
+    let mut cluster = Cluster::single().await;
+    let member = &mut cluster.members[0];
+    let revision = write_mebibytes(member, 1).await;
+    member.kill();
+    let pipe = member.data_dir.join("member/wal/00000000000000ff.raftlog");
+    mkfifoat(CWD, &pipe, Mode::RWXU).unwrap();
+
+    member.start();
+    wait_until("the member has its ports", async || {
+        member.log_of_this_run().contains("listening")
+    })
+    .await;
+    assert!(member.terminate().await.success());
+
+    fs::remove_file(pipe).unwrap();
+    member.restart().await;
+    wait_for_revision(member, revision).await;
+}
