@@ -143,7 +143,7 @@ pub enum ProposeError {
     NoLeader,
     #[error("leadership is being handed over")]
     Transferring,
-    #[error("too many bytes wait to be committed")]
+    #[error("too many bytes wait to be committed or applied")]
     Backlog,
     #[error("an earlier change of membership is not applied yet")]
     ChangePending,

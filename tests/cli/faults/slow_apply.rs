@@ -92,8 +92,10 @@ async fn stop_does_not_wait_for_the_data_directory() {
     mkfifoat(CWD, &pipe, Mode::RWXU).unwrap();
 
     member.start();
-    wait_until("the member has its ports", async || {
-        member.log_of_this_run().contains("listening")
+    wait_until("the member reads its log", async || {
+        let files = fs::read_dir(format!("/proc/{}/fd", member.pid())).unwrap();
+        let mut paths = files.filter_map(|file| fs::read_link(file.ok()?.path()).ok());
+        paths.any(|path| path.extension().is_some_and(|it| it == "raftlog"))
     })
     .await;
     assert!(member.terminate().await.success());

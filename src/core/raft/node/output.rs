@@ -17,7 +17,7 @@ impl Node {
             self.send_more();
         }
         self.send_mark();
-        let holds_committed = self.apply_lag.holds_committed;
+        let holds_committed = self.holds_committed();
         let is_held = holds_committed && self.only_committed();
         if self.raw.has_ready() && !is_held {
             self.take_ready();

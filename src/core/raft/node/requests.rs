@@ -15,10 +15,13 @@ impl Node {
     /// - [`ProposeError::NoLeader`]: this member knows no leader.
     /// - [`ProposeError::Transferring`]: this member is transferring its leadership.
     /// - [`ProposeError::Backlog`]: Raft drops the proposal, usually because too many bytes are
-    ///   uncommitted.
+    ///   uncommitted. Or this leader is [overloaded](Self::set_overloaded).
     pub fn propose(&mut self, batch: &[Bytes]) -> Result<(), ProposeError> {
         if batch.is_empty() {
             return Ok(());
+        }
+        if self.is_leader() && self.apply_lag.refuses_proposals() {
+            return Err(ProposeError::Backlog);
         }
         let entries = batch
             .iter()
@@ -27,7 +30,11 @@ impl Node {
                 ..Default::default()
             })
             .collect();
-        self.propose_entries(entries)
+        self.propose_entries(entries)?;
+        if self.is_leader() {
+            self.apply_lag.count_proposed(batch);
+        }
+        Ok(())
     }
 
     /// Sends numbered proposals to the leader, bound to the current term. That leader appends each

@@ -8,42 +8,75 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use raft::{
     Ready,
     eraftpb::{Message, MessageType},
 };
 
-use super::{Node, UNCOMMITTED_BYTES_MAX};
+use super::Node;
 
 /// A follower accepts no further entries while this many bytes of its log wait to be applied.
 const UNAPPLIED_BYTES_MAX: u64 = 1 << 30;
+/// A leader refuses proposals when it has accepted this many bytes during an overload.
+const PROPOSED_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// What this member knows about the progress of its own state machine, and those of its followers.
 #[derive(Default)]
 pub(super) struct ApplyLag {
-    /// See [`Node::hold_committed`].
-    pub holds_committed: bool,
+    /// See [`Node::set_overloaded`].
+    is_overloaded: bool,
+    /// The bytes that this member has proposed as the leader since the overload began.
+    proposed_bytes: usize,
     /// The followers whose last heartbeat response reported no lag, with the term of that response.
     keeping_up: BTreeMap<u64, u64>,
 }
 
+impl ApplyLag {
+    /// Whether a leader must refuse proposals.
+    pub(super) fn refuses_proposals(&self) -> bool {
+        self.proposed_bytes >= PROPOSED_BYTES_MAX
+    }
+
+    /// Counts proposals that a leader has accepted.
+    pub(super) fn count_proposed(&mut self, batch: &[Bytes]) {
+        if self.is_overloaded {
+            self.proposed_bytes += batch.iter().map(Bytes::len).sum::<usize>();
+        }
+    }
+}
+
 impl Node {
-    /// Turns backpressure from an overloaded state machine on or off. While it is on, committed
-    /// entries stay in the log. A leader counts them as uncommitted, which limits its proposals.
-    pub fn hold_committed(&mut self, hold: bool) {
-        self.apply_lag.holds_committed = hold;
+    /// Reports whether the queue of the state machine is full. Committed entries then stay in the
+    /// log. A leader still passes on those of its own term, but accepts only 32 MiB more.
+    pub fn set_overloaded(&mut self, is_overloaded: bool) {
+        self.apply_lag.is_overloaded = is_overloaded;
+        if !is_overloaded {
+            self.apply_lag.proposed_bytes = 0;
+        }
+    }
+
+    /// Whether committed entries stay in the log. A leader's caller must see the new ones, because
+    /// it renews a lease only if no committed entry revokes that.
+    pub(super) fn holds_committed(&self) -> bool {
+        self.apply_lag.is_overloaded && !(self.is_leader() && self.is_of_this_term(self.delivered))
+    }
+
+    fn is_of_this_term(&self, index: u64) -> bool {
+        let raft = &self.raw.raft;
+        raft.raft_log.match_term(index, raft.term)
     }
 
     /// Whether the caller must drop further appends, because the log has no space for more held
     /// entries. The limit is 1 GiB, or [`Self::catch_up_bytes`] if that is less.
     pub fn is_apply_backlog_full(&self) -> bool {
         let bytes_max = self.catch_up_bytes.min(UNAPPLIED_BYTES_MAX);
-        self.apply_lag.holds_committed && self.log_growth.index_within(bytes_max) > self.applied
+        self.holds_committed() && self.log_growth.index_within(bytes_max) > self.applied
     }
 
     /// Takes the next batch of output of the `raft` crate, without committed entries that are held.
     pub(super) fn next_ready(&mut self) -> Ready {
-        if !self.apply_lag.holds_committed {
+        if !self.holds_committed() {
             return self.raw.ready();
         }
         // The crate adds at least one committed entry to each batch, but only synced ones.
@@ -89,16 +122,14 @@ impl Node {
 
     /// Transfers leadership if clients of other members wait for this member's state machine.
     ///
-    /// A new leader renews no lease until it has applied the entries of earlier terms. And any
-    /// leader soon refuses all proposals if it holds committed entries.
+    /// A new leader renews no lease until it has applied the entries of earlier terms. And an
+    /// overloaded one soon refuses all proposals.
     pub(super) fn tick_apply_lag(&mut self) {
         if !self.is_leader() || !self.apply_lags() {
             return;
         }
-        let raft = &self.raw.raft;
-        let is_new = !raft.raft_log.match_term(self.applied, raft.term);
-        let is_half_full = raft.uncommitted_size() as u64 > UNCOMMITTED_BYTES_MAX / 2;
-        let delays_others = is_new || (self.apply_lag.holds_committed && is_half_full);
+        let is_new = !self.is_of_this_term(self.applied);
+        let delays_others = is_new || self.apply_lag.proposed_bytes > PROPOSED_BYTES_MAX / 2;
         if delays_others && self.transfer_target().is_some_and(|id| self.keeps_up(id)) {
             self.transfer_to_faster_member("this member is behind in applying entries");
         }

@@ -18,7 +18,7 @@ const MEBIBYTE: usize = 1 << 20;
 fn overloaded_follower() -> (Node, Arc<MemoryLog>) {
     let (mut node, log) = node_of(1..=3);
     settle(&mut node, &log);
-    node.hold_committed(true);
+    node.set_overloaded(true);
     (node, log)
 }
 
@@ -68,10 +68,10 @@ fn follower_acknowledges_entries_until_its_log_has_no_space() {
     assert!(node.is_apply_backlog_full());
     assert_eq!(node.status().applied, 3);
 
-    node.hold_committed(false);
+    node.set_overloaded(false);
     settle(&mut node, &log);
     assert_eq!(node.status().applied, 11);
-    node.hold_committed(true);
+    node.set_overloaded(true);
     assert!(!node.is_apply_backlog_full());
 }
 
@@ -115,42 +115,63 @@ fn held_change_of_membership_prevents_a_campaign() {
             campaign(&mut node);
             assert!(!asks_for_votes(&mut node, &log));
         }
-        node.hold_committed(false);
+        node.set_overloaded(false);
         settle(&mut node, &log);
         campaign(&mut node);
         assert!(asks_for_votes(&mut node, &log));
     }
 }
 
-#[test]
-fn leader_hands_over_before_held_entries_stop_all_proposals() {
+/// Member 2 as the overloaded leader of three.
+fn overloaded_leader() -> (Node, Arc<MemoryLog>) {
     let (mut node, log) = node_of(1..=3);
     settle(&mut node, &log);
     node.campaign();
     settle(&mut node, &log);
-    let term = node.status().term;
-    node.step(message(VOTE_RESPONSE_KIND, term));
-    let replicate = |node: &mut Node| {
-        settle(node, &log);
-        node.step(wire::Message {
-            index: node.status().last_index,
-            ..message(APPEND_RESPONSE_KIND, term)
-        });
-        settle(node, &log);
-    };
-    let transfers_within_an_election = |node: &mut Node| {
-        (0..11).any(|_| {
-            node.step(message(HEARTBEAT_RESPONSE_KIND, term));
-            node.tick();
-            let sent = settle(node, &log);
-            sent.iter().any(|it| it.r#type == TIMEOUT_NOW_KIND)
-        })
-    };
-    replicate(&mut node);
-    node.hold_committed(true);
+    node.step(message(VOTE_RESPONSE_KIND, 2));
+    commit(&mut node, &log);
+    node.applied(4);
+    node.set_overloaded(true);
+    (node, log)
+}
+
+/// Lets member 1 acknowledge all entries. Returns the number of committed ones, and applies none.
+fn commit(node: &mut Node, log: &MemoryLog) -> usize {
+    settle(node, log);
+    node.step(wire::Message {
+        index: node.status().last_index,
+        ..message(APPEND_RESPONSE_KIND, 2)
+    });
+    std::iter::from_fn(|| node.poll())
+        .map(|effects| effects.committed.len())
+        .sum()
+}
+
+#[test]
+fn overloaded_leader_passes_its_entries_on_and_limits_proposals() {
+    let (mut node, log) = overloaded_leader();
+    let batch = vec![large_entry().data; 8];
+    for _ in 0..4 {
+        node.propose(&batch).unwrap();
+        assert_eq!(commit(&mut node, &log), 8);
+    }
+    assert_eq!(node.propose(&batch), Err(ProposeError::Backlog));
+    node.set_overloaded(false);
+    node.propose(&batch).unwrap();
+}
+
+#[test]
+fn overloaded_leader_hands_over_before_it_refuses_proposals() {
+    let (mut node, log) = overloaded_leader();
     for mebibytes in [8, 16, 24] {
         node.propose(&vec![large_entry().data; 8]).unwrap();
-        replicate(&mut node);
-        assert_eq!(transfers_within_an_election(&mut node), mebibytes > 16);
+        commit(&mut node, &log);
+        let hands_over = (0..11).any(|_| {
+            node.step(message(HEARTBEAT_RESPONSE_KIND, 2));
+            node.tick();
+            let sent = settle(&mut node, &log);
+            sent.iter().any(|it| it.r#type == TIMEOUT_NOW_KIND)
+        });
+        assert_eq!(hands_over, mebibytes > 16);
     }
 }

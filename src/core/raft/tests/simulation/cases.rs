@@ -155,9 +155,9 @@ fn a_long_log_is_replayed_in_parts_as_fast_as_it_is_applied() {
     cluster.crash(0);
     cluster.start(0);
     let node = cluster.node(1);
-    node.hold_committed(true);
+    node.set_overloaded(true);
     assert!(node.poll().is_none());
-    node.hold_committed(false);
+    node.set_overloaded(false);
     let bytes = |effects: Effects| {
         effects
             .committed
@@ -167,13 +167,13 @@ fn a_long_log_is_replayed_in_parts_as_fast_as_it_is_applied() {
     };
     let first = bytes(node.poll().unwrap());
     assert!((1 << 20..=4 << 20).contains(&first), "{first}");
-    node.hold_committed(true);
+    node.set_overloaded(true);
     node.read_index(1);
     node.tick();
     node.campaign();
     let while_held: Vec<usize> = std::iter::from_fn(|| node.poll()).map(bytes).collect();
     assert_eq!(while_held, [0], "the campaign has effects, but no entries");
-    node.hold_committed(false);
+    node.set_overloaded(false);
     let rest: usize = std::iter::from_fn(|| node.poll()).map(bytes).sum();
     assert!(rest > 0 && first + rest <= 10 << 20);
 }

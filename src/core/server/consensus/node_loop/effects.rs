@@ -11,7 +11,7 @@ impl NodeLoop {
     /// Carries out the effects of the node until it has none.
     pub(super) fn handle_effects(&mut self) -> Result<(), LogFault> {
         loop {
-            self.node.hold_committed(self.backlog.is_full());
+            self.node.set_overloaded(self.backlog.is_full());
             let Some(mut effects) = self.node.poll() else {
                 break;
             };
