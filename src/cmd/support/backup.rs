@@ -125,8 +125,9 @@ pub(crate) fn warn_if_lagging(path: &Path) {
     if etcd_files::is_state_without_log(path) {
         note(format_args!(
             "Warning: this database file of a member was read without its raft log, so it may lack \
-             writes: about 31 s of them if the member was running or had crashed. `quorate recover \
-             salvage` on its data directory adds those in the log, and names any that are missing"
+             writes: about 31 s of them if the member was running or had crashed, and more if it was \
+             behind its cluster. `quorate recover salvage` on its data directory adds those in the \
+             log, and names any that are missing"
         ));
     }
 }

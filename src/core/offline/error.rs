@@ -64,7 +64,7 @@ pub enum OfflineError {
     NothingReceived { path: String },
     #[error(
         "the log in {path} has entries that etcd cannot take over; start the cluster once more, \
-         and stop it with SIGTERM"
+         wait until `quorate endpoint health` succeeds for this member, and stop it with SIGTERM"
     )]
     NeedsCleanStop { path: String },
     #[error(

@@ -370,6 +370,7 @@ impl RunningMember {
     /// Waits for the threads, after [`Self::end_requests`]. The flush thread writes the applied
     /// state to disk. Returns the fault that stopped the member, if there was one.
     pub(crate) fn end(self, jobs: &Handle) -> Result<(), ServeError> {
+        self.server.disk.sweep.cancel();
         let Self {
             flush,
             faults,

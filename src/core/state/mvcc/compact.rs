@@ -52,12 +52,30 @@ impl SweepPlan {
     /// # Errors
     /// If the state file cannot be read, or its index is damaged.
     pub fn new(disk: &dyn DurableRead, to: i64, records_max: usize) -> Result<Self> {
+        let plan = Self::unless_cancelled(disk, to, records_max, &|| false)?;
+        Ok(plan.expect("it is not cancelled"))
+    }
+
+    /// Like [`Self::new`], but returns `None` as soon as `is_cancelled` is true. Planning reads the
+    /// index of all history, which may take minutes on a slow disk.
+    ///
+    /// # Errors
+    /// Those of [`Self::new`].
+    pub fn unless_cancelled(
+        disk: &dyn DurableRead,
+        to: i64,
+        records_max: usize,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Result<Option<Self>> {
         let mut from = Summary::of_tree(disk, IndexTree::History)?.until.min(to);
         let mut records = Vec::new();
         loop {
             let mut window = Window::new(from, to, records_max - records.len());
             let mut cursor = Cursor::new(disk, IndexTree::History, &[], None)?;
             while let Some(entry) = cursor.next_entry(|summary| summary.until <= window.to)? {
+                if is_cancelled() {
+                    return Ok(None);
+                }
                 window.add(
                     entry.until.unwrap_or(i64::MAX),
                     (entry.revision, entry.version.tombstone),
@@ -67,10 +85,10 @@ impl SweepPlan {
             // A small plan would rewrite nearly as many pages as a large one.
             if window.to == to || records.len() >= records_max / 2 {
                 records.sort_unstable();
-                return Ok(Self {
+                return Ok(Some(Self {
                     to: window.to,
                     records: records.into_iter(),
-                });
+                }));
             }
             from = window.to + 1;
         }

@@ -52,6 +52,8 @@ struct Sweep {
     needed: i64,
     /// Whether a sweep has ended recently.
     is_resting: bool,
+    /// Whether the member stops.
+    is_cancelled: bool,
 }
 
 /// A slice to sweep. It is valid only for the state that existed when it was made.
@@ -75,6 +77,7 @@ impl Sweep {
             awaited: i64::MIN,
             needed: i64::MIN,
             is_resting: false,
+            is_cancelled: false,
         }
     }
 
@@ -207,6 +210,12 @@ impl SweepProgress {
         self.moved.notify_waiters();
     }
 
+    /// Ends the sweep, so that the stop of the member does not wait for it. The next start continues
+    /// it.
+    pub fn cancel(&self) {
+        self.sweep.lock().is_cancelled = true;
+    }
+
     /// Returns the next slice to sweep. `None` if there is nothing to do.
     ///
     /// A sweep waits until the state file has its compaction, which `compact_on_disk` tells. If it
@@ -215,7 +224,7 @@ impl SweepProgress {
         let sweep = self.sweep.lock();
         // The newest version of each key at the oldest pinned revision is needed.
         let to = sweep.wanted.min(compact_on_disk).min(sweep.oldest_pinned());
-        (sweep.swept < to).then_some(Slice {
+        (sweep.swept < to && !sweep.is_cancelled).then_some(Slice {
             to,
             compact: sweep.wanted,
             replaced: sweep.replaced,
@@ -241,7 +250,12 @@ impl SweepProgress {
         let mut plan = match unfinished {
             Some((replaced, plan)) if replaced == slice.replaced => plan,
             _ => {
-                let plan = SweepPlan::new(&*disk, slice.to, records_max)?;
+                let is_cancelled = || self.sweep.lock().is_cancelled;
+                let planned =
+                    SweepPlan::unless_cancelled(&*disk, slice.to, records_max, &is_cancelled)?;
+                let Some(plan) = planned else {
+                    return Ok(SweepSlice::default());
+                };
                 state.durable.plan_sweep(plan.records())?;
                 plan
             }

@@ -130,6 +130,21 @@ fn sweep_begins_only_after_the_flush_of_its_compaction() {
     assert_eq!(records(&world), 100);
 }
 
+/// Regression: a stop waited for the plan of a sweep, and its last flush swept a further slice.
+#[test]
+fn cancelled_sweep_ends_its_plan_and_leaves_flushes_alone() {
+    let world = World::new();
+    let (flusher, mut on_disk) = overwritten(&world, 100);
+    assert!(flusher.flush(&mut on_disk).unwrap());
+    let sweep = Arc::clone(&world.sweep);
+    *world.hooked.before_read.lock() = Some(Box::new(move || sweep.cancel()));
+    for index in [202, 203] {
+        world.apply([put(index, "new")]);
+        assert!(!flusher.flush(&mut on_disk).unwrap());
+        assert_eq!(records(&world), index - 1);
+    }
+}
+
 /// Regression: with few replaced versions in the first half of the revisions, the first plan was tiny.
 #[test]
 fn plan_that_is_cut_has_at_least_half_of_its_limit() {
