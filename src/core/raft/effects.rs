@@ -134,6 +134,9 @@ pub struct Followers {
     /// The other members that have stored and applied what was committed an election timeout ago.
     /// A member that runs etcd does not report the latter.
     pub keeping_up: BTreeSet<u64>,
+    /// The other members that store more entries than they can queue for their state machines.
+    /// They cannot serve clients for some time.
+    pub overloaded: BTreeSet<u64>,
 }
 
 /// Why a proposal was not accepted. It may be proposed again later.

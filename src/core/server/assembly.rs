@@ -137,6 +137,7 @@ impl Assembly {
             first_proposal_id(identity.member_id, clock.unix_millis()),
             config.request_timeout(),
         ));
+        let (flush, woken) = FlushSignal::new(config.warning_apply_duration);
         let (tasks, task_queue) = unbounded_channel();
         let wiring = Wiring {
             apply: send_tasks(tasks, clock.clone()),
@@ -153,6 +154,10 @@ impl Assembly {
                 let members = Arc::clone(&state.members);
                 Box::new(move || members.read().may_have_etcd())
             },
+            usable_by_log: {
+                let flush = flush.clone();
+                Box::new(move || flush.usable().by_log)
+            },
             metrics: Arc::clone(&metrics),
             on_effects: on_effects(
                 Arc::clone(&leases),
@@ -168,7 +173,6 @@ impl Assembly {
         }
 
         // What the threads share with requests.
-        let (flush, woken) = FlushSignal::new(config.warning_apply_duration);
         let StoredRevisions { compact, swept, .. } =
             StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
         let sweep = Arc::new(SweepProgress::new(compact, swept));

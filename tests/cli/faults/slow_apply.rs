@@ -3,12 +3,13 @@
 
 use std::fs;
 
-use quorate_proto::etcdserverpb::PutRequest;
+use quorate_proto::etcdserverpb::{MemberRemoveRequest, PutRequest};
 use rustix::{
     fs::{CWD, Mode, mkfifoat},
     process::Signal,
 };
 
+use super::stalled_disk::{UNHEALTHY, id_of, wait_until_changes_are_accepted};
 use crate::common::{
     Clients, Cluster, Member, auth::put, frozen_thread::FrozenThread, retry, wait_for, wait_until,
 };
@@ -55,6 +56,24 @@ async fn quorum_can_rely_on_a_follower_that_applies_nothing() {
 
     drop(frozen);
     wait_for_revision(&cluster.members[1], revision).await;
+}
+
+/// Regression: `member replace` exchanged a healthy voter for a learner that could serve nothing.
+#[tokio::test]
+async fn operations_do_not_rely_on_a_follower_that_applies_nothing() {
+    let cluster = Cluster::start(3, &["--compression=false"]).await;
+    cluster.move_leader(1).await;
+    let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
+    wait_until_changes_are_accepted(&mut clients).await;
+    let id = id_of(&cluster.members[0]).await;
+    let _frozen = FrozenThread::named(&cluster.members[2], "apply").await;
+    write_mebibytes(&cluster.members[1], 48).await;
+
+    let refusal = clients
+        .cluster
+        .member_remove(MemberRemoveRequest { id })
+        .await;
+    assert_eq!(refusal.unwrap_err().message(), UNHEALTHY);
 }
 
 /// Regression: the stop took as long as applying all entries.

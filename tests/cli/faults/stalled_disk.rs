@@ -12,7 +12,7 @@ use crate::common::{
     retry, wait_until,
 };
 
-const UNHEALTHY: &str = "etcdserver: unhealthy cluster";
+pub(super) const UNHEALTHY: &str = "etcdserver: unhealthy cluster";
 
 #[tokio::test]
 async fn leader_keeps_the_voters_that_the_quorum_needs() {
@@ -172,7 +172,7 @@ async fn wait_for_lost_link(leader: &Member, peer: u64) {
 }
 
 /// Adds and removes a learner. That is refused until all links are five seconds old.
-async fn wait_until_changes_are_accepted(clients: &mut Clients) {
+pub(super) async fn wait_until_changes_are_accepted(clients: &mut Clients) {
     let added = retry("a learner is added", async || {
         clients.cluster.member_add(new_member(true)).await.ok()
     });
@@ -189,7 +189,7 @@ fn new_member(is_learner: bool) -> MemberAddRequest {
 }
 
 /// Returns the id of a member, after it has applied all writes.
-async fn id_of(member: &Member) -> u64 {
+pub(super) async fn id_of(member: &Member) -> u64 {
     let request = RangeRequest {
         key: "key".into(),
         ..RangeRequest::default()

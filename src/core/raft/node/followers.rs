@@ -164,14 +164,15 @@ impl Node {
             .collect();
         // The leader's own entries count when they are durable, like those of any member.
         matched.insert(self.options.id, raft.raft_log.persisted);
-        let is_responsive = |id: &u64| self.last_contact.is_running(*id, RESPONSIVE_TICKS);
-        let responsive = matched.keys().copied().filter(is_responsive).collect();
-        let keeps_up = |id: &u64| self.keeps_up(*id);
-        let keeping_up = matched.keys().copied().filter(keeps_up).collect();
+        let those = |is_one: &dyn Fn(u64) -> bool| {
+            let ids = matched.keys().copied();
+            ids.filter(|id| is_one(*id)).collect()
+        };
         Some(Followers {
+            responsive: those(&|id| self.last_contact.is_running(id, RESPONSIVE_TICKS)),
+            keeping_up: those(&|id| self.keeps_up(id)),
+            overloaded: self.apply_lag.overloaded_followers.clone(),
             matched,
-            keeping_up,
-            responsive,
         })
     }
 }

@@ -155,8 +155,7 @@ pub struct Node {
     applied: u64,
     /// The time in milliseconds since 1970, set by the caller. See [`super::term_max`] for its use.
     pub unix_millis: u64,
-    /// The bytes of entries that the log may keep for a member that is catching up, which may be
-    /// this one. The caller sets it.
+    /// The bytes of entries that may be kept for a follower that is catching up. The caller sets it.
     pub catch_up_bytes: u64,
 }
 

@@ -2,15 +2,16 @@
 //!
 //! - That member keeps acknowledging entries, so the quorum can rely on it. Committed entries wait
 //!   in its log, and not in memory.
-//! - Its heartbeat responses have the flag `reject`, which etcd ignores there. A leader hands over
-//!   to such a member only if there is no other.
+//! - It reports that in two fields where etcd ignores them. `reject` in a heartbeat response means
+//!   that it lags. A `reject_hint` of 1, there or in an acknowledgement, means that it is overloaded.
+//! - A leader hands over to such a member only if there is no other.
 //! - If it leads and delays the cluster, it transfers its leadership.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use raft::{
-    Ready,
+    Progress, Ready,
     eraftpb::{Message, MessageType},
 };
 
@@ -18,6 +19,11 @@ use super::Node;
 
 /// A follower accepts no further entries while this many bytes of its log wait to be applied.
 const UNAPPLIED_BYTES_MAX: u64 = 1 << 30;
+/// They may take only this part (1/4) of the usable disk space. While they are applied, the state
+/// file grows by as much again.
+const DISK_PART: u64 = 4;
+/// After a transfer of leadership that has not helped, the next one waits this many election timeouts.
+const TRANSFER_PAUSE_ELECTIONS: usize = 2;
 /// A leader refuses proposals when it has accepted this many bytes during an overload.
 const PROPOSED_BYTES_MAX: usize = 32 * 1024 * 1024;
 
@@ -29,7 +35,9 @@ pub(super) struct ApplyLag {
     /// The bytes that this member has proposed as the leader since the overload began.
     proposed_bytes: usize,
     /// The followers whose last heartbeat response reported no lag, with the term of that response.
-    keeping_up: BTreeMap<u64, u64>,
+    without_lag: BTreeMap<u64, u64>,
+    /// The followers whose last report was that they are overloaded.
+    pub overloaded_followers: BTreeSet<u64>,
 }
 
 impl ApplyLag {
@@ -68,9 +76,9 @@ impl Node {
     }
 
     /// Whether the caller must drop further appends, because the log has no space for more held
-    /// entries. The limit is 1 GiB, or [`Self::catch_up_bytes`] if that is less.
-    pub fn is_apply_backlog_full(&self) -> bool {
-        let bytes_max = self.catch_up_bytes.min(UNAPPLIED_BYTES_MAX);
+    /// entries. They may take a quarter of the `usable_bytes` of the disk, and at most 1 GiB.
+    pub fn is_apply_backlog_full(&self, usable_bytes: u64) -> bool {
+        let bytes_max = (usable_bytes / DISK_PART).min(UNAPPLIED_BYTES_MAX);
         self.holds_committed() && self.log_growth.index_within(bytes_max) > self.applied
     }
 
@@ -91,33 +99,42 @@ impl Node {
         self.succession.earlier_commit() > self.applied
     }
 
-    /// Adds this member's lag to a heartbeat response.
+    /// Adds this member's lag and overload to a response.
     pub(super) fn report_apply_lag(&self, message: &mut Message) {
         if message.get_msg_type() == MessageType::MsgHeartbeatResponse {
             message.reject = self.apply_lags();
         }
+        if reports_overload(message) {
+            message.reject_hint = self.apply_lag.is_overloaded.into();
+        }
     }
 
-    /// Records the lag that a heartbeat response reports.
+    /// Records the lag and the overload that a response reports.
     pub(super) fn note_apply_lag(&mut self, message: &Message) {
-        let is_response = message.get_msg_type() == MessageType::MsgHeartbeatResponse;
-        if !is_response || self.raw.raft.prs().get(message.from).is_none() {
+        let from = message.from;
+        if !reports_overload(message) || self.raw.raft.prs().get(from).is_none() {
             return;
         }
-        let keeping_up = &mut self.apply_lag.keeping_up;
-        if message.reject {
-            keeping_up.remove(&message.from);
+        let lag = &mut self.apply_lag;
+        if message.reject_hint == 0 {
+            lag.overloaded_followers.remove(&from);
         } else {
-            keeping_up.insert(message.from, message.term);
+            lag.overloaded_followers.insert(from);
+        }
+        if message.reject {
+            lag.without_lag.remove(&from);
+        } else if message.get_msg_type() == MessageType::MsgHeartbeatResponse {
+            lag.without_lag.insert(from, message.term);
         }
     }
 
     /// Whether a follower has stored and applied what was committed an election timeout ago.
     pub(super) fn keeps_up(&self, member: u64) -> bool {
         let raft = &self.raw.raft;
-        let matched = raft.prs().get(member).map(|progress| progress.matched);
-        matched >= Some(self.succession.earlier_commit())
-            && self.apply_lag.keeping_up.get(&member) == Some(&raft.term)
+        let has_log = |progress: &Progress| progress.matched >= self.succession.earlier_commit();
+        raft.prs().get(member).is_some_and(has_log)
+            && self.apply_lag.without_lag.get(&member) == Some(&raft.term)
+            && !self.apply_lag.overloaded_followers.contains(&member)
     }
 
     /// Transfers leadership if clients of other members wait for this member's state machine.
@@ -131,7 +148,17 @@ impl Node {
         let is_new = !self.is_of_this_term(self.applied);
         let delays_others = is_new || self.apply_lag.proposed_bytes > PROPOSED_BYTES_MAX / 2;
         if delays_others && self.transfer_target().is_some_and(|id| self.keeps_up(id)) {
-            self.transfer_to_faster_member("this member is behind in applying entries");
+            let reason = "this member is behind in applying entries";
+            self.transfer_to_faster_member(reason, TRANSFER_PAUSE_ELECTIONS);
         }
+    }
+}
+
+/// Whether the field `reject_hint` of this message reports an overload.
+fn reports_overload(message: &Message) -> bool {
+    match message.get_msg_type() {
+        MessageType::MsgHeartbeatResponse => true,
+        MessageType::MsgAppendResponse => !message.reject,
+        _ => false,
     }
 }

@@ -22,7 +22,7 @@ const UNSYNCED_BYTES_MAX: usize = 64 * 1024 * 1024;
 const BYTES_PER_TICK_MIN: usize = 1024 * 1024;
 /// A disk is slow when it has lagged for this many election timeouts.
 const SLOW_AFTER_ELECTIONS: usize = 2;
-/// A member transfers its leadership for being slow at most once in this many election timeouts.
+/// A member transfers its leadership for a slow disk at most once in this many election timeouts.
 const TRANSFER_PAUSE_ELECTIONS: usize = 60;
 /// With a disk that syncs nothing, it tries again after this many.
 const STALLED_TRANSFER_PAUSE_ELECTIONS: usize = 2;
@@ -121,17 +121,18 @@ impl Node {
             tracing::info!("the disk of the raft log has caught up");
         }
         if (lags && disk.is_slow) || self.is_blocked_by_disk() {
-            self.transfer_to_faster_member("the disk of the raft log is slow");
+            let elections = if self.has_disk_stalled() {
+                STALLED_TRANSFER_PAUSE_ELECTIONS
+            } else {
+                TRANSFER_PAUSE_ELECTIONS
+            };
+            self.transfer_to_faster_member("the disk of the raft log is slow", elections);
         }
     }
 
-    /// Transfers leadership, unless this member has tried that recently. `reason` is logged.
-    pub(super) fn transfer_to_faster_member(&mut self, reason: &str) {
-        let elections = if self.has_disk_stalled() {
-            STALLED_TRANSFER_PAUSE_ELECTIONS
-        } else {
-            TRANSFER_PAUSE_ELECTIONS
-        };
+    /// Transfers leadership, unless this member has tried that within this many election timeouts.
+    /// `reason` is logged.
+    pub(super) fn transfer_to_faster_member(&mut self, reason: &str, elections: usize) {
         let pause = elections * self.options.election_ticks;
         if self
             .disk

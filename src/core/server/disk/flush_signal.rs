@@ -48,7 +48,7 @@ pub(crate) type DefragmentReply = oneshot::Sender<Result<(), String>>;
 
 /// Bytes that may still be taken on the disks. The state and the log may have one each.
 #[derive(Clone, Copy)]
-pub(super) struct Usable {
+pub(crate) struct Usable {
     /// New data needs space on both disks.
     pub by_data: u64,
     pub by_state: u64,
@@ -118,7 +118,7 @@ impl FlushSignal {
     }
 
     /// Like [`Self::usable_bytes`], also for the state file and the log alone.
-    pub(super) fn usable(&self) -> Usable {
+    pub(crate) fn usable(&self) -> Usable {
         Usable {
             by_data: self.usable_bytes(),
             by_state: self.shared.usable_by_state.load(Ordering::Relaxed),

@@ -268,7 +268,8 @@ pub async fn promote_member_here(server: &ServerHandle, id: u64) -> Result<(), C
     promoted
 }
 
-/// Promotes a learner that has at least `READY_TENTHS` tenths of the log. Fails on a follower.
+/// Promotes a learner that has at least `READY_TENTHS` tenths of the log, and has applied most of
+/// that. Fails on a follower.
 async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     let Some(followers) = server.node.followers().await else {
         return Err(ChangeError::NotLeader);
@@ -281,7 +282,7 @@ async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeErr
     let Some(&matched) = followers.matched.get(&id) else {
         return Err(Refusal::MemberNotFound.into());
     };
-    if matched * 10 < leader_index * READY_TENTHS {
+    if matched * 10 < leader_index * READY_TENTHS || followers.overloaded.contains(&id) {
         return Err(ChangeError::LearnerNotReady);
     }
     if server.config.strict_reconfig_check {

@@ -2,7 +2,8 @@
 //!
 //! A member that is connected and serves reads may still acknowledge no write: it has just frozen,
 //! its disk has stalled, or it is receiving a snapshot. Only a new entry shows that. So the leader
-//! proposes one, and a member counts as *current* if it acknowledges that entry.
+//! proposes one, and a member counts as *current* if it acknowledges that entry. One that is far
+//! behind in applying does not count, because it could serve no client.
 //!
 //! Changes of the membership, repairs, the scrub and `--stop-wait` all use this test.
 
@@ -135,10 +136,11 @@ async fn verdict_on_entry(server: &ServerHandle, query: &CurrentQuery, index: u6
     let mut committed_at = None;
     while are_connected(server, query) {
         server.node.hasten_mark();
-        let matched = server.node.followers().await?.matched;
-        let has_entry = |id: &u64| matched.get(id).is_some_and(|at| *at >= index);
+        let followers = server.node.followers().await?;
+        let has_entry = |id: &u64| followers.matched.get(id).is_some_and(|at| *at >= index);
+        let is_current = |id: &u64| has_entry(id) && !followers.overloaded.contains(id);
         let (current, behind): (Vec<_>, Vec<_>) =
-            query.members.iter().copied().partition(has_entry);
+            query.members.iter().copied().partition(is_current);
         if largest_direct_group(server, &current) as u64 >= query.needed {
             return Some(true);
         }

@@ -89,6 +89,8 @@ pub struct Wiring {
     pub snapshot_refused: Box<dyn FnMut(u64) + Send>,
     /// Returns whether other members may run etcd.
     pub may_have_etcd: Box<dyn Fn() -> bool + Send>,
+    /// Returns the bytes of disk space that the log may still use.
+    pub usable_by_log: Box<dyn Fn() -> u64 + Send>,
     pub on_effects: OnEffects,
     /// Called once, when there is another member for the first time.
     pub start_writer: StartWriter,

@@ -100,6 +100,7 @@ impl Stepped {
         let clock = Arc::new(SimulatedClock::new(Instant::now(), unix_millis));
         let wiring = Wiring {
             on_effects: Box::new(|_| {}),
+            usable_by_log: Box::new(|| u64::MAX),
             may_have_etcd: Box::new(|| false),
             metrics: Arc::new(crate::metrics::Metrics::new(&[], false)),
             apply: Box::new(move |task| drop(tasks_in.send(task))),
