@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 /// A mark is recorded each time the log has grown by this many bytes.
 const MARK_EVERY: u64 = 1024 * 1024;
 
-/// Log size by index. Entries from before the start of this process count as 0 bytes.
+/// Log size by index. Entries that were applied before the start of this process count as 0 bytes.
 #[derive(Default)]
 pub(super) struct LogGrowth {
     total: u64,

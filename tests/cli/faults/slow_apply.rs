@@ -9,7 +9,7 @@ use rustix::{
     process::Signal,
 };
 
-use super::stalled_disk::{UNHEALTHY, id_of, wait_until_changes_are_accepted};
+use super::stalled_disk::{UNHEALTHY, id_of, wait_for_lost_link, wait_until_changes_are_accepted};
 use crate::common::{
     Clients, Cluster, Member, auth::put, frozen_thread::FrozenThread, retry, wait_for, wait_until,
 };
@@ -60,8 +60,8 @@ async fn quorum_can_rely_on_a_follower_that_applies_nothing() {
 
 /// Regression: `member replace` exchanged a healthy voter for a learner that could serve nothing.
 #[tokio::test]
-async fn operations_do_not_rely_on_a_follower_that_applies_nothing() {
-    let cluster = Cluster::start(3, &["--compression=false"]).await;
+async fn operations_do_not_begin_to_rely_on_a_follower_that_applies_nothing() {
+    let mut cluster = Cluster::start(3, &["--compression=false"]).await;
     cluster.move_leader(1).await;
     let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
     wait_until_changes_are_accepted(&mut clients).await;
@@ -74,6 +74,11 @@ async fn operations_do_not_rely_on_a_follower_that_applies_nothing() {
         .member_remove(MemberRemoveRequest { id })
         .await;
     assert_eq!(refusal.unwrap_err().message(), UNHEALTHY);
+
+    cluster.members[0].kill();
+    wait_for_lost_link(&cluster.members[1], id).await;
+    let removal = clients.cluster.member_remove(MemberRemoveRequest { id });
+    assert_eq!(removal.await.unwrap().into_inner().members.len(), 2);
 }
 
 /// Regression: the stop took as long as applying all entries.

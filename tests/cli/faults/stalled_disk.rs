@@ -162,7 +162,7 @@ async fn learner_of_a_single_voter_is_promoted_only_with_a_working_disk() {
     step(&cluster, &promote).await;
 }
 
-async fn wait_for_lost_link(leader: &Member, peer: u64) {
+pub(super) async fn wait_for_lost_link(leader: &Member, peer: u64) {
     let peer = format!(r#""peer":"{peer:x}""#);
     let is_loss = |line: &str| line.contains(r#""msg":"lost the "#) && line.contains(&peer);
     wait_until("the leader has lost its link", async || {

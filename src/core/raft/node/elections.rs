@@ -54,13 +54,16 @@ impl Node {
     fn tick_library(&mut self) {
         let raft = &self.raw.raft;
         let times_out = self.silent_ticks() >= raft.randomized_election_timeout();
-        if times_out && raft.promotable() && !self.is_leader() {
+        if !times_out || !raft.promotable() || self.is_leader() {
+            self.raw.tick();
+        } else if self.has_unapplied_change() {
+            // The timer must run on, or this member would keep refusing its vote to the others.
+            self.raw.raft.election_elapsed += 1;
+        } else {
             self.begin_campaign(|raw| {
                 raw.tick();
                 Ok(())
             });
-        } else {
-            self.raw.tick();
         }
     }
 

@@ -101,24 +101,24 @@ impl Node {
         if raft.state != StateRole::Leader {
             return None;
         }
-        let voters = raft.prs().conf().voters().ids();
-        let may_lead = |id: u64| id != self.options.id && voters.contains(id) && !is_witness(id);
-        let runs = |id: u64, ticks| self.last_contact.is_running(id, ticks);
-        raft.prs()
-            .iter()
-            .map(|(id, progress)| (*id, progress.matched))
-            .filter(|(id, _)| may_lead(*id) && runs(*id, self.options.election_ticks))
-            .max_by_key(|&(id, matched)| {
-                let is_target = raft.lead_transferee == Some(id);
-                (
-                    runs(id, RESPONSIVE_TICKS),
-                    is_target,
-                    self.keeps_up(id),
-                    matched,
-                    id,
-                )
-            })
-            .map(|(id, _)| id)
+        self.possible_successors().max_by_key(|&id| {
+            let is_responsive = self.last_contact.is_running(id, RESPONSIVE_TICKS);
+            let is_target = raft.lead_transferee == Some(id);
+            let matched = raft.prs().get(id).map(|progress| progress.matched);
+            (is_responsive, is_target, self.keeps_up(id), matched, id)
+        })
+    }
+
+    /// Returns the other voters that run and can lead.
+    pub(super) fn possible_successors(&self) -> impl Iterator<Item = u64> {
+        let members = self.raw.raft.prs();
+        members.iter().map(|(id, _)| *id).filter(|&id| {
+            let is_voter = members.conf().voters().contains(id);
+            let runs = self
+                .last_contact
+                .is_running(id, self.options.election_ticks);
+            id != self.options.id && is_voter && !is_witness(id) && runs
+        })
     }
 
     /// Abandons a transfer of leadership whose target does not answer. All proposals wait for it.

@@ -1,13 +1,9 @@
 //! Puts applied changes of membership into force, including the removal of this member.
 
 use quorate_proto::peer as wire;
-use raft::{GetEntriesContext, eraftpb::EntryType};
 
 use super::Node;
 use crate::{Configuration, MembershipChange, convert, removed_member};
-
-/// The search for changes of membership reads the log in parts of about this size.
-const SEARCHED_BYTES_MAX: u64 = 256 * 1024;
 
 impl Node {
     /// The configuration in force.
@@ -18,31 +14,6 @@ impl Node {
     /// Whether this member leads, and its log may have a membership change that is not applied yet.
     pub fn has_pending_change(&self) -> bool {
         self.is_leader() && self.raw.raft.has_pending_conf()
-    }
-
-    /// Whether a committed change of membership is not applied. Each entry is searched only once.
-    pub(super) fn has_unapplied_change(&mut self) -> bool {
-        let log = &self.raw.raft.raft_log;
-        let searched = &mut self.searched_for_changes;
-        *searched = (*searched).max(log.applied).max(log.first_index() - 1);
-        while *searched < log.committed {
-            let context = GetEntriesContext::empty(false);
-            let entries = log
-                .slice(
-                    *searched + 1,
-                    log.committed + 1,
-                    SEARCHED_BYTES_MAX,
-                    context,
-                )
-                .expect("the log has all entries that are not applied");
-            for entry in entries {
-                if entry.get_entry_type() != EntryType::EntryNormal {
-                    return true;
-                }
-                *searched = entry.index;
-            }
-        }
-        false
     }
 
     /// Reports that the membership change at `index` was applied, or refused (`accepted` is false)

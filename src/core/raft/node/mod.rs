@@ -29,6 +29,7 @@
 //! | [`followers`], [`probes`] | what a leader sends to each follower |
 //! | [`marks`] | what it sends to a witness |
 //! | [`shortcuts`] | messages that are left out |
+//! | [`unapplied`] | what is known about entries that are not applied |
 //! | [`retention`] | how much of the log is kept |
 
 mod availability;
@@ -49,9 +50,11 @@ mod slow_disk;
 mod snapshots;
 mod stalls;
 mod succession;
+mod unapplied;
 
 use std::{
     collections::{BTreeMap, VecDeque},
+    ops::Range,
     sync::Arc,
 };
 
@@ -149,8 +152,10 @@ pub struct Node {
     returned: u64,
     hard_state: HardState,
     leadership: Leadership,
-    /// No committed entry between the applied index and this one changes the membership.
-    searched_for_changes: u64,
+    /// The indexes from before the start that [`unapplied`] has yet to read.
+    unread: Range<u64>,
+    /// The indexes of the membership changes in the log. Applied ones may be missing.
+    logged_changes: Vec<u64>,
     /// The highest index reported as applied. The `raft` crate may learn it later.
     applied: u64,
     /// The time in milliseconds since 1970, set by the caller. See [`super::term_max`] for its use.
@@ -238,7 +243,8 @@ impl Node {
                 term: state.hard_state.term,
                 ..Leadership::default()
             },
-            searched_for_changes: 0,
+            unread: applied_index + 1..state.last.index + 1,
+            logged_changes: Vec::new(),
             applied: applied_index,
         }
     }

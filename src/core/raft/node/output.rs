@@ -12,6 +12,7 @@ use crate::{
 impl Node {
     /// Returns the next effects. After each batch of inputs, call it until it returns `None`.
     pub fn poll(&mut self) -> Option<Effects> {
+        self.read_earlier_entries();
         self.release_deferred();
         if self.raw.store().take_postponed_sending() {
             self.send_more();
@@ -187,10 +188,7 @@ impl Node {
         if let Some(point) = snapshot {
             self.raw.mut_store().reset(number, point);
         }
-        if let Some(last) = entries.last() {
-            let bytes = entries.iter().map(|entry| entry.data.len() as u64).sum();
-            self.log_growth.appended(last.index, bytes);
-        }
+        self.note_entries(&entries);
         self.raw.mut_store().append(number, entries);
 
         self.unsynced.push_back(number);

@@ -15,12 +15,12 @@ impl Node {
     /// - [`ProposeError::NoLeader`]: this member knows no leader.
     /// - [`ProposeError::Transferring`]: this member is transferring its leadership.
     /// - [`ProposeError::Backlog`]: Raft drops the proposal, usually because too many bytes are
-    ///   uncommitted. Or this leader is [overloaded](Self::set_overloaded).
+    ///   uncommitted. Or this leader is [overloaded](Self::set_overloaded), or its followers are.
     pub fn propose(&mut self, batch: &[Bytes]) -> Result<(), ProposeError> {
         if batch.is_empty() {
             return Ok(());
         }
-        if self.is_leader() && self.apply_lag.refuses_proposals() {
+        if self.is_leader() && self.must_slow_down() {
             return Err(ProposeError::Backlog);
         }
         let entries = batch

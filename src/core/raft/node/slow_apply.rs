@@ -4,8 +4,8 @@
 //!   in its log, and not in memory.
 //! - It reports that in two fields where etcd ignores them. `reject` in a heartbeat response means
 //!   that it lags. A `reject_hint` of 1, there or in an acknowledgement, means that it is overloaded.
-//! - A leader hands over to such a member only if there is no other.
 //! - If it leads and delays the cluster, it transfers its leadership.
+//! - A leader hands over to such a member only if there is no other. Then it also slows down.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,11 +41,6 @@ pub(super) struct ApplyLag {
 }
 
 impl ApplyLag {
-    /// Whether a leader must refuse proposals.
-    pub(super) fn refuses_proposals(&self) -> bool {
-        self.proposed_bytes >= PROPOSED_BYTES_MAX
-    }
-
     /// Counts proposals that a leader has accepted.
     pub(super) fn count_proposed(&mut self, batch: &[Bytes]) {
         if self.is_overloaded {
@@ -73,6 +68,24 @@ impl Node {
     fn is_of_this_term(&self, index: u64) -> bool {
         let raft = &self.raw.raft;
         raft.raft_log.match_term(index, raft.term)
+    }
+
+    /// Whether this leader must refuse proposals because of its own overload, or because it has
+    /// only overloaded successors. Its failure would stop the cluster until one has caught up.
+    ///
+    /// Followers that are too few for a quorum could not replace it anyway.
+    pub(super) fn must_slow_down(&self) -> bool {
+        let lag = &self.apply_lag;
+        if lag.proposed_bytes >= PROPOSED_BYTES_MAX {
+            return true;
+        }
+        if lag.overloaded_followers.is_empty() {
+            return false;
+        }
+        let successors: Vec<u64> = self.possible_successors().collect();
+        let is_overloaded = |id| lag.overloaded_followers.contains(id);
+        let voters = self.raw.raft.prs().conf().voters().ids();
+        2 * successors.len() > voters.iter().count() && successors.iter().all(is_overloaded)
     }
 
     /// Whether the caller must drop further appends, because the log has no space for more held

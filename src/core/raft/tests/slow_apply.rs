@@ -10,6 +10,7 @@ use crate::{memory_log::MemoryLog, *};
 const APPEND_KIND: i32 = 3;
 const APPEND_RESPONSE_KIND: i32 = 4;
 const VOTE_RESPONSE_KIND: i32 = 6;
+const HEARTBEAT_KIND: i32 = 8;
 const HEARTBEAT_RESPONSE_KIND: i32 = 9;
 const TIMEOUT_NOW_KIND: i32 = 14;
 const MEBIBYTE: usize = 1 << 20;
@@ -78,6 +79,32 @@ fn follower_acknowledges_entries_until_its_log_has_no_space() {
     assert!(!node.is_apply_backlog_full(usable_bytes));
 }
 
+/// Member 2 after a restart, with all entries in its log still to apply.
+fn restarted(log: &Arc<MemoryLog>) -> Node {
+    let applied = AppliedState {
+        index: 3,
+        term: 1,
+        configuration: overloaded_follower().0.configuration(),
+    };
+    let state = recover(&**log, &applied).unwrap();
+    let options = NodeOptions::for_tests(2);
+    let mut node = Node::new(options, Arc::clone(log) as _, &state, applied);
+    node.set_overloaded(true);
+    node
+}
+
+/// Regression: each restart permitted as many entries again, until the disk was full.
+#[test]
+fn entries_from_before_a_restart_count() {
+    let (mut node, log) = overloaded_follower();
+    for _ in 0..8 {
+        append(&mut node, &log, large_entry());
+    }
+    let mut node = restarted(&log);
+    settle(&mut node, &log);
+    assert!(node.is_apply_backlog_full(32 * MEBIBYTE as u64));
+}
+
 /// Each way to begin a campaign.
 const CAMPAIGNS: [fn(&mut Node); 3] = [
     Node::campaign,
@@ -90,7 +117,7 @@ fn asks_for_votes(node: &mut Node, log: &MemoryLog) -> bool {
 }
 
 #[test]
-fn campaign_does_not_load_the_held_entries_at_once() {
+fn campaign_does_not_read_the_held_entries() {
     for campaign in CAMPAIGNS {
         let (mut node, log) = overloaded_follower();
         for _ in 0..16 {
@@ -102,26 +129,52 @@ fn campaign_does_not_load_the_held_entries_at_once() {
     }
 }
 
-#[test]
-fn held_change_of_membership_prevents_a_campaign() {
+/// An overloaded follower with a committed change of membership between two other entries.
+fn follower_with_a_held_change() -> (Node, Arc<MemoryLog>) {
     let change = wire::Entry {
         r#type: LogKind::ConfChange as i32,
         data: conf_change::encode(MembershipChange::AddVoter(4)),
         ..wire::Entry::default()
     };
+    let (mut node, log) = overloaded_follower();
+    for entry in [large_entry(), change, large_entry()] {
+        append(&mut node, &log, entry);
+    }
+    (node, log)
+}
+
+#[test]
+fn held_change_of_membership_prevents_a_campaign() {
     for campaign in CAMPAIGNS {
-        let (mut node, log) = overloaded_follower();
-        for entry in [large_entry(), change.clone(), large_entry()] {
-            append(&mut node, &log, entry);
-        }
-        for _ in 0..2 {
+        let (running, log) = follower_with_a_held_change();
+        let (_, other_log) = follower_with_a_held_change();
+        for (mut node, log) in [(running, log), (restarted(&other_log), other_log)] {
             campaign(&mut node);
             assert!(!asks_for_votes(&mut node, &log));
+            node.set_overloaded(false);
+            settle(&mut node, &log);
+            campaign(&mut node);
+            assert!(asks_for_votes(&mut node, &log));
         }
-        node.set_overloaded(false);
-        settle(&mut node, &log);
-        campaign(&mut node);
-        assert!(asks_for_votes(&mut node, &log));
+    }
+}
+
+/// Regression: with the shortest timeout, such a member followed its dead leader for ever.
+#[test]
+fn member_that_may_not_campaign_still_votes() {
+    let (mut node, log) = follower_with_a_held_change();
+    // Each term has another random timeout.
+    for term in (2..100).step_by(2) {
+        node.step(message(HEARTBEAT_KIND, term));
+        (0..20).for_each(|_| node.tick());
+        node.step(wire::Message {
+            from: 3,
+            index: 6,
+            log_term: 2,
+            ..message(VOTE_KIND, term + 1)
+        });
+        let answer = settle(&mut node, &log).pop().unwrap();
+        assert_eq!((answer.r#type, answer.reject), (VOTE_RESPONSE_KIND, false));
     }
 }
 
@@ -161,6 +214,25 @@ fn overloaded_leader_passes_its_entries_on_and_limits_proposals() {
     assert_eq!(node.propose(&batch), Err(ProposeError::Backlog));
     node.set_overloaded(false);
     node.propose(&batch).unwrap();
+}
+
+/// Regression: both followers fell 390 MB behind, and a restart of the leader took a minute.
+#[test]
+fn leader_slows_down_only_if_a_quorum_of_overloaded_followers_would_replace_it() {
+    let (mut node, _) = overloaded_leader();
+    node.set_overloaded(false);
+    let mut accepts_after = |from, is_overloaded: bool| {
+        node.step(wire::Message {
+            from,
+            reject_hint: is_overloaded.into(),
+            ..message(HEARTBEAT_RESPONSE_KIND, 2)
+        });
+        node.propose(&["a".into()]).is_ok()
+    };
+    assert!(accepts_after(1, true), "member 3 is down");
+    assert!(accepts_after(3, false));
+    assert!(!accepts_after(3, true));
+    assert!(accepts_after(1, false));
 }
 
 #[test]

@@ -3,13 +3,14 @@
 //! A member that is connected and serves reads may still acknowledge no write: it has just frozen,
 //! its disk has stalled, or it is receiving a snapshot. Only a new entry shows that. So the leader
 //! proposes one, and a member counts as *current* if it acknowledges that entry. One that is far
-//! behind in applying does not count, because it could serve no client.
+//! behind in applying could serve no client, so it counts only if the quorum needs it already.
 //!
 //! Changes of the membership, repairs, the scrub and `--stop-wait` all use this test.
 
-use std::{future::pending, time::Duration};
+use std::{collections::BTreeSet, future::pending, time::Duration};
 
 use quorate_proto::{is_witness, peer::CurrentQuery};
+use quorate_raft::Followers;
 use quorate_state::membership::quorum;
 
 use crate::handle::ServerHandle;
@@ -130,6 +131,18 @@ async fn index_to_acknowledge(server: &ServerHandle, query: &CurrentQuery) -> Op
     Some(others.map(may_have).max().unwrap_or(last_index) + 1)
 }
 
+/// Returns the overloaded followers, unless the quorum depends on them already.
+fn dispensable_overloaded(server: &ServerHandle, followers: &Followers) -> BTreeSet<u64> {
+    let voters = server.voter_ids();
+    let is_healthy =
+        |id: &&u64| followers.responsive.contains(id) && !followers.overloaded.contains(id);
+    let with_leader = 1 + voters.iter().filter(is_healthy).count();
+    if with_leader < quorum(voters.len()) {
+        return BTreeSet::new();
+    }
+    followers.overloaded.clone()
+}
+
 /// Waits until enough members have acknowledged the entry at `index`, or it is too late for that.
 async fn verdict_on_entry(server: &ServerHandle, query: &CurrentQuery, index: u64) -> Option<bool> {
     let lag_max = server.config.election_timeout * LAG_ELECTIONS;
@@ -138,7 +151,8 @@ async fn verdict_on_entry(server: &ServerHandle, query: &CurrentQuery, index: u6
         server.node.hasten_mark();
         let followers = server.node.followers().await?;
         let has_entry = |id: &u64| followers.matched.get(id).is_some_and(|at| *at >= index);
-        let is_current = |id: &u64| has_entry(id) && !followers.overloaded.contains(id);
+        let excluded = dispensable_overloaded(server, &followers);
+        let is_current = |id: &u64| has_entry(id) && !excluded.contains(id);
         let (current, behind): (Vec<_>, Vec<_>) =
             query.members.iter().copied().partition(is_current);
         if largest_direct_group(server, &current) as u64 >= query.needed {
