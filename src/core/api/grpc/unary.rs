@@ -32,9 +32,9 @@ pub const NESTED_BYTES_MAX: usize = 256 * 1024;
 /// The charge for a call covers a message of this size.
 pub(crate) const UNCHARGED_BYTES_MAX: usize = 2 * 1024;
 
-/// The buffer of a message grows by this factor, up to the announced length. So a large message is
-/// moved seldom, and an announcement alone takes no memory.
-const BUFFER_GROWTH: usize = 8;
+/// The buffer of a message grows by this factor, up to the announced length. So an announcement
+/// alone takes no memory. The factor is small, because the budget counts only received bytes.
+const BUFFER_GROWTH: usize = 2;
 
 /// The kinds of messages that differ in when and where they are decoded.
 pub(crate) enum Decode<Q> {
