@@ -154,9 +154,10 @@ impl Assembly {
                 let members = Arc::clone(&state.members);
                 Box::new(move || members.read().may_have_etcd())
             },
-            usable_by_log: {
+            space_for_backlog: {
                 let flush = flush.clone();
-                Box::new(move || flush.usable().by_log)
+                let memory_bytes = config.memory_bytes as u64;
+                Box::new(move || flush.usable().by_log.min(memory_bytes))
             },
             metrics: Arc::clone(&metrics),
             on_effects: on_effects(

@@ -19,9 +19,10 @@ use super::Node;
 
 /// A follower accepts no further entries while this many bytes of its log wait to be applied.
 const UNAPPLIED_BYTES_MAX: u64 = 1 << 30;
-/// They may take only this part (1/4) of the usable disk space. While they are applied, the state
-/// file grows by as much again.
-const DISK_PART: u64 = 4;
+/// They may take only this part (1/4) of the usable disk space, and of the memory. While they are
+/// applied, the state file grows by as much again. A start reads them several times, so they must
+/// fit the system's cache. A recovery applies them in memory.
+const SPACE_PART: u64 = 4;
 /// After a transfer of leadership that has not helped, the next one waits this many election timeouts.
 const TRANSFER_PAUSE_ELECTIONS: usize = 2;
 /// A leader refuses proposals when it has accepted this many bytes during an overload.
@@ -89,9 +90,10 @@ impl Node {
     }
 
     /// Whether the caller must drop further appends, because the log has no space for more held
-    /// entries. They may take a quarter of the `usable_bytes` of the disk, and at most 1 GiB.
-    pub fn is_apply_backlog_full(&self, usable_bytes: u64) -> bool {
-        let bytes_max = (usable_bytes / DISK_PART).min(UNAPPLIED_BYTES_MAX);
+    /// entries. They may take 1 GiB, and at most a quarter of `space_bytes`. That is the usable disk
+    /// space or the memory, whichever is smaller.
+    pub fn is_apply_backlog_full(&self, space_bytes: u64) -> bool {
+        let bytes_max = (space_bytes / SPACE_PART).min(UNAPPLIED_BYTES_MAX);
         self.holds_committed() && self.log_growth.index_within(bytes_max) > self.applied
     }
 

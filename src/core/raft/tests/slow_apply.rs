@@ -61,22 +61,22 @@ fn large_entry() -> wire::Entry {
 #[test]
 fn follower_acknowledges_entries_until_its_log_has_no_space() {
     let (mut node, log) = overloaded_follower();
-    let usable_bytes = 32 * MEBIBYTE as u64;
+    let space_bytes = 32 * MEBIBYTE as u64;
     for index in 4..12 {
         assert!(
-            !node.is_apply_backlog_full(usable_bytes),
+            !node.is_apply_backlog_full(space_bytes),
             "before entry {index}"
         );
         assert_eq!(append(&mut node, &log, large_entry()), index);
     }
-    assert!(node.is_apply_backlog_full(usable_bytes));
+    assert!(node.is_apply_backlog_full(space_bytes));
     assert_eq!(node.status().applied, 3);
 
     node.set_overloaded(false);
     settle(&mut node, &log);
     assert_eq!(node.status().applied, 11);
     node.set_overloaded(true);
-    assert!(!node.is_apply_backlog_full(usable_bytes));
+    assert!(!node.is_apply_backlog_full(space_bytes));
 }
 
 /// Member 2 after a restart, with all entries in its log still to apply.

@@ -7,10 +7,15 @@ use quorate_raft::{Committed, Effects, Leadership, LogFault, LogWrite};
 use super::NodeLoop;
 use crate::consensus::{group_writer::GroupWriter, mailbox::Control, tasks::ApplyTask};
 
+/// After a batch of committed entries with this many bytes, further ones wait for the next turn.
+const LARGE_BATCH_BYTES: usize = 2 * 1024 * 1024;
+
 impl NodeLoop {
-    /// Carries out the effects of the node until it has none.
+    /// Carries out the effects of the node until it has none, or until a part of a long backlog is
+    /// passed on. The rest may have to be read from a slow disk, and heartbeats must not wait for it.
     pub(super) fn handle_effects(&mut self) -> Result<(), LogFault> {
-        loop {
+        self.has_postponed_entries = false;
+        while !self.has_postponed_entries {
             self.node.set_overloaded(self.backlog.is_full());
             let Some(mut effects) = self.node.poll() else {
                 break;
@@ -63,6 +68,8 @@ impl NodeLoop {
         self.requeue_lost(&committed);
         let bytes = committed.iter().map(|entry| entry.data.len()).sum();
         self.backlog.push(last.index, bytes);
+        self.has_postponed_entries =
+            bytes >= LARGE_BATCH_BYTES && last.index < self.node.status().committed;
         if self.is_alone && committed.len() == 1 {
             let is_applied = self.try_apply.as_ref().is_some_and(|apply| apply(last));
             if is_applied {

@@ -78,13 +78,13 @@ impl NodeLoop {
     /// Passes the messages of other members to the node. Proposals that they forward are queued.
     pub(super) fn take_messages(&mut self, inbox: &mut Inbox, now: Instant) {
         self.node.unix_millis = self.wiring.clock.unix_millis();
-        let usable_bytes = (self.wiring.usable_by_log)();
+        let space_bytes = (self.wiring.space_for_backlog)();
         for message in inbox.messages.drain(..) {
             // The leader sends dropped entries again. By then apply or the disk may have caught up.
             // An empty append behind them is dropped too. Its rejection would bring a probe too
             // early, and a dropped probe is repeated only after an election timeout.
             let is_full =
-                self.node.is_apply_backlog_full(usable_bytes) || self.node.is_log_backlog_full();
+                self.node.is_apply_backlog_full(space_bytes) || self.node.is_log_backlog_full();
             if is_full
                 && message.r#type == message_type::APPEND
                 && (!message.entries.is_empty() || message.index > self.node.status().last_index)

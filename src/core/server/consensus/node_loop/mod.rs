@@ -89,8 +89,8 @@ pub struct Wiring {
     pub snapshot_refused: Box<dyn FnMut(u64) + Send>,
     /// Returns whether other members may run etcd.
     pub may_have_etcd: Box<dyn Fn() -> bool + Send>,
-    /// Returns the bytes of disk space that the log may still use.
-    pub usable_by_log: Box<dyn Fn() -> u64 + Send>,
+    /// Returns the argument of [`Node::is_apply_backlog_full`].
+    pub space_for_backlog: Box<dyn Fn() -> u64 + Send>,
     pub on_effects: OnEffects,
     /// Called once, when there is another member for the first time.
     pub start_writer: StartWriter,
@@ -131,6 +131,8 @@ pub struct NodeLoop {
     commit_notices: CommitNotices,
     reads: PendingReads,
     backlog: Backlog,
+    /// Whether the last turn has left committed entries for the next one.
+    has_postponed_entries: bool,
     is_sole_voter: bool,
     is_alone: bool,
     /// The commit index when this member became the only one. A removed member may have served
@@ -214,6 +216,7 @@ impl NodeLoop {
             commit_notices: CommitNotices::default(),
             reads: PendingReads::default(),
             backlog: Backlog::default(),
+            has_postponed_entries: false,
             first_wait_skipped: !options.initial_election_tick_advance,
             awaits_successor: false,
             stop_deadline: None,
@@ -262,9 +265,8 @@ impl NodeLoop {
         let timer = Timer::new()?;
         let mut timer_due = None;
         while self.turn()? == Turn::Continue {
-            if self.node.has_more_to_send() {
-                // The next turn reads the log for a follower. The links must send and receive all
-                // else first.
+            if self.has_more_to_read() {
+                // The links must send and receive all else first.
                 sleep(Duration::from_millis(1)).await;
             } else if self.has_work() {
                 yield_now().await;
@@ -298,7 +300,12 @@ impl NodeLoop {
 
     /// Whether the next turn has anything to do before the next tick.
     pub fn has_work(&self) -> bool {
-        self.node.has_more_to_send() || self.mailbox.has_work(self.wakes_on())
+        self.has_more_to_read() || self.mailbox.has_work(self.wakes_on())
+    }
+
+    /// Whether the next turn reads the log, for a follower or for the apply thread.
+    fn has_more_to_read(&self) -> bool {
+        self.node.has_more_to_send() || self.has_postponed_entries
     }
 
     /// When the next turn is due, even if the mailbox stays empty.

@@ -92,7 +92,7 @@ fn member_with(
     let (faults_in, faults) = unbounded();
     let wiring = Wiring {
         on_effects: Box::new(|_| {}),
-        usable_by_log: Box::new(|| u64::MAX),
+        space_for_backlog: Box::new(|| u64::MAX),
         may_have_etcd: Box::new(|| false),
         metrics: Arc::new(crate::metrics::Metrics::new(&[], false)),
         apply: Box::new(move |task| drop(tasks_in.send(task))),

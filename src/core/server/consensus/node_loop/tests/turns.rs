@@ -100,7 +100,7 @@ impl Stepped {
         let clock = Arc::new(SimulatedClock::new(Instant::now(), unix_millis));
         let wiring = Wiring {
             on_effects: Box::new(|_| {}),
-            usable_by_log: Box::new(|| u64::MAX),
+            space_for_backlog: Box::new(|| u64::MAX),
             may_have_etcd: Box::new(|| false),
             metrics: Arc::new(crate::metrics::Metrics::new(&[], false)),
             apply: Box::new(move |task| drop(tasks_in.send(task))),
@@ -288,6 +288,38 @@ fn large_puts() -> Vec<Bytes> {
         Proposal::new(id, Command::Put(put)).encode()
     };
     (1..=64).map(put).collect()
+}
+
+/// Regression: one turn read the whole backlog from a slow disk, and the leader lost its quorum.
+#[test]
+fn long_backlog_is_passed_on_in_several_turns() {
+    let mut leader = Stepped::new();
+    leader.lead();
+    for data in large_puts().into_iter().take(20) {
+        leader.receive(wire::Message {
+            r#type: message_type::PROPOSE,
+            entries: vec![wire::Entry {
+                data,
+                ..Default::default()
+            }],
+            ..Default::default()
+        });
+    }
+    leader.handle.deliver(vec![wire::Message {
+        r#type: APPEND_RESPONSE,
+        from: 2,
+        to: 1,
+        term: 2,
+        index: 3 + 20,
+        ..Default::default()
+    }]);
+    let mut passed_on = Vec::new();
+    while leader.raft.has_work() {
+        leader.raft.turn().unwrap();
+        let entries = leader.tasks.try_iter().map(|task| task.entries().len());
+        passed_on.push(entries.sum::<usize>());
+    }
+    assert_eq!(passed_on, [5; 4]);
 }
 
 /// Regression: these proposals were dropped, and the followers' clients waited until they timed
