@@ -23,6 +23,10 @@ const UNAPPLIED_BYTES_MAX: u64 = 1 << 30;
 /// applied, the state file grows by as much again. A start reads them several times, so they must
 /// fit the system's cache. A recovery applies them in memory.
 const SPACE_PART: u64 = 4;
+/// An entry counts as at least this many of those bytes, which even a tiny put takes when it is applied.
+const UNAPPLIED_ENTRY_BYTES_MIN: u64 = 512;
+/// A leader that lags for this many further election timeouts hands over, however little it has to apply.
+const LAGGING_ELECTIONS_MAX: usize = 2;
 /// After a transfer of leadership that has not helped, the next one waits this many election timeouts.
 const TRANSFER_PAUSE_ELECTIONS: usize = 2;
 /// A leader refuses proposals when it has accepted this many bytes during an overload.
@@ -35,6 +39,8 @@ pub(super) struct ApplyLag {
     is_overloaded: bool,
     /// The bytes that this member has proposed as the leader since the overload began.
     proposed_bytes: usize,
+    /// The ticks for which this member has led and lagged without a break.
+    lagging_ticks: usize,
     /// The followers whose last heartbeat response reported no lag, with the term of that response.
     without_lag: BTreeMap<u64, u64>,
     /// The followers whose last report was that they are overloaded.
@@ -94,7 +100,10 @@ impl Node {
     /// space or the memory, whichever is smaller.
     pub fn is_apply_backlog_full(&self, space_bytes: u64) -> bool {
         let bytes_max = (space_bytes / SPACE_PART).min(UNAPPLIED_BYTES_MAX);
-        self.holds_committed() && self.log_growth.index_within(bytes_max) > self.applied
+        let has_many_bytes = || self.log_growth.index_within(bytes_max) > self.applied;
+        let entries_max = bytes_max / UNAPPLIED_ENTRY_BYTES_MIN;
+        let has_many_entries = || self.raw.raft.raft_log.last_index() > self.applied + entries_max;
+        self.holds_committed() && (has_many_bytes() || has_many_entries())
     }
 
     /// Takes the next batch of output of the `raft` crate, without committed entries that are held.
@@ -154,14 +163,18 @@ impl Node {
 
     /// Transfers leadership if clients of other members wait for this member's state machine.
     ///
-    /// A new leader renews no lease until it has applied the entries of earlier terms. And an
-    /// overloaded one soon refuses all proposals.
+    /// A new leader renews no lease until it has applied the entries of earlier terms. An overloaded
+    /// one soon refuses all proposals. And no leader renews a lease before it has applied its grant.
     pub(super) fn tick_apply_lag(&mut self) {
         if !self.is_leader() || !self.apply_lags() {
+            self.apply_lag.lagging_ticks = 0;
             return;
         }
+        self.apply_lag.lagging_ticks += 1;
         let is_new = !self.is_of_this_term(self.applied);
-        let delays_others = is_new || self.apply_lag.proposed_bytes > PROPOSED_BYTES_MAX / 2;
+        let will_refuse = self.apply_lag.proposed_bytes > PROPOSED_BYTES_MAX / 2;
+        let ticks_max = LAGGING_ELECTIONS_MAX * self.options.election_ticks;
+        let delays_others = is_new || will_refuse || self.apply_lag.lagging_ticks > ticks_max;
         if delays_others && self.transfer_target().is_some_and(|id| self.keeps_up(id)) {
             let reason = "this member is behind in applying entries";
             self.transfer_to_faster_member(reason, TRANSFER_PAUSE_ELECTIONS);

@@ -79,6 +79,18 @@ fn follower_acknowledges_entries_until_its_log_has_no_space() {
     assert!(!node.is_apply_backlog_full(space_bytes));
 }
 
+/// Regression: a recovery was killed for its memory, because a backlog had 1.7 million tiny entries.
+#[test]
+fn tiny_entries_fill_the_log_by_their_number() {
+    let (mut node, log) = overloaded_follower();
+    let space_bytes = 4 * 10 * 512;
+    for _ in 0..=10 {
+        assert!(!node.is_apply_backlog_full(space_bytes));
+        append(&mut node, &log, wire::Entry::default());
+    }
+    assert!(node.is_apply_backlog_full(space_bytes));
+}
+
 /// Member 2 after a restart, with all entries in its log still to apply.
 fn restarted(log: &Arc<MemoryLog>) -> Node {
     let applied = AppliedState {
@@ -237,10 +249,12 @@ fn leader_slows_down_only_if_a_quorum_of_overloaded_followers_would_replace_it()
 
 #[test]
 fn overloaded_leader_hands_over_before_it_refuses_proposals() {
-    let (mut node, log) = overloaded_leader();
     for mebibytes in [8, 16, 24] {
-        node.propose(&vec![large_entry().data; 8]).unwrap();
-        commit(&mut node, &log);
+        let (mut node, log) = overloaded_leader();
+        for _ in 0..mebibytes / 8 {
+            node.propose(&vec![large_entry().data; 8]).unwrap();
+            commit(&mut node, &log);
+        }
         let hands_over = (0..11).any(|_| {
             node.step(message(HEARTBEAT_RESPONSE_KIND, 2));
             node.tick();

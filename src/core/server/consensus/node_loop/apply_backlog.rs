@@ -5,6 +5,8 @@ use std::collections::VecDeque;
 /// Bytes of committed entries that may wait for the apply thread. Beyond that, committed entries
 /// stay in the log.
 const APPLY_BACKLOG_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// Each entry counts as this many bytes more. A tiny one was measured at 135 bytes of memory.
+const ENTRY_BYTES: usize = 160;
 
 /// Committed entries that wait for the apply thread: the last index and size of each batch.
 #[derive(Default)]
@@ -14,7 +16,9 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    pub(super) fn push(&mut self, last: u64, bytes: usize) {
+    /// Adds a batch that ends at index `last`, and whose entries have `data_bytes` together.
+    pub(super) fn push(&mut self, last: u64, entries: usize, data_bytes: usize) {
+        let bytes = data_bytes + entries * ENTRY_BYTES;
         self.batches.push_back((last, bytes));
         self.bytes += bytes;
     }
@@ -42,13 +46,23 @@ mod tests {
     #[test]
     fn backlog_holds_what_is_not_applied() {
         let mut backlog = Backlog::default();
-        backlog.push(9, 2 * APPLY_BACKLOG_BYTES_MAX);
-        backlog.push(10, APPLY_BACKLOG_BYTES_MAX);
+        backlog.push(9, 1, 2 * APPLY_BACKLOG_BYTES_MAX);
+        backlog.push(10, 1, APPLY_BACKLOG_BYTES_MAX - ENTRY_BYTES);
         assert!(!backlog.is_full());
-        backlog.push(12, 1);
+        backlog.push(12, 2, 1);
         assert!(backlog.is_full());
         backlog.applied(11);
         assert!(!backlog.is_full());
-        assert_eq!(backlog.bytes, 1);
+        assert_eq!(backlog.bytes, 2 * ENTRY_BYTES + 1);
+    }
+
+    /// Regression: a follower with 128 MiB was killed when it held 800,000 tiny entries.
+    #[test]
+    fn tiny_entries_fill_the_backlog_by_their_number() {
+        let mut backlog = Backlog::default();
+        for batch in 1..=200 {
+            backlog.push(batch * 1000, 1000, 30_000);
+        }
+        assert!(backlog.is_full());
     }
 }

@@ -67,7 +67,7 @@ impl NodeLoop {
         let Some(last) = committed.last() else { return };
         self.requeue_lost(&committed);
         let bytes = committed.iter().map(|entry| entry.data.len()).sum();
-        self.backlog.push(last.index, bytes);
+        self.backlog.push(last.index, committed.len(), bytes);
         self.has_postponed_entries =
             bytes >= LARGE_BATCH_BYTES && last.index < self.node.status().committed;
         if self.is_alone && committed.len() == 1 {
