@@ -58,7 +58,8 @@ impl Store {
         }
         applier.end_batch();
         let closed = applier.close_generation().unwrap();
-        let flush = Flush::new(closed.state, closed.generation, None);
+        let flush = Flush::new(closed.state, closed.generation, None)
+            .expect("the keys of deletes are readable");
         flush.commit().unwrap();
         flush.finish(&backend);
         Self {

@@ -86,7 +86,8 @@ impl Machine {
         let rows = slice
             .map(|slice| self.sweep.rows(slice, &state, rows.saturating_mul(3), rows))
             .transpose();
-        let flush = Flush::new(state, generation, rows.map_err(|error| error.to_string())?);
+        let flush = Flush::new(state, generation, rows.map_err(|error| error.to_string())?)
+            .map_err(|error| error.to_string())?;
         flush.commit().map_err(|error| error.to_string())?;
         let swept = flush.finish(&self.backend);
         self.compact_on_disk = compact_revision;

@@ -28,7 +28,7 @@ fn make(path: &Path) {
         txn.end();
     }
     let generation = backend.rotate().unwrap();
-    let flush = Flush::new(backend.state(), generation, None);
+    let flush = Flush::new(backend.state(), generation, None).unwrap();
     flush.commit().unwrap();
     flush.finish(&backend);
 }

@@ -243,14 +243,12 @@ impl PrefixQuotas {
     ///
     /// # Errors
     /// If the previous version of a changed key cannot be read.
-    pub fn record(
-        &mut self,
-        store: &MvccStore,
-        RevisionChanges { revision, changes }: &RevisionChanges,
-    ) -> Result<()> {
+    pub fn record(&mut self, store: &MvccStore, written: &RevisionChanges) -> Result<()> {
         if self.0.is_empty() {
             return Ok(());
         }
+        store.read_keys_of_deletes(written)?;
+        let RevisionChanges { revision, changes } = written;
         let state = store.backend().state();
         let view = View::new(state.clone(), *revision);
         let keys: BTreeSet<_> = changes

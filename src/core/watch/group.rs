@@ -84,6 +84,12 @@ impl Groups {
         &mut self.groups[id]
     }
 
+    /// Returns whether any group may have a changed key. It needs no key of a large delete.
+    pub(crate) fn may_match(&self, revision: &RevisionChanges) -> bool {
+        let mut groups = self.groups.iter();
+        groups.any(|(_, group)| revision.changes.may_change(&group.keys.range()))
+    }
+
     /// Calls `found` with the synced watchers of each group that has this key.
     pub(crate) fn search_synced(&self, key: &Bytes, mut found: impl FnMut(&[usize])) {
         if let Some(&id) = self.by_key.get(key) {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use quorate_state::{
     key_range::KeyRange,
-    mvcc::{RevisionPart, Revisions},
+    mvcc::{RevisionChanges, RevisionPart, Revisions},
 };
 
 use crate::sync::atomic::{AtomicBool, Ordering};
@@ -54,6 +54,12 @@ pub trait History: Send + Sync + 'static {
         revision: i64,
         sub: u32,
     ) -> Result<RevisionPart, HistoryError>;
+    /// Reads the keys that the large deletes of a new revision lack. They stay pending if a snapshot
+    /// has replaced the store since then.
+    ///
+    /// # Errors
+    /// If the state file cannot be read or is damaged.
+    fn read_keys_of_deletes(&self, written: &RevisionChanges) -> Result<(), WatchFault>;
     /// Returns the record that `key` had before main revision `before`. `None` if it had none, or
     /// it is compacted.
     ///

@@ -271,6 +271,10 @@ impl History for MemoryHistory {
         })
     }
 
+    fn read_keys_of_deletes(&self, _: &RevisionChanges) -> Result<(), WatchFault> {
+        Ok(())
+    }
+
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError> {
         let inner = self.0.lock();
         inner.check(before - 1)?;

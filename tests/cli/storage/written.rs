@@ -166,7 +166,8 @@ impl Written {
                         .unwrap()
                 };
                 let flush =
-                    Flush::new(closed.state, closed.generation, (index == 2200).then(sweep));
+                    Flush::new(closed.state, closed.generation, (index == 2200).then(sweep))
+                        .unwrap();
                 drop(disk);
                 lmdb.commit(&mut |batch| flush.write(&mut compressor.wrap(batch)))
                     .unwrap();

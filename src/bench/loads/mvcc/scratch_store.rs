@@ -38,7 +38,7 @@ impl ScratchStore {
         self.disk.close();
         let backend = self.store.backend();
         if let Some(generation) = backend.rotate().or_else(|| backend.state().closed.clone()) {
-            let flush = Flush::new(backend.state(), generation, None);
+            let flush = Flush::new(backend.state(), generation, None)?;
             flush.commit()?;
             flush.finish(backend);
         }

@@ -95,7 +95,7 @@ impl Replay {
             .applier
             .close_generation()
             .expect("each generation is written before the next is closed");
-        let flush = Flush::new(closed.state, closed.generation, None);
+        let flush = Flush::new(closed.state, closed.generation, None)?;
         flush.commit()?;
         flush.finish(&self.backend);
         Ok(())

@@ -90,7 +90,7 @@ impl TestMember {
         } = self.applier.close_generation().unwrap();
         // Small plans, because a plan may end between any two revisions.
         let rows = slice.map(|slice| self.sweep.rows(slice, &state, 3 * rows, rows).unwrap());
-        let flush = Flush::new(state, generation, rows);
+        let flush = Flush::new(state, generation, rows).unwrap();
         self.under_way = Some((flush, slice, compact_revision, false));
     }
 

@@ -4,6 +4,7 @@
 //! revisions must match the model.
 
 mod draw;
+mod large_deletes;
 mod member;
 mod wire;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_state::{
     key_range::KeyRange,
-    mvcc::{MvccStore, Revision, RevisionPart, Revisions},
+    mvcc::{MvccStore, Revision, RevisionChanges, RevisionPart, Revisions},
 };
 use quorate_storage::backend::BackendError;
 use quorate_watch::{History, HistoryError, WatchFault};
@@ -69,6 +69,11 @@ impl History for StoreHistory {
     ) -> Result<RevisionPart, HistoryError> {
         let from = Revision::new(revision, sub);
         self.read_from(revision, |store| store.revision_part(keys, from))
+    }
+
+    fn read_keys_of_deletes(&self, written: &RevisionChanges) -> Result<(), WatchFault> {
+        let read = self.0.read_keys_of_deletes(written);
+        read.map_err(|error| WatchFault(error.to_string()))
     }
 
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError> {

@@ -229,7 +229,7 @@ impl Applier {
                 .quotas
                 .write()
                 .record(&self.state.store, changes)?;
-            self.remove_ttls(command, changes);
+            self.remove_ttls(command, changes)?;
         } else {
             assert_eq!(added, 0, "a command that changes no key adds no revision");
         }
@@ -511,18 +511,18 @@ impl Applier {
     }
 
     /// Removes the TTLs of the files that a command of the v3 API has changed.
-    fn remove_ttls(&self, command: &Command, changed: &RevisionChanges) {
-        if matches!(command, Command::Tree(_) | Command::TreeTxn(_)) {
-            return;
+    fn remove_ttls(&self, command: &Command, changed: &RevisionChanges) -> Result<(), Fault> {
+        let is_of_tree = matches!(command, Command::Tree(_) | Command::TreeTxn(_));
+        if is_of_tree || self.state.tree.records.read().deadlines().next().is_none() {
+            return Ok(());
         }
-        let mut records = self.state.tree.records.write();
-        if records.deadlines().next().is_some() {
-            records.remove_ttls(
-                changed.revision,
-                changed.changes.keys(),
-                &self.state.generation(),
-            );
-        }
+        self.state.store.read_keys_of_deletes(changed)?;
+        self.state.tree.records.write().remove_ttls(
+            changed.revision,
+            changed.changes.keys(),
+            &self.state.generation(),
+        );
+        Ok(())
     }
 
     /// Raises the format of the cluster. A format that stores the state differently converts it

@@ -117,17 +117,23 @@ pub(crate) fn delete_range(
 ) -> Result<DeleteReply> {
     let mut previous = Collector::new(Shown::Record);
     let generation = Arc::clone(txn.generation());
-    let deleted = txn.delete_range(
-        &KeyRange::new(&request.key, &request.range_end),
-        |key, found| {
+    let range = KeyRange::new(&request.key, &request.range_end);
+    // Without the keys, each lease must be searched. That pays only if the keys outnumber them.
+    let deleted = if !request.prev_kv
+        && let Some(deleted) = txn.delete_unread(&range, lessor.len())?
+    {
+        lessor.detach_range(&range, &generation);
+        deleted
+    } else {
+        txn.delete_range(&range, |key, found| {
             if request.prev_kv {
                 reads.deleted(&mut previous, key, found);
             }
             if found.version.lease != 0 {
                 lessor.detach(found.version.lease, key, &generation);
             }
-        },
-    )?;
+        })?
+    };
     let previous = previous.finish(&txn.view())?;
     reads.count(&previous);
     Ok(DeleteReply {

@@ -67,7 +67,7 @@ impl World {
                     .next_slice(&*disk, usize::MAX)
                     .unwrap()
             });
-            let flush = Flush::new(state, generation, swept);
+            let flush = Flush::new(state, generation, swept).unwrap();
             flush.commit().unwrap();
             flush.finish(backend);
         }

@@ -197,6 +197,8 @@ impl Changes {
         reads: &mut Reads,
     ) -> Result<(), BackendError> {
         let earlier = txn.changes().count();
+        let view = txn.view();
+        view.read_deleted_keys(|delete| delete.main == txn.main())?;
         for change in self.of_keys {
             change_key(txn, lessor, change, reads)?;
         }

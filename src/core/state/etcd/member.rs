@@ -67,5 +67,5 @@ pub fn begin_etcd_mode(
     let closed = Applier::open(state)?
         .close_generation()
         .expect("no generation was closed before");
-    Ok(Flush::new(closed.state, closed.generation, None).commit()?)
+    Ok(Flush::new(closed.state, closed.generation, None)?.commit()?)
 }

@@ -13,6 +13,8 @@ use quorate_storage::{
     revision::Revision,
 };
 
+use crate::key_range::KeyRange;
+
 /// A granted lease.
 #[derive(Debug, Default)]
 pub struct Lease {
@@ -267,6 +269,32 @@ impl Lessor {
         self.totals -= KeyTotals::of(key);
         out.delete_attachments(id, &[revision]);
     }
+
+    /// Detaches all keys of `range`, which must not be reversed, from their leases.
+    pub(crate) fn detach_range(&mut self, range: &KeyRange, out: &Generation) {
+        let boxed = |key: &Bytes| Box::<[u8]>::from(&key[..]);
+        let start = Bound::Included(boxed(range.start()));
+        let end = range
+            .end()
+            .map_or(Bound::Unbounded, |end| Bound::Excluded(boxed(&end)));
+        for (id, lease) in &mut self.leases {
+            let mut keys = lease.keys.0.write();
+            let mut revisions = Vec::new();
+            for (key, revision) in keys.extract_if((start.as_ref(), end.as_ref()), |_, _| true) {
+                lease.totals -= KeyTotals::of(&key);
+                self.totals -= KeyTotals::of(&key);
+                revisions.push(revision);
+            }
+            if revisions.is_empty() {
+                continue;
+            }
+            if keys.is_empty() {
+                *keys = Keys::new();
+                self.with_keys -= 1;
+            }
+            out.delete_attachments(*id, &revisions);
+        }
+    }
 }
 
 fn write(id: i64, lease: &Lease, out: &Generation) {
@@ -295,6 +323,29 @@ mod tests {
             .collect();
         assert_eq!(rows.len(), 1);
         assert_eq!(lessor.totals(), KeyTotals { count: 1, bytes: 1 });
+    }
+
+    #[test]
+    fn detaching_a_range_equals_detaching_each_of_its_keys() {
+        let attached = [(1, "a"), (1, "b"), (2, "bb"), (2, "c"), (3, "d")];
+        let [by_range, by_keys] = [true, false].map(|is_range| {
+            let mut lessor = Lessor::default();
+            let out = Generation::default();
+            for (main, (id, key)) in (2..).zip(attached) {
+                lessor.grant(id, 60, &out);
+                lessor.attach(id, &key.into(), Revision::new(main, 0), &out);
+            }
+            if is_range {
+                lessor.detach_range(&KeyRange::Between("b".into(), "d".into()), &out);
+            } else {
+                for (id, key) in &attached[1..4] {
+                    lessor.detach(*id, key.as_bytes(), &out);
+                }
+            }
+            let rows = out.small().clone();
+            (format!("{lessor:?}"), rows)
+        });
+        assert_eq!(by_range, by_keys);
     }
 
     #[test]

@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use quorate_storage::backend::{
-    KeyTotals, Result,
+    KeyTotals, RangeDelete, Result,
     index::{self, Cursor, IndexTree, Item, Subtree, Visit},
 };
 
@@ -64,6 +64,14 @@ impl View {
                     }
                 }
             }
+        }
+        let is_cut = |delete: &RangeDelete| delete.is_cut_by(range.start(), end.as_deref());
+        for delete in self.pending_deletes().filter(|delete| is_cut(delete)) {
+            *steps_left = steps_left.saturating_sub(delete.keys.len());
+            if *steps_left == 0 {
+                return Ok(totals);
+            }
+            self.read_keys_of(delete)?;
         }
         for generation in self.generations() {
             let (added, visited) =

@@ -3,7 +3,7 @@
 use std::{borrow::Cow, ops::Range};
 
 use bytes::Bytes;
-use quorate_storage::backend::KeyList;
+use quorate_storage::backend::{KeyList, RangeDelete};
 
 use super::record::DeleteEncoder;
 use crate::key_range::KeyRange;
@@ -62,6 +62,8 @@ struct LargeDeletes {
     main: i64,
     /// The keys of each delete, with the number of single changes before it.
     deletes: Vec<(usize, KeyList)>,
+    /// The start and the end of each of them.
+    ranges: Vec<(Bytes, Option<Bytes>)>,
 }
 
 impl ChangeList {
@@ -69,11 +71,20 @@ impl ChangeList {
         self.single.push(change);
     }
 
-    /// Adds the delete of `keys` at main revision `main`.
-    pub(super) fn push_deletes(&mut self, keys: KeyList, main: i64) {
+    /// Adds a large delete.
+    pub(super) fn push_deletes(&mut self, delete: &RangeDelete) {
         let large = self.large.get_or_insert_default();
-        large.main = main;
-        large.deletes.push((self.single.len(), keys));
+        large.main = delete.first.main;
+        large.deletes.push((self.single.len(), delete.keys.clone()));
+        large
+            .ranges
+            .push((delete.start.clone(), delete.end.clone()));
+    }
+
+    /// Returns `false` if all changes are large deletes outside of `range`. It needs none of their keys.
+    pub fn may_change(&self, range: &KeyRange) -> bool {
+        let mut deleted = self.large.iter().flat_map(|large| &large.ranges);
+        !self.single.is_empty() || deleted.any(|(start, end)| range.overlaps(start, end.as_deref()))
     }
 
     /// Returns the number of changes.
@@ -149,6 +160,12 @@ impl ChangeList {
             let single = single.iter().map(|change| change.key.clone());
             single.chain(deleted.into_iter().flat_map(KeyList::iter))
         })
+    }
+
+    /// Returns whether a large delete lacks its keys. Only the sizes of the list are known then; see
+    /// [`MvccStore::read_keys_of_deletes`](super::MvccStore::read_keys_of_deletes).
+    pub fn is_pending(&self) -> bool {
+        self.large_deletes().any(KeyList::is_pending)
     }
 
     /// Returns the changes that are not part of a large delete, in order.
@@ -231,17 +248,27 @@ impl From<Vec<Change>> for ChangeList {
 
 #[cfg(test)]
 mod tests {
+    use quorate_storage::revision::Revision;
+
     use super::*;
 
     #[test]
     fn large_deletes_keep_their_place_among_other_changes() {
         let single = |key: &[u8]| Change::delete(key, 5, &mut DeleteEncoder::default());
+        let large = |keys: &[&str]| RangeDelete {
+            start: Bytes::new(),
+            end: None,
+            is_complete: false,
+            main: 5,
+            keys: keys.iter().collect(),
+            first: Revision::new(5, 0),
+        };
         let mut list = ChangeList::default();
-        list.push_deletes(["a", "b"].into_iter().collect(), 5);
+        list.push_deletes(&large(&["a", "b"]));
         list.push(single(b"c"));
         assert_eq!(list.count(), 3);
-        list.push_deletes(["d"].into_iter().collect(), 5);
-        list.push_deletes(["e"].into_iter().collect(), 5);
+        list.push_deletes(&large(&["d"]));
+        list.push_deletes(&large(&["e"]));
         list.push(single(b"f"));
 
         assert_eq!(list.keys().collect::<Vec<_>>().concat(), b"abcdef");

@@ -11,7 +11,7 @@ use quorate_storage::{
     revision::Revision,
 };
 
-use super::compact::SweepSlice;
+use super::{compact::SweepSlice, view::View};
 
 /// A generation that is being written to disk.
 pub struct Flush {
@@ -23,12 +23,23 @@ pub struct Flush {
 impl Flush {
     /// Prepares to write `generation`, the closed one of `state`, and to delete the rows of
     /// `sweep`, which was planned for this state.
-    pub fn new(state: Arc<State>, generation: Arc<Generation>, sweep: Option<SweepSlice>) -> Self {
-        Self {
+    ///
+    /// # Errors
+    /// If the keys of a large delete cannot be read from the state file, or its index is damaged.
+    pub fn new(
+        state: Arc<State>,
+        generation: Arc<Generation>,
+        sweep: Option<SweepSlice>,
+    ) -> Result<Self> {
+        let view = View::new(Arc::clone(&state), i64::MAX);
+        for delete in generation.deletes() {
+            view.read_keys_of(delete)?;
+        }
+        Ok(Self {
             state,
             generation,
             sweep,
-        }
+        })
     }
 
     /// Writes everything in one synced commit.
@@ -69,7 +80,7 @@ fn write_generation(batch: &mut dyn Batch, generation: &Generation) -> Result<()
     // LMDB first reuses the scattered pages of replaced nodes. If the index takes those, the records
     // of a growing store get adjacent pages, and a scan reads many at a time.
     index::add_versions(batch, generation.sorted_versions())?;
-    for row in generation.records(Revision::default()) {
+    for row in generation.records(Revision::default(), i64::MAX) {
         batch.append(
             Table::Record,
             row.revision.record_key(row.tombstone).as_ref(),
@@ -125,7 +136,7 @@ mod tests {
             txn.end();
             if number % 500 == 0 {
                 let generation = backend.rotate().unwrap();
-                let flush = Flush::new(backend.state(), generation, None);
+                let flush = Flush::new(backend.state(), generation, None).unwrap();
                 flush.commit().unwrap();
                 flush.finish(&backend);
             }

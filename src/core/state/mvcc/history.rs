@@ -236,7 +236,7 @@ impl View {
         }
         self.unflushed_changes(range, flushed, &mut steps_left, |change| {
             window.add(change.revision.main, (change.revision, change.tombstone));
-        });
+        })?;
         let mut changes: Changes = window.items.into_iter().map(|(_, change)| change).collect();
         changes.sort_unstable();
         Ok((steps_left > 0).then_some((changes, window.to)))

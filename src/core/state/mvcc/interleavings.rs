@@ -46,7 +46,7 @@ fn flush(store: &MvccStore, swept_to: Option<i64>) {
     });
     let closed = backend.rotate().unwrap();
     thread::yield_now();
-    let flush = Flush::new(backend.state(), closed, slice);
+    let flush = Flush::new(backend.state(), closed, slice).unwrap();
     flush.commit().unwrap();
     thread::yield_now();
     flush.finish(backend);

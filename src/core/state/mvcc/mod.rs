@@ -2,7 +2,8 @@
 //!
 //! - **Write.** A [`WriteTxn`] gives each change a [`Revision`] of the next main revision, and adds
 //!   it to the backend's active generation in memory. Readers of older revisions don't see it.
-//!   Publishing the main revision makes all changes visible at once.
+//!   Publishing the main revision makes all changes visible at once. A large delete only counts its
+//!   keys; see [`pending_deletes`].
 //! - **Read.** A [`View`] merges the generations in memory with the disk, at one revision. It
 //!   [counts](View::count) a range without reading its keys. The records of a large result are
 //!   only [`Located`], and read later in parts.
@@ -25,6 +26,7 @@ mod kv_list;
 mod located;
 #[cfg(test)]
 mod model_tests;
+mod pending_deletes;
 mod range;
 mod record;
 mod scan;

@@ -133,9 +133,15 @@ impl World {
             let each = |key: &[u8], last: &Found| {
                 found.push((Bytes::copy_from_slice(key), last.revision.main));
             };
-            txn.delete_range(&range, each).unwrap();
-            assert!(found == expected, "{range:?}");
-            for (sub, (key, _)) in (0..).zip(found) {
+            if self.random.random()
+                && let Some(deleted) = txn.delete_unread(&range, 0).unwrap()
+            {
+                assert_eq!(deleted, expected.len(), "{range:?}");
+            } else {
+                txn.delete_range(&range, each).unwrap();
+                assert!(found == expected, "{range:?}");
+            }
+            for (sub, (key, _)) in (0..).zip(expected) {
                 self.model
                     .get_mut(&key)
                     .unwrap()
@@ -178,7 +184,7 @@ impl World {
             .unwrap();
         self.plan.take_if(|_| slice.end.is_some());
         let generation = backend.rotate().unwrap();
-        let flush = Flush::new(backend.state(), generation, Some(slice));
+        let flush = Flush::new(backend.state(), generation, Some(slice)).unwrap();
         flush.commit().unwrap();
         self.committed = Some(flush);
     }
@@ -472,4 +478,119 @@ fn check_large_delete(store: &MvccStore, deleted: &RevisionChanges, all: &KeyRan
         let expected = deleted.changes.iter().skip(skipped);
         assert!(expected.map(|change| change.record.clone()).eq(records));
     }
+}
+
+/// Returns a store in which a transaction has deleted 3,000 keys with the prefix `a/`, and then put one
+/// of them again. Those keys are on disk, in a closed generation and in the active one. A later
+/// revision puts another of them.
+fn with_large_delete(reads_keys: bool) -> (World, RevisionChanges) {
+    let mut world = World::new(4);
+    put_all(&mut world, "a", 0..2000);
+    put_all(&mut world, "b", 0..10);
+    let put = |txn: &mut WriteTxn<'_>, number: u32| {
+        let key = Bytes::from(format!("a/{number:05}"));
+        txn.put(&key, b"new", 0, txn.get(&key).unwrap().as_ref());
+    };
+    let write = |world: &World, work: &dyn Fn(&mut WriteTxn<'_>)| {
+        let mut disk = WriterDisk::default();
+        let mut txn = WriteTxn::begin(&world.store, &mut disk);
+        work(&mut txn);
+        txn.end().unwrap()
+    };
+    write(&world, &|txn| (1500..2500).for_each(|at| put(txn, at)));
+    world.flush();
+    write(&world, &|txn| (2400..3000).for_each(|at| put(txn, at)));
+    let deleted = write(&world, &|txn| {
+        let range = KeyRange::Between("a/".into(), "a0".into());
+        txn.delete(b"b/00003");
+        let count = if reads_keys {
+            txn.delete_range(&range, |_, _| ()).unwrap()
+        } else {
+            txn.delete_unread(&range, 0).unwrap().unwrap()
+        };
+        assert_eq!(count, 3000);
+        put(txn, 7);
+    });
+    write(&world, &|txn| put(txn, 5000));
+    (world, deleted)
+}
+
+/// Regression: on a store that exceeds the cache, all writes waited seconds for the keys of a delete.
+#[test]
+fn keys_of_a_large_delete_are_read_only_by_those_that_need_them() {
+    type Read = fn(&mut World, &RevisionChanges) -> String;
+    fn count(world: &World, start: &'static str, end: &'static str) -> String {
+        let view = world.store.view_at(0).unwrap().0;
+        let range = KeyRange::Between(start.into(), end.into());
+        format!("{:?}", view.totals(&range, &mut { usize::MAX }).unwrap())
+    }
+    fn search(world: &World, key: &'static str) -> String {
+        let (key, to) = (KeyRange::One(key.into()), world.store.current_revision());
+        let found = world.store.history_of(&key, 2, to, usize::MAX).unwrap();
+        format!("{:?}", found.unwrap())
+    }
+    let without_keys: [Read; 5] = [
+        |world, _| count(world, "a", "c"),
+        |world, _| count(world, "a/", "a0"),
+        |world, _| count(world, "a0", "c"),
+        |world, _| search(world, "b/00003"),
+        |world, deleted| format!("{:?}", hash_kv(&world.store, deleted.revision - 1).unwrap()),
+    ];
+    let with_keys: [Read; 7] = [
+        |world, _| count(world, "a/01", "c"),
+        |world, _| count(world, "a", "a/01"),
+        |world, _| search(world, "a/02450"),
+        |world, _| format!("{:?}", hash_kv(&world.store, 0).unwrap()),
+        |world, deleted| {
+            let (all, from) = (KeyRange::From("a".into()), deleted.revision);
+            let part = world.store.revision_part(&all, Revision::new(from, 2900));
+            format!("{:?}", part.unwrap())
+        },
+        |world, deleted| {
+            world.store.read_keys_of_deletes(deleted).unwrap();
+            format!("{:?}", deleted.changes.iter().collect::<Vec<_>>())
+        },
+        |world, _| {
+            let current = world.store.current_revision();
+            world.store.compact(current).unwrap();
+            world.flush();
+            world.check_disk();
+            format!("{:?}", hash_kv(&world.store, 0).unwrap())
+        },
+    ];
+    for (reads, stays_pending) in [(&without_keys[..], true), (&with_keys[..], false)] {
+        for (number, read) in reads.iter().enumerate() {
+            let [(expected, _), found] = [true, false].map(|reads_keys| {
+                let (mut world, deleted) = with_large_delete(reads_keys);
+                (read(&mut world, &deleted), deleted.changes.is_pending())
+            });
+            assert!(found == (expected, stays_pending), "read {number}");
+        }
+    }
+}
+
+#[test]
+fn count_with_few_steps_gives_up_instead_of_reading_deleted_keys() {
+    let (world, deleted) = with_large_delete(false);
+    let view = world.store.view_at(0).unwrap().0;
+    let mut steps_left = 2000;
+    let part = KeyRange::From("a/01".into());
+    view.count(&part, &mut steps_left).unwrap();
+    assert!(steps_left == 0 && deleted.changes.is_pending());
+}
+
+#[test]
+fn keys_of_a_delete_are_read_at_once_if_its_transaction_has_changed_them() {
+    let mut world = World::new(4);
+    put_all(&mut world, "a", 0..6000);
+    let between =
+        |start: &'static str, end: &'static str| KeyRange::Between(start.into(), end.into());
+    let mut disk = WriterDisk::default();
+    let mut txn = WriteTxn::begin(&world.store, &mut disk);
+    txn.put(&"a/05000x".into(), b"v", 0, None);
+    let mut delete = |start, end| txn.delete_unread(&between(start, end), 0).unwrap();
+    assert_eq!(delete("a/04", "a/06"), None);
+    assert_eq!(delete("a/00", "a/02"), Some(2000));
+    assert_eq!(delete("a/01", "a/04"), None);
+    assert_eq!(delete("a/02", "a/04"), Some(2000));
 }

@@ -5,7 +5,7 @@ use std::{borrow::Cow, cell::OnceCell, sync::Arc};
 use bytes::Bytes;
 use quorate_storage::{
     backend::{
-        BackendError, DurableRead, Found, Generation, IndexKey, Result, State, Table,
+        BackendError, DurableRead, Found, Generation, IndexKey, RangeDelete, Result, State, Table,
         index::{self, Cursor},
         unpack_record, unpacked_len,
     },
@@ -127,10 +127,14 @@ impl View {
         flushed: Revision,
         steps_left: &mut usize,
         mut each: impl FnMut(UnflushedChange),
-    ) {
+    ) -> Result<()> {
         let steps_before = *steps_left;
         let first = IndexKey::new(range.start().clone(), self.upper);
         let end = range.end();
+        let is_wanted = |delete: &&RangeDelete| {
+            delete.first <= self.upper && delete.overlaps(range.start(), end.as_deref())
+        };
+        self.read_deleted_keys(|delete| is_wanted(&delete))?;
         for layer in self
             .generations()
             .flat_map(|generation| generation.layers())
@@ -138,6 +142,7 @@ impl View {
             let deleted = layer
                 .delete
                 .iter()
+                .filter(is_wanted)
                 .flat_map(|delete| delete.revisions_in(&first.key, end.as_deref()));
             let versions = layer
                 .versions
@@ -159,6 +164,7 @@ impl View {
             }
         }
         self.state.active.add_read_steps(steps_before - *steps_left);
+        Ok(())
     }
 
     /// Returns the record of a version that [`Self::get`] or a scan found.
@@ -217,6 +223,7 @@ impl View {
         {
             return Ok(Cow::Borrowed(record));
         }
+        self.read_deleted_keys(|delete| delete.main == revision.main && delete.first <= revision)?;
         let held = self
             .generations()
             .find_map(|generation| generation.record(revision));
@@ -259,11 +266,12 @@ impl View {
             }
             next = Revision::new(revision.main, revision.sub + 1);
         }
+        self.read_deleted_keys(|delete| next.main <= delete.first.main)?;
         // The closed generation may already be on disk, so continue after what was read there.
         let held: Vec<_> = self.generations().collect();
         for generation in held.into_iter().rev() {
-            for row in generation.records(next) {
-                if row.revision > self.upper || !each(row.revision, row.tombstone, &row.record)? {
+            for row in generation.records(next, self.upper.main) {
+                if !each(row.revision, row.tombstone, &row.record)? {
                     return Ok(());
                 }
                 next = Revision::new(row.revision.main, row.revision.sub + 1);

@@ -278,6 +278,37 @@ impl<'a> WriteTxn<'a> {
         Ok(keys.len())
     }
 
+    /// Deletes the keys of `range` without reading them, and returns their number. The list of these
+    /// keys stays pending: see [`pending_deletes`](super::pending_deletes).
+    ///
+    /// Returns `None` and changes nothing if the keys are few, or fewer than `keys_min`. So it does if
+    /// this transaction has changed the range, because no revision shows that state.
+    pub(crate) fn delete_unread(
+        &mut self,
+        range: &KeyRange,
+        keys_min: usize,
+    ) -> Result<Option<usize>> {
+        if matches!(range, KeyRange::One(_)) || self.has_changed(range) {
+            return Ok(None);
+        }
+        let view = self.view_at(self.before);
+        let keys = KeyList::pending(view.totals(range, &mut { usize::MAX })?);
+        if keys.len() < keys_min.max(LAYER_STEPS_MIN) {
+            return Ok(None);
+        }
+        self.add_layer(&keys, Some(range));
+        Ok(Some(keys.len()))
+    }
+
+    /// Whether this transaction may have changed a key of `range`.
+    fn has_changed(&self, range: &KeyRange) -> bool {
+        let mut single = self.changes.single().iter();
+        let deletes = self.state.active.deletes();
+        let mut own_deletes = deletes.filter(|delete| delete.main == self.main());
+        single.any(|change| range.contains(&change.key))
+            || own_deletes.any(|delete| range.overlaps(&delete.start, delete.end.as_deref()))
+    }
+
     /// Deletes `keys`, which must exist.
     pub(crate) fn delete_keys(&mut self, keys: &KeyList) {
         if keys.len() < LAYER_STEPS_MIN {
@@ -304,15 +335,16 @@ impl<'a> WriteTxn<'a> {
             }
         };
         let first = self.take_revisions(keys.len());
-        self.changes.push_deletes(keys.clone(), first.main);
-        self.state.active.delete_range(RangeDelete {
+        let delete = RangeDelete {
             start,
             end,
             is_complete: emptied.is_some(),
             main: self.revision(),
             keys: keys.clone(),
             first,
-        });
+        };
+        self.changes.push_deletes(&delete);
+        self.state.active.delete_range(delete);
     }
 
     /// Makes the changes readable. Returns them, or `None` if there were none.

@@ -63,7 +63,7 @@ impl World {
         let ClosedGeneration {
             generation, state, ..
         } = self.applier.close_generation().unwrap();
-        let flush = Flush::new(state, generation, None);
+        let flush = Flush::new(state, generation, None).unwrap();
         flush.commit().unwrap();
         flush.finish(self.state.store.backend());
     }

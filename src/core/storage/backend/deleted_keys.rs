@@ -1,7 +1,9 @@
 //! The delete of many keys, as a generation holds it until its flush.
 //!
-//! All other writes wait while a delete is applied. So apply only collects the keys.
-//! Their tombstones are encoded when a flush or a reader needs them.
+//! All other writes wait while a delete is applied. So apply only counts the keys, or at most
+//! collects them. Their tombstones are encoded when a flush or a reader needs them.
+
+use std::ops::Range;
 
 use bytes::Bytes;
 use prost::Message;
@@ -20,7 +22,8 @@ pub struct RangeDelete {
     pub is_complete: bool,
     /// The main revision from which on the keys are deleted.
     pub main: i64,
-    /// The deleted keys. Their revisions are `first` and the following ones.
+    /// The deleted keys. Their revisions are `first` and the following ones. If the list is pending,
+    /// they are all keys that the range had before `main`.
     pub keys: KeyList,
     pub first: Revision,
 }
@@ -32,6 +35,19 @@ impl RangeDelete {
         self.main <= main && is_in_range && (self.is_complete || self.keys.contains(key))
     }
 
+    /// Whether the range of the delete may share keys with `[start, end)`.
+    pub fn overlaps(&self, start: &[u8], end: Option<&[u8]>) -> bool {
+        let ends_after_start = self.end.as_ref().is_none_or(|own| *start < **own);
+        ends_after_start && end.is_none_or(|end| *self.start < *end)
+    }
+
+    /// Whether `start` or `end` lies inside the range of the delete. Only then does a count of
+    /// `[start, end)` need the deleted keys.
+    pub fn is_cut_by(&self, start: &[u8], end: Option<&[u8]>) -> bool {
+        let ends_inside = end.is_some_and(|end| self.end.as_ref().is_none_or(|own| *end < **own));
+        self.overlaps(start, end) && (*self.start < *start || ends_inside)
+    }
+
     /// Returns the revisions of the tombstones of the deleted keys in `[start, end)`.
     pub fn revisions_in(&self, start: &[u8], end: Option<&[u8]>) -> impl Iterator<Item = Revision> {
         let positions = self.keys.positions(start, end);
@@ -40,6 +56,12 @@ impl RangeDelete {
 
     /// Returns the size of the deleted keys in `[start, end)`.
     pub(super) fn totals_in(&self, start: &[u8], end: Option<&[u8]>) -> KeyTotals {
+        if !self.overlaps(start, end) {
+            return KeyTotals::default();
+        }
+        if !self.is_cut_by(start, end) {
+            return self.keys.totals();
+        }
         let mut totals = match end {
             Some(end) => self.keys.totals_below(end.max(start)),
             None => self.keys.totals(),
@@ -51,12 +73,18 @@ impl RangeDelete {
     /// Returns the deleted keys whose tombstones have revision `from` or a later one, each with
     /// that revision.
     pub(super) fn keys_from(&self, from: Revision) -> impl Iterator<Item = (Bytes, Revision)> {
+        let positions = self.positions_from(from);
+        positions.map(|at| (self.keys.key(at), self.revision_of(at)))
+    }
+
+    /// Returns the numbers of the keys whose tombstones have revision `from` or a later one.
+    pub(super) fn positions_from(&self, from: Revision) -> Range<usize> {
         let skipped = if from.main > self.first.main {
             self.keys.len()
         } else {
             (from.max(self.first).sub - self.first.sub) as usize
         };
-        (skipped..self.keys.len()).map(|at| (self.keys.key(at), self.revision_of(at)))
+        skipped..self.keys.len()
     }
 
     fn revision_of(&self, at: usize) -> Revision {

@@ -1,22 +1,32 @@
 //! Sorted keys in little memory.
 //!
-//! All other writes wait while the keys of a delete are collected, and touching new memory is a
-//! third of that time. So neighbouring keys form a [`Chunk`], which has their common prefix only once.
+//! Neighbouring keys form a [`Chunk`], which has their common prefix only once. A list may be
+//! *pending*: its size is known, and its keys are read later, by the first thread that needs them.
 
 use std::{fmt, ops::Range, sync::Arc};
 
 use bytes::Bytes;
+use once_cell::sync::OnceCell;
 
-use super::{KeyTotals, index::common_prefix};
+use super::{KeyTotals, Result, index::common_prefix};
 
 /// A chunk ends when it has this many keys, or when they have this many bytes.
 const CHUNK_KEYS: usize = 256;
 const CHUNK_BYTES: usize = 256 * 1024;
 
 /// Keys in ascending order. Clones share them.
-#[derive(Clone, Default, PartialEq, Eq)]
+///
+/// While the list is [pending](Self::pending), all functions that need a key panic.
+#[derive(Clone, PartialEq, Eq)]
 pub struct KeyList {
-    chunks: Arc<Vec<Chunk>>,
+    totals: KeyTotals,
+    chunks: Arc<OnceCell<Vec<Chunk>>>,
+}
+
+impl Default for KeyList {
+    fn default() -> Self {
+        KeyListBuilder::default().finish()
+    }
 }
 
 /// Consecutive keys of a list. There is at least one.
@@ -71,18 +81,47 @@ impl Chunk {
 }
 
 impl KeyList {
+    /// Returns a list of this size, which gets its keys from [`Self::fill`].
+    pub fn pending(totals: KeyTotals) -> Self {
+        Self {
+            totals,
+            chunks: Arc::default(),
+        }
+    }
+
+    /// Returns whether the list lacks its keys.
+    pub fn is_pending(&self) -> bool {
+        self.chunks.get().is_none()
+    }
+
+    /// Takes the keys that `read` returns, if the list is pending. Further callers wait meanwhile.
+    ///
+    /// # Errors
+    /// Those of `read`. The list then stays pending.
+    ///
+    /// # Panics
+    /// If the keys do not have the size of the list.
+    pub fn fill(&self, read: impl FnOnce() -> Result<KeyListBuilder>) -> Result<()> {
+        let read_chunks = || {
+            let mut keys = read()?;
+            assert_eq!(keys.totals(), self.totals, "a list keeps its size");
+            keys.end_chunk();
+            Ok(keys.chunks)
+        };
+        self.chunks.get_or_try_init(read_chunks).map(drop)
+    }
+
     pub fn len(&self) -> usize {
-        self.totals().count as usize
+        self.totals.count as usize
     }
 
     pub fn is_empty(&self) -> bool {
-        self.chunks.is_empty()
+        self.len() == 0
     }
 
     /// Returns the number of keys, and their whole length.
     pub fn totals(&self) -> KeyTotals {
-        let last = self.chunks.last();
-        last.map_or_else(KeyTotals::default, |it| it.totals_up_to(it.ends.len()))
+        self.totals
     }
 
     /// Returns copies of the keys, in order.
@@ -103,7 +142,8 @@ impl KeyList {
     /// If there are not that many keys.
     pub fn key(&self, at: usize) -> Bytes {
         let first_of = |chunk: &Chunk| chunk.before.count as usize;
-        let chunk = &self.chunks[self.chunks.partition_point(|it| first_of(it) <= at) - 1];
+        let chunks = self.chunks();
+        let chunk = &chunks[chunks.partition_point(|it| first_of(it) <= at) - 1];
         let suffix = chunk.suffix(at - first_of(chunk));
         [&chunk.prefix, suffix].concat().into()
     }
@@ -132,12 +172,20 @@ impl KeyList {
             Some(suffix) => chunk.suffix(chunk.ends.len() - 1) < suffix,
             None => *chunk.prefix < *key,
         };
-        self.chunks.get(self.chunks.partition_point(is_below))
+        let chunks = self.chunks();
+        chunks.get(chunks.partition_point(is_below))
+    }
+
+    fn chunks(&self) -> &[Chunk] {
+        self.chunks.get().expect("the caller has filled the list")
     }
 }
 
 impl fmt::Debug for KeyList {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_pending() {
+            return write!(out, "{} pending keys", self.len());
+        }
         out.debug_list().entries(self.iter()).finish()
     }
 }
@@ -162,6 +210,15 @@ impl KeyListBuilder {
         if self.ends.len() == CHUNK_KEYS || self.bytes.len() >= CHUNK_BYTES {
             self.end_chunk();
         }
+    }
+
+    /// Returns the number of keys so far, and their whole length.
+    pub fn totals(&self) -> KeyTotals {
+        let of_next_chunk = KeyTotals {
+            count: self.ends.len() as i64,
+            bytes: self.bytes.len() as i64,
+        };
+        self.totals + of_next_chunk
     }
 
     fn end_chunk(&mut self) {
@@ -195,7 +252,8 @@ impl KeyListBuilder {
     pub fn finish(mut self) -> KeyList {
         self.end_chunk();
         KeyList {
-            chunks: Arc::new(self.chunks),
+            totals: self.totals,
+            chunks: Arc::new(self.chunks.into()),
         }
     }
 }

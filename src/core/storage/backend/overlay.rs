@@ -3,6 +3,9 @@
 //! Its versions are in a list of [`Layer`]s, which usually has only one. A delete of many keys
 //! begins a new layer. Its keys are already sorted, so they need not be inserted one by one. And
 //! if it leaves no key in its range, reads skip that range in all older layers and on disk.
+//!
+//! The list of its keys may be [pending](super::KeyList::pending). A caller must fill that before it
+//! asks for the versions or the records of the delete, or counts a part of it.
 
 use std::{
     cmp::Ordering,
@@ -274,7 +277,7 @@ impl Generation {
     }
 
     /// The deletes of the layers, oldest first.
-    fn deletes(&self) -> impl Iterator<Item = &RangeDelete> {
+    pub fn deletes(&self) -> impl Iterator<Item = &RangeDelete> {
         self.layers().filter_map(|layer| layer.delete.as_ref())
     }
 
@@ -356,11 +359,12 @@ impl Generation {
         (added, visited)
     }
 
-    /// Returns all records from revision `from` on, in order. The writer may continue meanwhile.
-    pub fn records(&self, from: Revision) -> impl Iterator<Item = RecordRow> {
+    /// Returns all records from revision `from` up to main revision `to`, in order. The writer may
+    /// continue meanwhile.
+    pub fn records(&self, from: Revision, to: i64) -> impl Iterator<Item = RecordRow> {
         let mut next = from;
         let parts = std::iter::from_fn(move || {
-            let rows = self.next_records(next, RECORDS_PER_LOCK);
+            let rows = self.next_records(next, to, RECORDS_PER_LOCK);
             let last = rows.last()?.revision;
             next = Revision::new(last.main, last.sub + 1);
             Some(rows)
@@ -370,19 +374,20 @@ impl Generation {
 
     /// Returns the record of exactly this revision.
     pub fn record(&self, revision: Revision) -> Option<Bytes> {
-        let row = self.next_records(revision, 1).pop()?;
+        let row = self.next_records(revision, revision.main, 1).pop()?;
         (row.revision == revision).then_some(row.record)
     }
 
-    /// Returns the first records from revision `from` on, at most `limit`. If there are any, it
-    /// returns at least one.
-    fn next_records(&self, from: Revision, limit: usize) -> Vec<RecordRow> {
+    /// Returns the first records from revision `from` up to main revision `to`, at most `limit`. If
+    /// there are any, it returns at least one.
+    fn next_records(&self, from: Revision, to: i64, limit: usize) -> Vec<RecordRow> {
         // While this is locked, the writer cannot add a record and then a delete behind it.
         let records = self.records.read();
         let rows = &records[records.partition_point(|row| row.revision < from)..];
+        let rows = &rows[..rows.partition_point(|row| row.revision.main <= to)];
         let next_delete = self
             .deletes()
-            .find(|delete| delete.keys_from(from).next().is_some());
+            .find(|delete| delete.first.main <= to && !delete.positions_from(from).is_empty());
         let before_delete = next_delete.map_or(rows.len(), |delete| {
             rows.partition_point(|row| row.revision < delete.first)
         });
@@ -534,7 +539,7 @@ mod tests {
         assert!(generation.get(&"j".into(), 9).is_none());
 
         let records = |from| -> Vec<_> {
-            let rows = generation.records(Revision::new(from, 0));
+            let rows = generation.records(Revision::new(from, 0), i64::MAX);
             rows.map(|row| (row.revision.main, row.tombstone)).collect()
         };
         assert_eq!(records(3), [(5, false), (7, true), (9, false)]);

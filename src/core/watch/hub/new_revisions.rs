@@ -27,11 +27,35 @@ impl WatchHub {
     /// Distributes new revisions, in order. Revisions that the hub already has are skipped.
     ///
     /// # Errors
-    /// [`WatchFault`] if a previous value could not be read.
+    /// [`WatchFault`] if a previous value or the keys of a large delete could not be read.
     pub fn on_changes(&mut self, revisions: &[Arc<RevisionChanges>]) -> Result<(), WatchFault> {
         if self.watchers.is_empty() {
             return Ok(());
         }
+        let has_keys = |one: &RevisionChanges| !one.changes.is_pending();
+        for run in revisions.chunk_by(|a, b| has_keys(a) && has_keys(b)) {
+            if has_keys(&run[0]) || self.prepare_pending(&run[0])? {
+                self.deliver_all(run)?;
+            }
+        }
+        self.answer_waiting_progress();
+        Ok(())
+    }
+
+    /// Reads the keys that the large deletes of a revision lack, and returns whether it must be
+    /// delivered. Reading can take seconds, so a revision that no watcher needs is skipped.
+    fn prepare_pending(&mut self, written: &RevisionChanges) -> Result<bool, WatchFault> {
+        let may_skip = written.revision == self.revision + 1 && self.held.first().is_none();
+        if may_skip && !self.groups.may_match(written) {
+            self.revision = written.revision;
+            return Ok(false);
+        }
+        self.history.read_keys_of_deletes(written)?;
+        // If a snapshot has replaced the store, watchers read the revision from the new history.
+        Ok(!written.changes.is_pending())
+    }
+
+    fn deliver_all(&mut self, revisions: &[Arc<RevisionChanges>]) -> Result<(), WatchFault> {
         let mut announced = 0;
         for (at, changes) in revisions.iter().enumerate() {
             if at == announced {
@@ -44,7 +68,6 @@ impl WatchHub {
                 self.deliver(changes)?;
             }
         }
-        self.answer_waiting_progress();
         Ok(())
     }
 

@@ -331,7 +331,7 @@ impl Flusher {
         };
         let swept_records = rows.as_ref().map_or(0, |swept| swept.records.len());
         let bytes = generation.bytes() + BYTES_PER_ROW * (versions + swept_records);
-        let flush = Flush::new(state, generation, rows);
+        let flush = Flush::new(state, generation, rows)?;
         Ok(Some(Flushing {
             flush,
             applied,

@@ -61,7 +61,7 @@ impl Flusher {
             .rows(slice, &state, self.records_per_plan, rows_max)?;
         let bytes = BYTES_PER_ROW * rows.records.len();
         let no_changes = Arc::default();
-        let flush = Flush::new(state, no_changes, Some(rows));
+        let flush = Flush::new(state, no_changes, Some(rows))?;
         self.record_commit(bytes, self.write(&flush)?);
         self.measure_disk()?;
         let swept = flush.finish(&self.backend).expect("it has a slice");

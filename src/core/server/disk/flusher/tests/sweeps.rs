@@ -175,7 +175,7 @@ fn sweep_writes_each_page_about_once() {
         let generation = world.backend.rotate().unwrap();
         let state = world.backend.state();
         let rows = world.sweep.rows(slice, &state, usize::MAX, ROWS).unwrap();
-        let flush = Flush::new(state, generation, Some(rows));
+        let flush = Flush::new(state, generation, Some(rows)).unwrap();
         flush.commit().unwrap();
         world
             .sweep
