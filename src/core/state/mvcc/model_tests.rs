@@ -594,3 +594,35 @@ fn keys_of_a_delete_are_read_at_once_if_its_transaction_has_changed_them() {
     assert_eq!(delete("a/01", "a/04"), None);
     assert_eq!(delete("a/02", "a/04"), Some(2000));
 }
+
+/// Regression: each delete searched all earlier puts, so one transaction stopped all writes for 22 s.
+#[test]
+fn delete_does_not_search_the_changes_of_a_wide_transaction() {
+    let mut world = World::new(4);
+    put_all(&mut world, "a", 0..2000);
+    let mut disk = WriterDisk::default();
+    let mut txn = WriteTxn::begin(&world.store, &mut disk);
+    for number in 0..200 {
+        txn.put(&format!("b/{number}").into(), b"v", 0, None);
+    }
+    let range = KeyRange::Between("a/".into(), "a0".into());
+    assert_eq!(txn.delete_unread(&range, 0).unwrap(), None);
+}
+
+#[test]
+fn repeated_delete_does_not_step_over_keys_that_are_gone() {
+    let world = World::new(4);
+    let range = KeyRange::From("a/".into());
+    let mut disk = WriterDisk::default();
+    let mut txn = WriteTxn::begin(&world.store, &mut disk);
+    for number in 0..2000 {
+        txn.put(&format!("a/{number}").into(), b"v", 0, None);
+    }
+    txn.delete_range(&range, |_, _| ()).unwrap();
+    txn.end();
+
+    let mut txn = WriteTxn::begin(&world.store, &mut disk);
+    let steps = txn.generation().read_steps();
+    assert_eq!(txn.delete_unread(&range, 0).unwrap(), None);
+    assert_eq!(txn.generation().read_steps(), steps);
+}

@@ -21,6 +21,9 @@ use crate::key_range::KeyRange;
 
 /// A delete gets a separate layer if it has this many keys, or steps over this many versions.
 const LAYER_STEPS_MIN: usize = 1024;
+/// A delete searches at most this many earlier changes of its transaction. Otherwise a wide
+/// transaction would take quadratic time.
+const SEARCHED_CHANGES_MAX: usize = 128;
 
 /// The writer's read transaction on the disk, kept open for a batch of write transactions.
 ///
@@ -282,18 +285,25 @@ impl<'a> WriteTxn<'a> {
     /// keys stays pending: see [`pending_deletes`](super::pending_deletes).
     ///
     /// Returns `None` and changes nothing if the keys are few, or fewer than `keys_min`. So it does if
-    /// this transaction has changed the range, because no revision shows that state.
+    /// this transaction may have changed the range, because no revision shows that state.
     pub(crate) fn delete_unread(
         &mut self,
         range: &KeyRange,
         keys_min: usize,
     ) -> Result<Option<usize>> {
-        if matches!(range, KeyRange::One(_)) || self.has_changed(range) {
+        if matches!(range, KeyRange::One(_)) || self.may_have_changed(range) {
             return Ok(None);
         }
         let view = self.view_at(self.before);
+        // A count also steps over the keys that are gone, however often a transaction repeats it.
+        let mut scan = view.scan(range)?;
+        for _ in 0..LAYER_STEPS_MIN {
+            if scan.next_key()?.is_none() {
+                return Ok(None);
+            }
+        }
         let keys = KeyList::pending(view.totals(range, &mut { usize::MAX })?);
-        if keys.len() < keys_min.max(LAYER_STEPS_MIN) {
+        if keys.len() < keys_min {
             return Ok(None);
         }
         self.add_layer(&keys, Some(range));
@@ -301,7 +311,10 @@ impl<'a> WriteTxn<'a> {
     }
 
     /// Whether this transaction may have changed a key of `range`.
-    fn has_changed(&self, range: &KeyRange) -> bool {
+    fn may_have_changed(&self, range: &KeyRange) -> bool {
+        if self.changes.single().len() > SEARCHED_CHANGES_MAX {
+            return true;
+        }
         let mut single = self.changes.single().iter();
         let deletes = self.state.active.deletes();
         let mut own_deletes = deletes.filter(|delete| delete.main == self.main());
