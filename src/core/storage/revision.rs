@@ -16,6 +16,9 @@ pub(crate) const RECORD_KEY_BYTES: usize = 17;
 pub(crate) const TOMBSTONE_MARK: u8 = b't';
 
 impl Revision {
+    /// A position behind all changes.
+    pub const MAX: Self = Self::new(i64::MAX, u32::MAX);
+
     pub const fn new(main: i64, sub: u32) -> Self {
         Self { main, sub }
     }

@@ -4,10 +4,15 @@
 //! ends of its range, and those in which keys were created or deleted after its revision. Then it
 //! adds the creations and deletes that are still in memory.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
-use quorate_storage::backend::{
-    KeyTotals, RangeDelete, Result,
-    index::{self, Cursor, IndexTree, Item, Subtree, Visit},
+use quorate_storage::{
+    backend::{
+        KeyTotals, RangeDelete, Result,
+        index::{self, Cursor, IndexTree, Item, Subtree, Visit},
+    },
+    revision::Revision,
 };
 
 use super::view::View;
@@ -30,6 +35,34 @@ impl View {
 
     /// Like [`Self::count`], but also adds up the lengths of the keys.
     pub(crate) fn totals(&self, range: &KeyRange, steps_left: &mut usize) -> Result<KeyTotals> {
+        let (start, end) = (range.start(), range.end());
+        let overlaps = |delete: &&RangeDelete| delete.overlaps(start, end.as_deref());
+        let pending: Vec<_> = self.pending_deletes().filter(overlaps).collect();
+        if !pending.iter().any(|it| it.is_cut_by(start, end.as_deref())) {
+            return self.totals_of_whole_deletes(range, steps_left);
+        }
+        // A delete that lacks its keys cannot count a part of them. But that part was empty afterwards.
+        let mut totals = KeyTotals::default();
+        for part in split_at_deletes(range, &pending) {
+            *steps_left = steps_left.saturating_sub(pending.len());
+            if *steps_left == 0 {
+                break;
+            }
+            let covering = pending.iter().filter(|it| it.hides(part.start(), i64::MAX));
+            totals += match covering.map(|delete| delete.first).max() {
+                Some(emptied) => self.added_keys(&part, emptied, steps_left),
+                None => self.totals_of_whole_deletes(&part, steps_left)?,
+            };
+        }
+        Ok(totals)
+    }
+
+    /// Like [`Self::totals`], for a range that has all or nothing of each delete that lacks its keys.
+    fn totals_of_whole_deletes(
+        &self,
+        range: &KeyRange,
+        steps_left: &mut usize,
+    ) -> Result<KeyTotals> {
         let disk = self.disk()?;
         let main = self.upper().main;
         let end = range.end();
@@ -65,23 +98,23 @@ impl View {
                 }
             }
         }
-        let is_cut = |delete: &RangeDelete| delete.is_cut_by(range.start(), end.as_deref());
-        for delete in self.pending_deletes().filter(|delete| is_cut(delete)) {
-            *steps_left = steps_left.saturating_sub(delete.keys.len());
-            if *steps_left == 0 {
-                return Ok(totals);
-            }
-            self.read_keys_of(delete)?;
-        }
+        Ok(totals + self.added_keys(range, flushed, steps_left))
+    }
+
+    /// Returns by how much the keys of `range` have grown after a revision that is still in memory, or
+    /// after the last one on disk.
+    fn added_keys(&self, range: &KeyRange, after: Revision, steps_left: &mut usize) -> KeyTotals {
+        let end = range.end();
+        let mut totals = KeyTotals::default();
         for generation in self.generations() {
             let (added, visited) =
-                generation.added_keys(range.start(), end.as_ref(), flushed, self.upper());
+                generation.added_keys(range.start(), end.as_ref(), after, self.upper());
             totals += added;
             let steps = visited / CHANGES_PER_STEP;
             *steps_left = steps_left.saturating_sub(steps);
             generation.add_read_steps(steps);
         }
-        Ok(totals)
+        totals
     }
 
     /// Returns a short end of `range` that has at least its last `keys` keys.
@@ -128,4 +161,20 @@ impl View {
         }
         Ok((skipped, Bytes::copy_from_slice(cursor.key())))
     }
+}
+
+/// Divides `range` wherever one of the `deletes` begins or ends.
+fn split_at_deletes(range: &KeyRange, deletes: &[&RangeDelete]) -> Vec<KeyRange> {
+    let bounds = deletes
+        .iter()
+        .flat_map(|delete| std::iter::once(&delete.start).chain(&delete.end));
+    let is_inside = |bound: &&Bytes| *bound > range.start() && range.contains(bound);
+    let mut parts = Vec::new();
+    let mut start = range.start();
+    for bound in bounds.filter(is_inside).collect::<BTreeSet<_>>() {
+        parts.push(KeyRange::Between(start.clone(), bound.clone()));
+        start = bound;
+    }
+    parts.push(range.starting_at(start.clone()));
+    parts
 }

@@ -80,7 +80,7 @@ fn write_generation(batch: &mut dyn Batch, generation: &Generation) -> Result<()
     // LMDB first reuses the scattered pages of replaced nodes. If the index takes those, the records
     // of a growing store get adjacent pages, and a scan reads many at a time.
     index::add_versions(batch, generation.sorted_versions())?;
-    for row in generation.records(Revision::default(), i64::MAX) {
+    for row in generation.records(Revision::default(), Revision::MAX) {
         batch.append(
             Table::Record,
             row.revision.record_key(row.tombstone).as_ref(),

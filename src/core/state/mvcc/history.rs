@@ -198,8 +198,12 @@ type Changes = Vec<(Revision, bool)>;
 impl View {
     /// Whether the main revision of `from` has a record at that sub-revision or a later one.
     fn has_records_from(&self, from: Revision) -> Result<bool> {
+        let view = Self::new(Arc::clone(&self.state), from.main.min(self.upper().main));
+        if view.pending_deletes().any(|delete| delete.reaches(from)) {
+            return Ok(true);
+        }
         let mut has_records = false;
-        self.stored_records(from, |revision, _, _| {
+        view.stored_records(from, |revision, _, _| {
             has_records = revision.main == from.main;
             Ok(false)
         })?;

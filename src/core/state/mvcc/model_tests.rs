@@ -529,16 +529,23 @@ fn keys_of_a_large_delete_are_read_only_by_those_that_need_them() {
         let found = world.store.history_of(&key, 2, to, usize::MAX).unwrap();
         format!("{:?}", found.unwrap())
     }
-    let without_keys: [Read; 5] = [
+    let without_keys: [Read; 9] = [
         |world, _| count(world, "a", "c"),
         |world, _| count(world, "a/", "a0"),
         |world, _| count(world, "a0", "c"),
-        |world, _| search(world, "b/00003"),
-        |world, deleted| format!("{:?}", hash_kv(&world.store, deleted.revision - 1).unwrap()),
-    ];
-    let with_keys: [Read; 7] = [
         |world, _| count(world, "a/01", "c"),
         |world, _| count(world, "a", "a/01"),
+        |world, _| count(world, "a/00005", "a/06"),
+        |world, _| search(world, "b/00003"),
+        |world, deleted| {
+            let first = world
+                .store
+                .history(deleted.revision - 2, deleted.revision, 0);
+            format!("{:?}", first.unwrap())
+        },
+        |world, deleted| format!("{:?}", hash_kv(&world.store, deleted.revision - 1).unwrap()),
+    ];
+    let with_keys: [Read; 5] = [
         |world, _| search(world, "a/02450"),
         |world, _| format!("{:?}", hash_kv(&world.store, 0).unwrap()),
         |world, deleted| {
@@ -570,13 +577,33 @@ fn keys_of_a_large_delete_are_read_only_by_those_that_need_them() {
 }
 
 #[test]
-fn count_with_few_steps_gives_up_instead_of_reading_deleted_keys() {
-    let (world, deleted) = with_large_delete(false);
-    let view = world.store.view_at(0).unwrap().0;
-    let mut steps_left = 2000;
-    let part = KeyRange::From("a/01".into());
-    view.count(&part, &mut steps_left).unwrap();
-    assert!(steps_left == 0 && deleted.changes.is_pending());
+fn parts_of_overlapping_deletes_are_counted_without_their_keys() {
+    let mut world = World::new(4);
+    put_all(&mut world, "a", 0..9000);
+    let key = |number: usize| Bytes::from(format!("a/{number:05}"));
+    let mut revisions = Vec::new();
+    for deleted in [1000..5000, 3000..7000, 2000..4500, 0..8000] {
+        let mut disk = WriterDisk::default();
+        let mut txn = WriteTxn::begin(&world.store, &mut disk);
+        let range = KeyRange::Between(key(deleted.start), key(deleted.end));
+        txn.delete_unread(&range, 0).unwrap().unwrap();
+        for number in deleted.step_by(2) {
+            txn.put(&key(number), b"v", 0, None);
+        }
+        revisions.push(txn.end().unwrap());
+    }
+    for written in &revisions {
+        let view = world.store.view_at(written.revision).unwrap().0;
+        for (start, end) in [(0, 2500), (1000, 4000), (3500, 3600), (4500, 9000), (1, 9)] {
+            let range = KeyRange::Between(key(start), key(end));
+            let (mut scan, mut scanned) = (view.scan(&range).unwrap(), 0);
+            while scan.next_key().unwrap().is_some() {
+                scanned += 1;
+            }
+            assert_eq!(view.count(&range, &mut { usize::MAX }).unwrap(), scanned);
+        }
+    }
+    assert!(revisions.iter().all(|written| written.changes.is_pending()));
 }
 
 #[test]

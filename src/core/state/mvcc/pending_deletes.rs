@@ -8,7 +8,7 @@
 //! file has its compaction, and the flush that writes the delete has read its keys.
 
 use quorate_storage::backend::{
-    BackendError, KeyListBuilder, RangeDelete, Result, Table, index::IndexTree,
+    BackendError, Generation, KeyListBuilder, RangeDelete, Result, Table, index::IndexTree,
 };
 
 use super::{event::RevisionChanges, store::MvccStore, view::View};
@@ -40,7 +40,16 @@ impl View {
     /// Returns the deletes up to the view's revision that lack their keys.
     pub(super) fn pending_deletes(&self) -> impl Iterator<Item = &RangeDelete> {
         self.generations()
-            .flat_map(|generation| generation.deletes())
+            .flat_map(|generation| self.pending_deletes_of(generation))
+    }
+
+    /// Like [`Self::pending_deletes`], for one generation. They are in the order of their revisions.
+    pub(super) fn pending_deletes_of<'a>(
+        &self,
+        generation: &'a Generation,
+    ) -> impl Iterator<Item = &'a RangeDelete> {
+        generation
+            .deletes()
             .filter(|delete| delete.first <= self.upper() && delete.keys.is_pending())
     }
 

@@ -266,15 +266,21 @@ impl View {
             }
             next = Revision::new(revision.main, revision.sub + 1);
         }
-        self.read_deleted_keys(|delete| next.main <= delete.first.main)?;
         // The closed generation may already be on disk, so continue after what was read there.
         let held: Vec<_> = self.generations().collect();
         for generation in held.into_iter().rev() {
-            for row in generation.records(next, self.upper.main) {
-                if !each(row.revision, row.tombstone, &row.record)? {
-                    return Ok(());
+            // The keys of a delete are read only when the iteration reaches them.
+            for pending in self.pending_deletes_of(generation).map(Some).chain([None]) {
+                let end = pending.map_or(self.upper, |delete| delete.first);
+                for row in generation.records(next, end) {
+                    if !each(row.revision, row.tombstone, &row.record)? {
+                        return Ok(());
+                    }
+                    next = Revision::new(row.revision.main, row.revision.sub + 1);
                 }
-                next = Revision::new(row.revision.main, row.revision.sub + 1);
+                if let Some(delete) = pending.filter(|delete| delete.reaches(next)) {
+                    self.read_keys_of(delete)?;
+                }
             }
         }
         Ok(())

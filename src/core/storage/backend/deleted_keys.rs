@@ -77,8 +77,13 @@ impl RangeDelete {
         positions.map(|at| (self.keys.key(at), self.revision_of(at)))
     }
 
+    /// Whether it has a tombstone with revision `from` or a later one. That needs no key.
+    pub fn reaches(&self, from: Revision) -> bool {
+        !self.positions_from(from).is_empty()
+    }
+
     /// Returns the numbers of the keys whose tombstones have revision `from` or a later one.
-    pub(super) fn positions_from(&self, from: Revision) -> Range<usize> {
+    fn positions_from(&self, from: Revision) -> Range<usize> {
         let skipped = if from.main > self.first.main {
             self.keys.len()
         } else {

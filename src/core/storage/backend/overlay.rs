@@ -323,7 +323,7 @@ impl Generation {
     }
 
     /// Returns by how much the keys in `[start, end)` have grown in the revisions `(after, to]`.
-    /// Both must be the last revision of a transaction, or beyond it. Also returns the number of
+    /// A large delete counts as a whole, at its first revision. Also returns the number of
     /// changes that this has visited.
     pub fn added_keys(
         &self,
@@ -359,12 +359,12 @@ impl Generation {
         (added, visited)
     }
 
-    /// Returns all records from revision `from` up to main revision `to`, in order. The writer may
-    /// continue meanwhile.
-    pub fn records(&self, from: Revision, to: i64) -> impl Iterator<Item = RecordRow> {
+    /// Returns all records from revision `from` up to before `end`, in order. A delete that begins
+    /// before `end` is not cut off. The writer may continue meanwhile.
+    pub fn records(&self, from: Revision, end: Revision) -> impl Iterator<Item = RecordRow> {
         let mut next = from;
         let parts = std::iter::from_fn(move || {
-            let rows = self.next_records(next, to, RECORDS_PER_LOCK);
+            let rows = self.next_records(next, end, RECORDS_PER_LOCK);
             let last = rows.last()?.revision;
             next = Revision::new(last.main, last.sub + 1);
             Some(rows)
@@ -374,20 +374,21 @@ impl Generation {
 
     /// Returns the record of exactly this revision.
     pub fn record(&self, revision: Revision) -> Option<Bytes> {
-        let row = self.next_records(revision, revision.main, 1).pop()?;
+        let end = Revision::new(revision.main, revision.sub.saturating_add(1));
+        let row = self.next_records(revision, end, 1).pop()?;
         (row.revision == revision).then_some(row.record)
     }
 
-    /// Returns the first records from revision `from` up to main revision `to`, at most `limit`. If
-    /// there are any, it returns at least one.
-    fn next_records(&self, from: Revision, to: i64, limit: usize) -> Vec<RecordRow> {
+    /// Returns the first of [`Self::records`], at most `limit`. If there are any, it returns at least
+    /// one.
+    fn next_records(&self, from: Revision, end: Revision, limit: usize) -> Vec<RecordRow> {
         // While this is locked, the writer cannot add a record and then a delete behind it.
         let records = self.records.read();
         let rows = &records[records.partition_point(|row| row.revision < from)..];
-        let rows = &rows[..rows.partition_point(|row| row.revision.main <= to)];
+        let rows = &rows[..rows.partition_point(|row| row.revision < end)];
         let next_delete = self
             .deletes()
-            .find(|delete| delete.first.main <= to && !delete.positions_from(from).is_empty());
+            .find(|delete| delete.first < end && delete.reaches(from));
         let before_delete = next_delete.map_or(rows.len(), |delete| {
             rows.partition_point(|row| row.revision < delete.first)
         });
@@ -539,7 +540,7 @@ mod tests {
         assert!(generation.get(&"j".into(), 9).is_none());
 
         let records = |from| -> Vec<_> {
-            let rows = generation.records(Revision::new(from, 0), i64::MAX);
+            let rows = generation.records(Revision::new(from, 0), Revision::MAX);
             rows.map(|row| (row.revision.main, row.tombstone)).collect()
         };
         assert_eq!(records(3), [(5, false), (7, true), (9, false)]);
