@@ -23,7 +23,8 @@ const UNAPPLIED_BYTES_MAX: u64 = 1 << 30;
 /// applied, the state file grows by as much again. A start reads them several times, so they must
 /// fit the system's cache. A recovery applies them in memory.
 const SPACE_PART: u64 = 4;
-/// An entry counts as at least this many of those bytes, which even a tiny put takes when it is applied.
+/// The backlog has at most one entry for each of this many bytes of that limit. Even a tiny put takes
+/// about as much memory when it is applied.
 const UNAPPLIED_ENTRY_BYTES_MIN: u64 = 512;
 /// A leader that lags for this many further election timeouts hands over, however little it has to apply.
 const LAGGING_ELECTIONS_MAX: usize = 2;

@@ -4,8 +4,6 @@
 //! ends of its range, and those in which keys were created or deleted after its revision. Then it
 //! adds the creations and deletes that are still in memory.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 use quorate_storage::{
     backend::{
@@ -35,26 +33,48 @@ impl View {
 
     /// Like [`Self::count`], but also adds up the lengths of the keys.
     pub(crate) fn totals(&self, range: &KeyRange, steps_left: &mut usize) -> Result<KeyTotals> {
-        let (start, end) = (range.start(), range.end());
-        let overlaps = |delete: &&RangeDelete| delete.overlaps(start, end.as_deref());
-        let pending: Vec<_> = self.pending_deletes().filter(overlaps).collect();
-        if !pending.iter().any(|it| it.is_cut_by(start, end.as_deref())) {
-            return self.totals_of_whole_deletes(range, steps_left);
-        }
-        // A delete that lacks its keys cannot count a part of them. But that part was empty afterwards.
         let mut totals = KeyTotals::default();
-        for part in split_at_deletes(range, &pending) {
-            *steps_left = steps_left.saturating_sub(pending.len());
-            if *steps_left == 0 {
-                break;
-            }
-            let covering = pending.iter().filter(|it| it.hides(part.start(), i64::MAX));
-            totals += match covering.map(|delete| delete.first).max() {
-                Some(emptied) => self.added_keys(&part, emptied, steps_left),
-                None => self.totals_of_whole_deletes(&part, steps_left)?,
+        // Each part of the range has the revision of a delete that left it empty, if one is known.
+        let mut parts = vec![(range.clone(), None)];
+        while let Some((part, emptied)) = parts.pop()
+            && *steps_left > 0
+        {
+            // A delete that lacks its keys cannot count some of them. But its range was empty
+            // afterwards, so a count there needs only the later changes.
+            let Some(cut) = self.last_delete_cut_by(&part, emptied) else {
+                totals += match emptied {
+                    Some(emptied) => self.added_keys(&part, emptied, steps_left),
+                    None => self.totals_of_whole_deletes(&part, steps_left)?,
+                };
+                continue;
             };
+            *steps_left = steps_left.saturating_sub(STEPS_PER_NODE);
+            let mut inside = part.starting_at(part.start().max(&cut.start).clone());
+            if *part.start() < cut.start {
+                let before = KeyRange::Between(part.start().clone(), cut.start.clone());
+                parts.push((before, emptied));
+            }
+            if let Some(end) = cut.end.clone().filter(|end| part.contains(end)) {
+                parts.push((part.starting_at(end.clone()), emptied));
+                inside = KeyRange::Between(inside.start().clone(), end);
+            }
+            parts.push((inside, Some(cut.first)));
         }
         Ok(totals)
+    }
+
+    /// Returns the newest delete after revision `after` that lacks its keys, and of whose range
+    /// `range` has only a part.
+    fn last_delete_cut_by(
+        &self,
+        range: &KeyRange,
+        after: Option<Revision>,
+    ) -> Option<&RangeDelete> {
+        let end = range.end();
+        self.pending_deletes()
+            .filter(|delete| Some(delete.first) > after)
+            .filter(|delete| delete.is_cut_by(range.start(), end.as_deref()))
+            .max_by_key(|delete| delete.first)
     }
 
     /// Like [`Self::totals`], for a range that has all or nothing of each delete that lacks its keys.
@@ -161,20 +181,4 @@ impl View {
         }
         Ok((skipped, Bytes::copy_from_slice(cursor.key())))
     }
-}
-
-/// Divides `range` wherever one of the `deletes` begins or ends.
-fn split_at_deletes(range: &KeyRange, deletes: &[&RangeDelete]) -> Vec<KeyRange> {
-    let bounds = deletes
-        .iter()
-        .flat_map(|delete| std::iter::once(&delete.start).chain(&delete.end));
-    let is_inside = |bound: &&Bytes| *bound > range.start() && range.contains(bound);
-    let mut parts = Vec::new();
-    let mut start = range.start();
-    for bound in bounds.filter(is_inside).collect::<BTreeSet<_>>() {
-        parts.push(KeyRange::Between(start.clone(), bound.clone()));
-        start = bound;
-    }
-    parts.push(range.starting_at(start.clone()));
-    parts
 }

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use quorate_proto::storage::PrefixUsage;
 use quorate_storage::backend::{
-    Backend, Durable, Table,
+    Backend, Durable, KeyList, KeyTotals, RangeDelete, Table,
     index::{self, AllVersions, IndexTree},
     table::meta,
 };
@@ -652,4 +652,40 @@ fn repeated_delete_does_not_step_over_keys_that_are_gone() {
     let steps = txn.generation().read_steps();
     assert_eq!(txn.delete_unread(&range, 0).unwrap(), None);
     assert_eq!(txn.generation().read_steps(), steps);
+}
+
+#[test]
+fn delete_whose_keys_differ_from_their_count_is_not_flushed() {
+    let mut world = World::new(4);
+    put_all(&mut world, "a", 0..10);
+    let main = world.store.current_revision() + 1;
+    let backend = world.store.backend();
+    backend.state().active.delete_range(RangeDelete {
+        start: "a/".into(),
+        end: None,
+        is_complete: true,
+        main,
+        keys: KeyList::pending(KeyTotals::of(b"a/00000")),
+        first: Revision::new(main, 0),
+    });
+    let generation = backend.rotate().unwrap();
+    let flush = Flush::new(backend.state(), generation, None);
+    assert!(flush.is_err_and(|error| error.is_damage()));
+}
+
+/// Regression: the count was divided at each delete, and used up the steps of a valid transaction.
+#[test]
+fn count_over_many_deletes_is_divided_only_where_it_cuts_them() {
+    let mut world = World::new(4);
+    put_all(&mut world, "a", 0..33_000);
+    let key = |number: usize| Bytes::from(format!("a/{number:05}"));
+    let mut disk = WriterDisk::default();
+    let mut txn = WriteTxn::begin(&world.store, &mut disk);
+    for first in (0..33_000).step_by(1100) {
+        let range = KeyRange::Between(key(first), key(first + 1090));
+        txn.delete_unread(&range, 0).unwrap().unwrap();
+    }
+    let mut steps_left = 500;
+    let count = txn.view().count(&KeyRange::From(key(5)), &mut steps_left);
+    assert!(count.unwrap() == 300 && steps_left > 0);
 }

@@ -284,8 +284,9 @@ impl<'a> WriteTxn<'a> {
     /// Deletes the keys of `range` without reading them, and returns their number. The list of these
     /// keys stays pending: see [`pending_deletes`](super::pending_deletes).
     ///
-    /// Returns `None` and changes nothing if the keys are few, or fewer than `keys_min`. So it does if
-    /// this transaction may have changed the range, because no revision shows that state.
+    /// Returns `None` and changes nothing if there are fewer than 1,024 keys, or fewer than `keys_min`.
+    /// It also does that if this transaction may have changed the range, because no revision would
+    /// then show the deleted keys.
     pub(crate) fn delete_unread(
         &mut self,
         range: &KeyRange,
@@ -295,7 +296,8 @@ impl<'a> WriteTxn<'a> {
             return Ok(None);
         }
         let view = self.view_at(self.before);
-        // A count also steps over the keys that are gone, however often a transaction repeats it.
+        // A count steps over all unflushed creations and deletes. So only a range with many keys is
+        // counted, because a transaction may repeat the delete of an empty one very often.
         let mut scan = view.scan(range)?;
         for _ in 0..LAYER_STEPS_MIN {
             if scan.next_key()?.is_none() {
