@@ -29,8 +29,7 @@ SAMPLE_SECONDS = 5
 LIST_SECONDS = 30
 # A new member that has not caught up in this time is given up.
 CATCH_UP_SECONDS_MAX = 900
-STEPS = ["steady", "copy", "native-snapshot", "snapshot", "defragment", "catch-up", "delete", "revoke", "restart",
-         "delete-objects"]
+STEPS = ["steady", "copy", "native-snapshot", "snapshot", "defragment", "catch-up", "delete", "revoke", "restart"]
 
 
 class Run:
@@ -216,12 +215,6 @@ class Run:
         self.member.kill()
         lab.empty_cache(self.member.data)
         yield "start after a kill, with a cold cache: seconds", lab.seconds(self.member.start)
-
-    def delete_objects(self):
-        """Deletes a tenth of the objects. Unlike new keys, they may have left the cache."""
-        first_folders = {"key": lab.encoded(f"{PREFIX}folder-00/"), "range_end": lab.encoded(f"{PREFIX}folder-10/")}
-        removal = ("kv/deleterange", first_folders, lab.TIMEOUT)
-        yield from self.under_load("delete objects", lambda: self.member.call(*removal))
 
     def rows(self):
         fill = f"objects count {self.objects} --total 1"
