@@ -59,8 +59,8 @@ flags! {
             "Lock the server's memory",
             no_effect("locking memory is not built yet");
         QUOTA_BACKEND_BYTES: i64 = "0",
-            "Refuse writes when the database is this many bytes long; 0 means 2 GiB, negative no \
-             limit";
+            "Refuse writes above this many bytes of data; the state file can be larger; 0 means \
+             2 GiB, negative no limit";
         BACKEND_BBOLT_FREELIST_TYPE: String = "map",
             "Choose bbolt's free list: array or map",
             no_effect("the state is not kept in bbolt");
