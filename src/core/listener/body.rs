@@ -3,6 +3,7 @@
 use std::{
     error::Error as StdError,
     pin::Pin,
+    sync::Arc,
     task::{Context, Poll, ready},
 };
 
@@ -11,6 +12,7 @@ use h2::{Reason, RecvStream};
 use http::{HeaderMap, HeaderValue};
 use http_body::{Body, Frame};
 use http_body_util::{BodyExt, Either, Full, combinators::UnsyncBoxBody};
+use parking_lot::Mutex;
 use tonic::Status;
 
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
@@ -26,7 +28,8 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static> Byte
 
 /// The body of a request on a client's connection.
 pub enum Incoming {
-    Http1(hyper::body::Incoming),
+    /// The connection takes it back to discard what the handler has not read.
+    Http1(Arc<Mutex<Option<hyper::body::Incoming>>>),
     Http2(RecvStream),
 }
 
@@ -39,7 +42,11 @@ impl Body for Incoming {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
         let stream = match self.get_mut() {
-            Self::Http1(body) => return Pin::new(body).poll_frame(cx).map_err(Into::into),
+            Self::Http1(body) => {
+                let mut body = body.lock();
+                let body = body.as_mut().ok_or("the request has been refused")?;
+                return Pin::new(body).poll_frame(cx).map_err(Into::into);
+            }
             Self::Http2(stream) => stream,
         };
         Poll::Ready(match ready!(stream.poll_data(cx)) {
@@ -57,7 +64,7 @@ impl Body for Incoming {
 
     fn is_end_stream(&self) -> bool {
         match self {
-            Self::Http1(body) => body.is_end_stream(),
+            Self::Http1(body) => body.lock().as_ref().is_some_and(Body::is_end_stream),
             Self::Http2(stream) => stream.is_end_stream(),
         }
     }

@@ -9,6 +9,7 @@
 //! | [`host_names`] | lookups through the system's resolver, with a cache |
 //! | [`dns`] | lookups of SRV records, and of the names of an address |
 //! | [`http_limits`] | the settings of all HTTP connections |
+//! | [`early_response`] | delivers a response to a client that is still sending |
 //! | [`joined_writes`] | joins small HTTP/2 frames into one system call |
 //! | [`file_changes`] | detects when certificate and key files have changed |
 //! | [`log_limiter`] | limits the log lines that other programs can cause |
@@ -23,6 +24,7 @@ pub mod accept;
 pub mod attempts;
 pub mod clock;
 pub mod dns;
+pub mod early_response;
 pub mod file_changes;
 pub mod host_names;
 pub mod http_limits;

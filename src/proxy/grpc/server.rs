@@ -2,6 +2,7 @@
 
 use std::{
     convert::Infallible,
+    pin::Pin,
     sync::{Arc, atomic::Ordering},
 };
 
@@ -12,6 +13,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_listener::client_port::{ClientStream, Protocol};
 use quorate_net::{
     accept::{Accepted, Offer, RejectionLog, protocol_violation, remote_name},
+    early_response::{HTTP1_LINGER, finish_request, linger},
     http_limits::{http1_server, http2_server},
     tls::{
         ServerTls, Stream,
@@ -104,21 +106,24 @@ impl Port {
         let port = Arc::clone(&self);
         let io = TokioIo::new(stream);
         let service = service_fn(move |request| port.answer(request));
-        let ended = match protocol {
+        match protocol {
             // Every page is answered within seconds, so a client that is gone need not be noticed.
             Protocol::Http1 => {
-                let mut serving = std::pin::pin!(
-                    http1_server()
-                        .half_close(true)
-                        .serve_connection(io, service)
-                );
-                tokio::select! {
+                let mut serving = http1_server()
+                    .half_close(true)
+                    .serve_connection(io, service);
+                let ended = tokio::select! {
                     biased;
                     ended = &mut serving => ended,
                     () = self.is_full.notified() => {
-                        serving.as_mut().graceful_shutdown();
-                        serving.await
+                        Pin::new(&mut serving).graceful_shutdown();
+                        return self.report(&remote, serving.await);
                     }
+                };
+                let ended = self.report(&remote, ended);
+                tokio::select! {
+                    () = linger(serving.into_parts().io.into_inner(), HTTP1_LINGER) => ended,
+                    () = self.is_full.notified() => ended,
                 }
             }
             Protocol::Http2 => {
@@ -129,14 +134,18 @@ impl Port {
                     config.keepalive_interval,
                     config.keepalive_timeout,
                 );
-                http2.serve_connection(io, service).await
+                self.report(&remote, http2.serve_connection(io, service).await)
             }
-        };
+        }
+    }
+
+    /// Logs and counts the end of a connection if the client violated the protocol.
+    fn report(&self, remote: &str, ended: hyper::Result<()>) -> anyhow::Result<()> {
         if let Err(error) = &ended
             && let Some(violation) = protocol_violation(error)
         {
             self.proxy.violations.fetch_add(1, Ordering::Relaxed);
-            self.rejections.log_closed(&remote, &violation);
+            self.rejections.log_closed(remote, &violation);
         }
         Ok(ended?)
     }
@@ -163,7 +172,14 @@ impl Port {
         if is_grpc && self.services == Services::All {
             Box::pin(async move { Ok(calls::answer(proxy, request.map(Body::new)).await) })
         } else {
-            Box::pin(async move { Ok(pages::answer(&proxy, &request.into_parts().0).await) })
+            Box::pin(async move {
+                let (head, body) = request.into_parts();
+                let mut response = pages::answer(&proxy, &head).await;
+                if head.version != Version::HTTP_2 {
+                    finish_request(body, &mut response).await;
+                }
+                Ok(response)
+            })
         }
     }
 }

@@ -10,4 +10,5 @@
 mod access;
 mod bad_input;
 mod conformance;
+mod early_responses;
 mod streams;

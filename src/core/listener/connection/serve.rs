@@ -12,8 +12,10 @@ use futures_util::FutureExt;
 use http::Request;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use quorate_net::{
     accept::protocol_violation,
+    early_response::{HTTP1_LINGER, finish_request, linger},
     http_limits::{h2_server, http1_server},
     tls::Stream,
 };
@@ -43,20 +45,27 @@ pub(crate) async fn handle_requests(
     mut close_requested: oneshot::Receiver<CloseReason>,
 ) {
     let info = Arc::clone(&handler.connection);
+    let close = &mut close_requested;
+    let serving = async {
+        match info.calls.clone() {
+            None => serve_http1(io, handler, stop, close).await,
+            Some(calls) => {
+                let ended = serve_http2(io, handler, calls, stop, close).await;
+                report(ended, &info);
+            }
+        }
+    };
+    info.usage.memory.run_in_turns(pin!(serving)).await;
+}
+
+/// Logs and counts the end of a connection, unless it was normal.
+fn report(ended: Ended, info: &ConnectionInfo) {
     let ConnectionInfo {
         limits,
         metrics,
         address,
         ..
-    } = &*info;
-    let close = &mut close_requested;
-    let serving = async {
-        match info.calls.clone() {
-            None => serve_http1(io, handler, stop, close).await,
-            Some(calls) => serve_http2(io, handler, calls, stop, close).await,
-        }
-    };
-    let ended = info.usage.memory.run_in_turns(pin!(serving)).await;
+    } = info;
     let remote = &**address;
     match ended {
         Ended::Normally => {}
@@ -74,43 +83,62 @@ pub(crate) async fn handle_requests(
     }
 }
 
-/// Serves HTTP/1, and then the protocol that a request may have changed to.
+/// Serves HTTP/1. Then it serves the protocol that a request has changed to, or lets the client take
+/// its last response.
 async fn serve_http1(
     mut io: ClientStream<Stream>,
     handler: RequestHandler,
     stop: &CancellationToken,
     close: &mut oneshot::Receiver<CloseReason>,
-) -> Ended {
+) {
     let info = Arc::clone(&handler.connection);
     let short_calls = io.allow_half_close(info.input_ended.clone().unwrap_or_default());
     let stopping = stop.clone();
     let service = service_fn(move |request: Request<hyper::body::Incoming>| {
         let short_call = (!handler.http.may_wait(request.uri())).then(|| short_calls.add());
         let stopping = stopping.clone();
-        handler
-            .handle(request.map(Incoming::Http1), short_call)
-            .map(move |response| {
-                // The error closes the connection, as when etcd stops. Some clients try the next
-                // member only then, and take an error response for the verdict of the cluster.
-                if response.status().is_server_error() && stopping.is_cancelled() {
-                    return Err("the member stops");
-                }
-                Ok(response)
-            })
+        let (head, body) = request.into_parts();
+        let body = Arc::new(Mutex::new(Some(body)));
+        let request = Request::from_parts(head, Incoming::Http1(Arc::clone(&body)));
+        let response = handler.handle(request, short_call);
+        async move {
+            let mut response = response.await;
+            // The error closes the connection, as when etcd stops. Some clients try the next
+            // member only then, and take an error response for the verdict of the cluster.
+            if response.status().is_server_error() && stopping.is_cancelled() {
+                return Err("the member stops");
+            }
+            // A stream keeps the body and continues to read it, unless it has been refused.
+            let is_in_use = Arc::strong_count(&body) > 1 && response.status().is_success();
+            let rest = body.lock().take_if(|_| !is_in_use);
+            if let Some(rest) = rest {
+                finish_request(rest, &mut response).await;
+            }
+            Ok(response)
+        }
     });
-    let connection = http1_server()
+    let mut connection = http1_server()
         .serve_connection(TokioIo::new(io), service)
         .with_upgrades();
-    let ended = run_until_closed(pin!(connection), stop, close, |connection| {
+    let ended = run_until_closed(Pin::new(&mut connection), stop, close, |connection| {
         connection.graceful_shutdown();
     })
     .await;
-    match info.after_upgrade.take() {
-        Some(work) if matches!(ended, Ended::Normally) => {
-            run_until_closed(pin!(work.map(Ok::<_, Infallible>)), stop, close, |_| {}).await
+    let is_closed_by_server = matches!(ended, Ended::ClosedByServer(_));
+    report(ended, &info);
+
+    let after_upgrade = info.after_upgrade.take();
+    let rest = match (connection.into_parts(), after_upgrade) {
+        _ if is_closed_by_server => return,
+        (Some(parts), _) => {
+            let lingering = linger(parts.io.into_inner(), HTTP1_LINGER);
+            stop.run_until_cancelled(lingering).map(drop).boxed()
         }
-        _ => ended,
-    }
+        (None, Some(work)) => work,
+        (None, None) => return,
+    };
+    let ended = run_until_closed(pin!(rest.map(Ok::<_, Infallible>)), stop, close, |_| {}).await;
+    report(ended, &info);
 }
 
 /// Serves HTTP/2 until the connection ends, or the client no longer answers pings.

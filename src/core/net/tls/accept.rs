@@ -21,7 +21,6 @@ use std::{
 use parking_lot::Mutex;
 use rustls::{ServerConfig, server::Acceptor};
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
     sync::{Semaphore, oneshot},
     time::timeout,
 };
@@ -31,6 +30,7 @@ use super::{
     handshake_error::explain,
     stream::{Socket, Stream},
 };
+use crate::early_response::linger;
 
 /// Time limit of a handshake. Source: etcd 3.7, `client/pkg/transport/listener_tls.go`.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -40,10 +40,9 @@ pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 pub const HALF_OPEN_MAX: usize = 8192;
 /// Handshake steps that run at the same time.
 const CONCURRENT_STEPS: usize = 1;
-/// After a failed handshake, how long and for how many bytes the client is still read from, so that
-/// it receives the alert.
+/// After a failed handshake, how long the client is still read from, so that it receives the alert.
+/// In TLS 1.3 a client has finished its handshake before it is rejected, and may have sent a request.
 const LINGER: Duration = Duration::from_secs(1);
-const LINGER_BYTES_MAX: usize = 64 * 1024;
 /// First byte of a TLS connection.
 const TLS_HANDSHAKE: u8 = 0x16;
 
@@ -171,7 +170,7 @@ impl Handshakes {
             match done {
                 Poll::Ready(Ok(stream)) => return Ok(stream),
                 Poll::Ready(Err((error, io))) => {
-                    linger(io).await;
+                    linger(io, LINGER).await;
                     return Err(error);
                 }
                 Poll::Pending => {}
@@ -189,27 +188,6 @@ impl Handshakes {
             .await;
         }
     }
-}
-
-/// Gives a client whose handshake failed time to receive the alert.
-///
-/// In TLS 1.3 the client has finished its handshake before it is rejected, and may have sent a
-/// request. Closing the socket with unread data would reset the connection and lose the alert.
-async fn linger(mut io: Socket) {
-    let drained = async {
-        io.shutdown().await?;
-        let mut left = LINGER_BYTES_MAX;
-        let mut unread = [0; 1024];
-        while left > 0 {
-            match io.read(&mut unread).await? {
-                0 => break,
-                read => left = left.saturating_sub(read),
-            }
-        }
-        Ok::<_, io::Error>(())
-    };
-    // The connection is closed either way, so the result is not needed.
-    let _ = timeout(LINGER, drained).await;
 }
 
 fn is_gone(error: &io::Error) -> bool {

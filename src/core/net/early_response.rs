@@ -1,0 +1,50 @@
+//! Delivers a response that is complete while the client is still sending.
+//!
+//! Closing a socket with unread data resets the connection. The client then sees a broken pipe, and
+//! not the error that explains the refusal. So a server ends its output first, and discards the
+//! input until the client closes too. Source: RFC 9112, section 9.6.
+//!
+//! hyper does not do that. It also closes a connection without notice if the body of a request was
+//! not read, so that the client's next request fails.
+
+use std::time::Duration;
+
+use http::{HeaderValue, Response, header::CONNECTION};
+use http_body_util::BodyExt;
+use hyper::body::{Body, Incoming};
+use tokio::{
+    io::{AsyncRead, AsyncWrite, AsyncWriteExt, copy, sink},
+    time::timeout,
+};
+
+/// How long a response waits for the rest of its request.
+const REST_WITHIN: Duration = Duration::from_millis(250);
+/// How long a client of HTTP/1 may continue to send after the last response. nginx has the same.
+pub const HTTP1_LINGER: Duration = Duration::from_secs(30);
+
+/// Discards what is left of the body of an HTTP/1 request, so that the connection can serve the next.
+///
+/// If the body does not end within 250 ms, `response` announces that the connection closes.
+pub async fn finish_request<B>(mut body: Incoming, response: &mut Response<B>) {
+    if body.is_end_stream() {
+        return;
+    }
+    let discard = async {
+        while !body.is_end_stream() && body.frame().await.transpose()?.is_some() {}
+        Ok::<_, hyper::Error>(())
+    };
+    if !matches!(timeout(REST_WITHIN, discard).await, Ok(Ok(()))) {
+        let headers = response.headers_mut();
+        headers.insert(CONNECTION, HeaderValue::from_static("close"));
+    }
+}
+
+/// Ends the output of a connection, and discards its input until that ends, for at most `time`.
+pub async fn linger(mut io: impl AsyncRead + AsyncWrite + Unpin, time: Duration) {
+    let discard = async {
+        io.shutdown().await?;
+        copy(&mut io, &mut sink()).await
+    };
+    // The connection is closed either way, so the result is not needed.
+    let _ = timeout(time, discard).await;
+}
