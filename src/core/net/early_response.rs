@@ -9,7 +9,11 @@
 
 use std::time::Duration;
 
-use http::{HeaderValue, Response, header::CONNECTION};
+use http::{
+    HeaderValue, Response, Version,
+    header::{CONNECTION, EXPECT},
+    request::Parts,
+};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
 use tokio::{
@@ -22,18 +26,37 @@ const REST_WITHIN: Duration = Duration::from_millis(250);
 /// How long a client of HTTP/1 may continue to send after the last response. nginx has the same.
 pub const HTTP1_LINGER: Duration = Duration::from_secs(30);
 
-/// Discards what is left of the body of an HTTP/1 request, so that the connection can serve the next.
-///
-/// If the body does not end within 250 ms, `response` announces that the connection closes.
-pub async fn finish_request<B>(mut body: Incoming, response: &mut Response<B>) {
-    if body.is_end_stream() {
-        return;
+/// What must be known about a request in order to finish it after its handler has responded.
+#[derive(Clone, Copy)]
+pub struct RequestEnd {
+    version: Version,
+    /// Whether the client asks before it sends the body. Reading the body tells it to send.
+    expects_continue: bool,
+}
+
+impl RequestEnd {
+    /// Takes it from the head of a request.
+    pub fn of(head: &Parts) -> Self {
+        Self {
+            version: head.version,
+            expects_continue: head.headers.contains_key(EXPECT),
+        }
     }
-    let discard = async {
-        while !body.is_end_stream() && body.frame().await.transpose()?.is_some() {}
-        Ok::<_, hyper::Error>(())
-    };
-    if !matches!(timeout(REST_WITHIN, discard).await, Ok(Ok(()))) {
+
+    /// Discards what is left of the body, so that an HTTP/1 connection can serve the next request.
+    ///
+    /// If the body does not end within 250 ms, `response` announces that the connection closes.
+    pub async fn finish<B>(self, body: Incoming, response: &mut Response<B>) {
+        let changes_protocol = response.status().is_informational();
+        if body.is_end_stream() || self.version == Version::HTTP_2 || changes_protocol {
+            return;
+        }
+        if !self.expects_continue && matches!(timeout(REST_WITHIN, discard(body)).await, Ok(Ok(())))
+        {
+            return;
+        }
+        // Otherwise hyper would add `keep-alive` for a client of HTTP/1.0.
+        *response.version_mut() = self.version;
         let headers = response.headers_mut();
         headers.insert(CONNECTION, HeaderValue::from_static("close"));
     }
@@ -47,4 +70,9 @@ pub async fn linger(mut io: impl AsyncRead + AsyncWrite + Unpin, time: Duration)
     };
     // The connection is closed either way, so the result is not needed.
     let _ = timeout(time, discard).await;
+}
+
+async fn discard(mut body: Incoming) -> hyper::Result<()> {
+    while !body.is_end_stream() && body.frame().await.transpose()?.is_some() {}
+    Ok(())
 }

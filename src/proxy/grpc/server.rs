@@ -2,7 +2,6 @@
 
 use std::{
     convert::Infallible,
-    pin::Pin,
     sync::{Arc, atomic::Ordering},
 };
 
@@ -13,7 +12,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_listener::client_port::{ClientStream, Protocol};
 use quorate_net::{
     accept::{Accepted, Offer, RejectionLog, protocol_violation, remote_name},
-    early_response::{HTTP1_LINGER, finish_request, linger},
+    early_response::{HTTP1_LINGER, RequestEnd, linger},
     http_limits::{http1_server, http2_server},
     tls::{
         ServerTls, Stream,
@@ -116,7 +115,7 @@ impl Port {
                     biased;
                     ended = &mut serving => ended,
                     () = self.is_full.notified() => {
-                        Pin::new(&mut serving).graceful_shutdown();
+                        std::pin::Pin::new(&mut serving).graceful_shutdown();
                         return self.report(&remote, serving.await);
                     }
                 };
@@ -175,9 +174,7 @@ impl Port {
             Box::pin(async move {
                 let (head, body) = request.into_parts();
                 let mut response = pages::answer(&proxy, &head).await;
-                if head.version != Version::HTTP_2 {
-                    finish_request(body, &mut response).await;
-                }
+                RequestEnd::of(&head).finish(body, &mut response).await;
                 Ok(response)
             })
         }

@@ -1,6 +1,7 @@
 //! A response may be complete before its request is. The client gets it all the same, and learns
 //! whether the connection stays open.
 
+use futures_util::future::join_all;
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
     net::TcpStream,
@@ -10,6 +11,7 @@ use tokio::{
 use crate::common::{
     Cluster, DEADLINE,
     proxy::{Proxy, command},
+    put,
 };
 
 /// More than the buffers of both sockets hold.
@@ -50,11 +52,23 @@ impl Connection {
             announces_close: head.contains("\r\nconnection: close\r\n"),
         }
     }
+
+    /// Returns what the server sends until it ends its output.
+    async fn wait_for_end(&mut self) -> String {
+        let mut text = String::new();
+        let read = timeout(DEADLINE, self.0.read_to_string(&mut text)).await;
+        read.unwrap().unwrap();
+        text
+    }
 }
 
 /// Returns the head of a `POST` whose body has `bytes`.
 fn head(path: &str, bytes: usize) -> String {
     format!("POST {path} HTTP/1.1\r\nhost: a\r\ncontent-length: {bytes}\r\n\r\n")
+}
+
+fn with_header(head: &str, header: &str) -> String {
+    head.replacen("\r\n", &format!("\r\n{header}\r\n"), 1)
 }
 
 /// Sends a large body that starts with `start`. Unless the response announces the end of the
@@ -125,4 +139,72 @@ async fn close_is_announced_if_the_rest_of_the_body_is_missing() {
         let partial = connection.exchange(&(head(path, 2) + "x")).await;
         assert_eq!((partial.status, partial.announces_close), (status, true));
     }
+}
+
+#[tokio::test]
+async fn refused_client_is_not_asked_to_send_its_body() {
+    let cluster = Cluster::single().await;
+    let member = cluster.members[0].endpoint();
+    let proxy = start_proxy(&member).await;
+    let request = with_header(&head("/none", LARGE_BYTES), "expect: 100-continue");
+    for endpoint in [&member, &proxy.address] {
+        let response = Connection::open(endpoint).await.exchange(&request).await;
+        assert_eq!((response.status, response.announces_close), (404, true));
+    }
+}
+
+#[tokio::test]
+async fn close_is_announced_in_http_1_0() {
+    let cluster = Cluster::single().await;
+    let request = with_header(&head("/none", 1), "connection: keep-alive");
+    let mut connection = Connection::open(&cluster.members[0].endpoint()).await;
+    let response = connection.exchange(&request.replace("1.1", "1.0")).await;
+    assert_eq!((response.status, response.announces_close), (404, true));
+}
+
+/// Java's client asks for HTTP/2 in this way.
+#[tokio::test]
+async fn refusal_reaches_a_client_whose_upgrade_is_ignored() {
+    let cluster = Cluster::single().await;
+    // The body does not end, so the member closes the connection while the client sends.
+    let head = with_header(&head("/none", usize::MAX / 4), "upgrade: h2c");
+    let mut connection = Connection::open(&cluster.members[0].endpoint()).await;
+    assert_eq!(connection.exchange(&head).await.status, 404);
+    connection.wait_for_end().await;
+    connection.0.write_all(&vec![0; LARGE_BYTES]).await.unwrap();
+}
+
+#[tokio::test]
+async fn refusal_of_a_waiting_call_reaches_a_client_that_has_stopped_sending() {
+    let cluster = Cluster::single().await;
+    let endpoint = cluster.members[0].endpoint();
+    // The end of the input must arrive before the response leaves, which is not so each time.
+    for path in ["/v3/lock/lock", "/v3/watch"].repeat(10) {
+        let mut connection = Connection::open(&endpoint).await;
+        let request = head(path, 500_000) + &"x".repeat(500_000);
+        connection.0.write_all(request.as_bytes()).await.unwrap();
+        connection.0.shutdown().await.unwrap();
+        assert!(connection.wait_for_end().await.starts_with("HTTP/1.1 400"));
+    }
+}
+
+/// Source: etcd 3.7.5, which applies none of these.
+#[tokio::test]
+async fn request_is_not_applied_if_its_body_is_cut_off() {
+    let cluster = Cluster::single().await;
+    let endpoint = cluster.members[0].endpoint();
+    let json = r#"{"key":"YQ=="}"#;
+    let chunked = "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n";
+    let requests = [
+        head("/v3/kv/put", 500) + json,
+        format!("{chunked}e\r\n{json}\r\n"),
+    ];
+    let cut_off = requests.map(async |request| {
+        let mut connection = Connection::open(&endpoint).await;
+        connection.0.write_all(request.as_bytes()).await.unwrap();
+        connection.0.shutdown().await.unwrap();
+        connection.wait_for_end().await;
+    });
+    join_all(cut_off).await;
+    assert_eq!(put(&mut cluster.clients().await, "b", "").await, 2);
 }

@@ -6,8 +6,7 @@ use std::{future::poll_fn, sync::Arc};
 
 use bytes::Bytes;
 use http::{
-    Extensions, HeaderName, HeaderValue, Method, Request, Response, StatusCode,
-    header::TRANSFER_ENCODING, request::Parts,
+    Extensions, HeaderName, HeaderValue, Method, Request, Response, StatusCode, request::Parts,
 };
 use http_body::Body as HttpBody;
 use http_body_util::{BodyExt, Empty};
@@ -41,6 +40,7 @@ use super::{
     responses::{GrpcMessages, UnaryResponse},
     routes::Route,
     streams::{LineBody, Lines, RequestStream},
+    websocket,
 };
 use quorate_api::grpc::{reads::run_in_turn, router::GrpcRouter, unary::NESTED_BYTES_MAX};
 
@@ -234,8 +234,8 @@ impl JsonGateway {
             .transpose()?
             .unwrap_or_else(|| Bytes::from_static(b"{}"));
         let values = messages.values();
-        if head.headers.contains_key(TRANSFER_ENCODING) {
-            // The connection can serve the next request only after the last chunk.
+        // As in etcd, a request that is cut off is not applied. The input of a WebSocket has no end.
+        if !websocket::is_requested(&head.headers) {
             messages.finish(json.len()).await?;
         }
         let kind = route.method.request.clone();

@@ -3,6 +3,7 @@
 use std::{
     fmt::Display,
     future::poll_fn,
+    io::{self, ErrorKind},
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
@@ -39,6 +40,13 @@ pub(crate) fn encode(request: &MessageType, json: &[u8]) -> Result<Bytes, serde_
 /// The error for a malformed body. For JSON, its text has the position.
 pub(crate) fn malformed(error: impl Display) -> Status {
     Status::invalid_argument(format!("malformed request: {error}"))
+}
+
+/// Whether a body failed because of its encoding, and not because its connection ended.
+fn is_malformed_chunk(error: &BoxError) -> bool {
+    let cause = error.source().and_then(|cause| cause.downcast_ref());
+    let kind = cause.map(io::Error::kind);
+    matches!(kind, Some(ErrorKind::InvalidInput | ErrorKind::InvalidData))
 }
 
 /// How many objects a body has.
@@ -124,19 +132,24 @@ impl<B> JsonMessages<B> {
 }
 
 impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
-    /// Waits until the body ends or has data other than white space. `held_bytes` is the memory
-    /// that the caller holds meanwhile, which counts as an unfinished request.
+    /// Discards the rest of the body. `held_bytes` is the memory that the caller holds meanwhile,
+    /// which counts as an unfinished request.
+    ///
+    /// # Errors
+    /// The client has left before the end of the body, or takes too long. As in etcd, a malformed
+    /// chunk is no error here.
     pub(crate) async fn finish(mut self, held_bytes: usize) -> Result<(), Status> {
+        if self.has_ended || self.body.is_end_stream() {
+            return Ok(());
+        }
         poll_fn(|cx| {
             while let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) {
-                let is_blank = match &frame {
-                    Some(Ok(frame)) => frame
-                        .data_ref()
-                        .is_some_and(|data| data.trim_ascii().is_empty()),
-                    Some(Err(_)) | None => false,
-                };
-                if !is_blank {
-                    return Poll::Ready(Ok(()));
+                match frame.transpose().map_err(Into::into) {
+                    Ok(Some(_)) => {}
+                    Err(error) if !is_malformed_chunk(&error) => {
+                        return Poll::Ready(Err(Status::cancelled("context canceled")));
+                    }
+                    Ok(None) | Err(_) => return Poll::Ready(Ok(())),
                 }
             }
             let waiting = self.waiting.get_or_insert_with(|| self.unfinished.add());

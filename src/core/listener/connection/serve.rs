@@ -9,17 +9,21 @@ use std::{
 };
 
 use futures_util::FutureExt;
-use http::Request;
-use hyper::service::service_fn;
+use http::{Request, Response};
+use hyper::{service::service_fn, upgrade::OnUpgrade};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use quorate_net::{
     accept::protocol_violation,
-    early_response::{HTTP1_LINGER, finish_request, linger},
+    early_response::{HTTP1_LINGER, RequestEnd, linger},
     http_limits::{h2_server, http1_server},
     tls::Stream,
 };
-use tokio::{sync::oneshot, time::timeout};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    sync::oneshot,
+    time::timeout,
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -30,8 +34,9 @@ use super::{
 };
 use crate::{
     body::{BoxError, Incoming},
+    counter::Counter,
     limits::connections::CloseReason,
-    requests::RequestHandler,
+    requests::{CountedBody, RequestHandler},
 };
 
 /// Time for open requests to finish when the server stops.
@@ -94,28 +99,8 @@ async fn serve_http1(
     let info = Arc::clone(&handler.connection);
     let short_calls = io.allow_half_close(info.input_ended.clone().unwrap_or_default());
     let stopping = stop.clone();
-    let service = service_fn(move |request: Request<hyper::body::Incoming>| {
-        let short_call = (!handler.http.may_wait(request.uri())).then(|| short_calls.add());
-        let stopping = stopping.clone();
-        let (head, body) = request.into_parts();
-        let body = Arc::new(Mutex::new(Some(body)));
-        let request = Request::from_parts(head, Incoming::Http1(Arc::clone(&body)));
-        let response = handler.handle(request, short_call);
-        async move {
-            let mut response = response.await;
-            // The error closes the connection, as when etcd stops. Some clients try the next
-            // member only then, and take an error response for the verdict of the cluster.
-            if response.status().is_server_error() && stopping.is_cancelled() {
-                return Err("the member stops");
-            }
-            // A stream keeps the body and continues to read it, unless it has been refused.
-            let is_in_use = Arc::strong_count(&body) > 1 && response.status().is_success();
-            let rest = body.lock().take_if(|_| !is_in_use);
-            if let Some(rest) = rest {
-                finish_request(rest, &mut response).await;
-            }
-            Ok(response)
-        }
+    let service = service_fn(move |request| {
+        answer_http1(&handler, request, short_calls.clone(), stopping.clone())
     });
     let mut connection = http1_server()
         .serve_connection(TokioIo::new(io), service)
@@ -130,15 +115,59 @@ async fn serve_http1(
     let after_upgrade = info.after_upgrade.take();
     let rest = match (connection.into_parts(), after_upgrade) {
         _ if is_closed_by_server => return,
-        (Some(parts), _) => {
-            let lingering = linger(parts.io.into_inner(), HTTP1_LINGER);
-            stop.run_until_cancelled(lingering).map(drop).boxed()
-        }
+        (Some(parts), _) => linger_until(parts.io.into_inner(), stop.clone()).boxed(),
         (None, Some(work)) => work,
         (None, None) => return,
     };
     let ended = run_until_closed(pin!(rest.map(Ok::<_, Infallible>)), stop, close, |_| {}).await;
     report(ended, &info);
+}
+
+/// Responds to a request of HTTP/1, and discards what the handler has not read of it.
+fn answer_http1(
+    handler: &RequestHandler,
+    request: Request<hyper::body::Incoming>,
+    short_calls: Counter,
+    stop: CancellationToken,
+) -> impl Future<Output = Result<Response<CountedBody>, &'static str>> + use<> {
+    let short_call = (!handler.http.may_wait(request.uri())).then(|| short_calls.add());
+    let (head, body) = request.into_parts();
+    let end = RequestEnd::of(&head);
+    // hyper hands the closed connection to a request for an upgrade, even if that was ignored.
+    // A handler that accepts the upgrade replaces this work.
+    if let Some(upgrade) = head.extensions.get::<OnUpgrade>().cloned() {
+        let stop = stop.clone();
+        handler.connection.after_upgrade.set(async move {
+            if let Ok(io) = upgrade.await {
+                linger_until(TokioIo::new(io), stop).await;
+            }
+        });
+    }
+    let body = Arc::new(Mutex::new(Some(body)));
+    let request = Request::from_parts(head, Incoming::Http1(Arc::clone(&body)));
+    let response = handler.handle(request, short_call);
+    async move {
+        let mut response = response.await;
+        // The error closes the connection, as when etcd stops. Some clients try the next
+        // member only then, and take an error response for the verdict of the cluster.
+        if response.status().is_server_error() && stop.is_cancelled() {
+            return Err("the member stops");
+        }
+        // A stream keeps the body and continues to read it, unless it has been refused.
+        let is_in_use = Arc::strong_count(&body) > 1 && response.status().is_success();
+        let rest = body.lock().take_if(|_| !is_in_use);
+        if let Some(rest) = rest {
+            // The response exists, so the client gets it even if it stops sending meanwhile.
+            let _short_call = short_calls.add();
+            end.finish(rest, &mut response).await;
+        }
+        Ok(response)
+    }
+}
+
+/// Lets the client take its last response, unless the server stops.
+async fn linger_until(io: impl AsyncRead + AsyncWrite + Unpin, stop: CancellationToken) {
+    stop.run_until_cancelled(linger(io, HTTP1_LINGER)).await;
 }
 
 /// Serves HTTP/2 until the connection ends, or the client no longer answers pings.

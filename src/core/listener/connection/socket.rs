@@ -227,6 +227,8 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = &mut *self;
+        // No response can follow, so the end of the input need not be hidden any more.
+        this.half_close = None;
         if let Some(output) = &mut this.output {
             ready!(output.poll_write(&mut this.io, cx))?;
         }
@@ -238,6 +240,7 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
 mod tests {
     use std::task::Waker;
 
+    use futures_util::FutureExt;
     use tokio::io::{AsyncWriteExt, join, repeat, sink};
 
     use super::*;
@@ -284,6 +287,17 @@ mod tests {
         let (mut client, server) = tokio::io::duplex(64);
         client.write_all(b"G").await.unwrap();
         assert_eq!(ClientStream::open(server).await.unwrap().0, Protocol::Http1);
+    }
+
+    /// Regression: the connection of a client that had left without its response stayed for 10 s.
+    #[tokio::test]
+    async fn end_of_the_input_is_not_hidden_after_the_output_has_ended() {
+        let mut stream = ClientStream::new(join(&b""[..], sink()), Protocol::Http1, b"");
+        stream.allow_half_close(CancellationToken::new());
+        stream.write_all(b"not flushed").await.unwrap();
+        assert!(stream.read(&mut [0]).now_or_never().is_none());
+        stream.shutdown().await.unwrap();
+        assert!(matches!(stream.read(&mut [0]).now_or_never(), Some(Ok(0))));
     }
 
     /// Regression: a client that opened 240,000 watches at once delayed all other clients by
