@@ -19,8 +19,9 @@ use tonic::{Code, Status, body::Body};
 use tower_service::Service;
 
 use crate::common::{
-    Clients, Cluster, DEADLINE, connect,
+    Clients, Cluster, DEADLINE, ServerCommand, connect,
     http::{call, get},
+    installers::wait_for_log,
     proxy::{self, Proxy},
     put, range_all, wait_until,
 };
@@ -401,4 +402,24 @@ async fn idle_connections_make_room_at_the_proxy() {
         );
         kept.push(connection);
     }
+}
+
+#[tokio::test]
+async fn member_warns_when_clients_have_taken_all_connections() {
+    let limited = ["sh", "-c", r#"ulimit -n 200 && exec "$@""#, "sh"].map(str::to_owned);
+    let command = ServerCommand::under_test().behind(limited.into());
+    let cluster = Cluster::start_with(&command, 1, &[]).await;
+    let member = &cluster.members[0];
+    let warning = "raise the limit of open files";
+    assert!(!member.log_text().contains(warning));
+    let mut kept = Vec::new();
+    for _ in 0..60 {
+        let mut connection = TcpStream::connect(member.endpoint()).await.unwrap();
+        let request = b"GET /version HTTP/1.1\r\nHost: a\r\n\r\n";
+        connection.write_all(request).await.unwrap();
+        let answer = timeout(DEADLINE, connection.read_u8()).await;
+        assert_eq!(answer.expect("a slot becomes free").unwrap(), b'H');
+        kept.push(connection);
+    }
+    wait_for_log(member, warning).await;
 }

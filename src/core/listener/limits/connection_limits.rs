@@ -7,6 +7,7 @@ use quorate_config::ServerConfig;
 use quorate_net::{
     accept::{ConnectionTask, RejectionLog, Slots},
     http_limits::ping_interval,
+    log_limiter::LogLimiter,
     tls::accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
 };
 use quorate_peer::AcceptLimits;
@@ -88,7 +89,17 @@ impl ConnectionLimits {
         let connections = Arc::new(Connections::new(budget));
         let close_idlest = {
             let connections = Arc::clone(&connections);
-            move || connections.close_idlest()
+            let warnings = LogLimiter::for_peers();
+            move || {
+                if warnings.is_due(()) {
+                    tracing::warn!(
+                        "clients have reached the limit of connections, so new ones wait until an \
+                         idle one is closed; raise the limit of open files, or stop the client that \
+                         leaks connections"
+                    );
+                }
+                connections.close_idlest();
+            }
         };
         Self {
             slots: Arc::new(Slots::new(slots).closing_idle(SLOT_INTERVAL, close_idlest)),
