@@ -3,7 +3,6 @@
 use std::{
     error::Error as StdError,
     pin::Pin,
-    sync::Arc,
     task::{Context, Poll, ready},
 };
 
@@ -12,8 +11,9 @@ use h2::{Reason, RecvStream};
 use http::{HeaderMap, HeaderValue};
 use http_body::{Body, Frame};
 use http_body_util::{BodyExt, Either, Full, combinators::UnsyncBoxBody};
-use parking_lot::Mutex;
 use tonic::Status;
+
+use crate::connection::http1_body::Http1Body;
 
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
 pub const PREFIX_BYTES: usize = 5;
@@ -28,8 +28,7 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static> Byte
 
 /// The body of a request on a client's connection.
 pub enum Incoming {
-    /// The connection takes it back to discard what the handler has not read.
-    Http1(Arc<Mutex<Option<hyper::body::Incoming>>>),
+    Http1(Http1Body),
     Http2(RecvStream),
 }
 
@@ -42,11 +41,7 @@ impl Body for Incoming {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
         let stream = match self.get_mut() {
-            Self::Http1(body) => {
-                let mut body = body.lock();
-                let body = body.as_mut().ok_or("the request has been refused")?;
-                return Pin::new(body).poll_frame(cx).map_err(Into::into);
-            }
+            Self::Http1(body) => return body.poll_frame(cx),
             Self::Http2(stream) => stream,
         };
         Poll::Ready(match ready!(stream.poll_data(cx)) {
@@ -64,7 +59,7 @@ impl Body for Incoming {
 
     fn is_end_stream(&self) -> bool {
         match self {
-            Self::Http1(body) => body.lock().as_ref().is_some_and(Body::is_end_stream),
+            Self::Http1(body) => body.is_end_stream(),
             Self::Http2(stream) => stream.is_end_stream(),
         }
     }

@@ -55,6 +55,11 @@ impl RequestEnd {
         {
             return;
         }
+        self.announce_close(response);
+    }
+
+    /// Tells the client that the connection closes after `response`.
+    pub fn announce_close<B>(self, response: &mut Response<B>) {
         // Otherwise hyper would add `keep-alive` for a client of HTTP/1.0.
         *response.version_mut() = self.version;
         let headers = response.headers_mut();

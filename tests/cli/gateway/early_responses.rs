@@ -16,6 +16,9 @@ use crate::common::{
 
 /// More than the buffers of both sockets hold.
 const LARGE_BYTES: usize = 32 << 20;
+const PUT: &str = r#"{"key":"YQ=="}"#;
+const CHUNKED_PUT: &str =
+    "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n";
 
 /// A client that sends its whole request before it reads, as Python's `http.client` does.
 struct Connection(BufReader<TcpStream>);
@@ -41,7 +44,7 @@ impl Connection {
             }
             let mut lines = head.lines();
             let length = lines.find_map(|line| line.strip_prefix("content-length: "));
-            let mut body = vec![0; length.unwrap().parse().unwrap()];
+            let mut body = vec![0; length.map_or(0, |it| it.parse().unwrap())];
             self.0.read_exact(&mut body).await?;
             Ok::<_, std::io::Error>(head)
         };
@@ -153,6 +156,26 @@ async fn refused_client_is_not_asked_to_send_its_body() {
     }
 }
 
+/// curl sends such requests when it reads the body from a pipe.
+#[tokio::test]
+async fn connection_stays_open_after_a_chunked_request_that_asked_to_continue() {
+    let cluster = Cluster::single().await;
+    let mut connection = Connection::open(&cluster.members[0].endpoint()).await;
+    let head = with_header(CHUNKED_PUT, "expect: 100-continue");
+    assert_eq!(connection.exchange(&head).await.status, 100);
+    let body = format!("e\r\n{PUT}\r\n0\r\n\r\n");
+    let response = connection.exchange(&body).await;
+    assert_eq!((response.status, response.announces_close), (200, false));
+}
+
+#[tokio::test]
+async fn close_is_announced_after_a_malformed_chunk() {
+    let cluster = Cluster::single().await;
+    let mut connection = Connection::open(&cluster.members[0].endpoint()).await;
+    let response = connection.exchange(&format!("{CHUNKED_PUT}x\r\n")).await;
+    assert_eq!((response.status, response.announces_close), (400, true));
+}
+
 #[tokio::test]
 async fn close_is_announced_in_http_1_0() {
     let cluster = Cluster::single().await;
@@ -193,17 +216,17 @@ async fn refusal_of_a_waiting_call_reaches_a_client_that_has_stopped_sending() {
 async fn request_is_not_applied_if_its_body_is_cut_off() {
     let cluster = Cluster::single().await;
     let endpoint = cluster.members[0].endpoint();
-    let json = r#"{"key":"YQ=="}"#;
-    let chunked = "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n";
     let requests = [
-        head("/v3/kv/put", 500) + json,
-        format!("{chunked}e\r\n{json}\r\n"),
+        head("/v3/kv/put", 500) + PUT,
+        format!("{CHUNKED_PUT}e\r\n{PUT}\r\n"),
     ];
     let cut_off = requests.map(async |request| {
         let mut connection = Connection::open(&endpoint).await;
         connection.0.write_all(request.as_bytes()).await.unwrap();
         connection.0.shutdown().await.unwrap();
-        connection.wait_for_end().await;
+        let response = connection.wait_for_end().await;
+        assert!(response.starts_with("HTTP/1.1 499"), "{response}");
+        assert!(response.contains("connection: close"), "{response}");
     });
     join_all(cut_off).await;
     assert_eq!(put(&mut cluster.clients().await, "b", "").await, 2);

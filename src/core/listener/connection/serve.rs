@@ -12,7 +12,6 @@ use futures_util::FutureExt;
 use http::{Request, Response};
 use hyper::{service::service_fn, upgrade::OnUpgrade};
 use hyper_util::rt::TokioIo;
-use parking_lot::Mutex;
 use quorate_net::{
     accept::protocol_violation,
     early_response::{HTTP1_LINGER, RequestEnd, linger},
@@ -28,6 +27,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     calls::{CallQueue, WithCalls},
+    http1_body::Http1Body,
     http2::{Http2Connection, wait_until_silent},
     info::ConnectionInfo,
     socket::ClientStream,
@@ -143,8 +143,9 @@ fn answer_http1(
             }
         });
     }
-    let body = Arc::new(Mutex::new(Some(body)));
-    let request = Request::from_parts(head, Incoming::Http1(Arc::clone(&body)));
+    let input_ended = handler.connection.input_ended.clone().unwrap_or_default();
+    let body = Http1Body::new(body, input_ended);
+    let request = Request::from_parts(head, Incoming::Http1(body.clone()));
     let response = handler.handle(request, short_call);
     async move {
         let mut response = response.await;
@@ -153,14 +154,9 @@ fn answer_http1(
         if response.status().is_server_error() && stop.is_cancelled() {
             return Err("the member stops");
         }
-        // A stream keeps the body and continues to read it, unless it has been refused.
-        let is_in_use = Arc::strong_count(&body) > 1 && response.status().is_success();
-        let rest = body.lock().take_if(|_| !is_in_use);
-        if let Some(rest) = rest {
-            // The response exists, so the client gets it even if it stops sending meanwhile.
-            let _short_call = short_calls.add();
-            end.finish(rest, &mut response).await;
-        }
+        // The response exists, so the client gets it even if it stops sending meanwhile.
+        let _short_call = short_calls.add();
+        body.finish(end, &mut response).await;
         Ok(response)
     }
 }

@@ -1,0 +1,90 @@
+//! The body of an HTTP/1 request. The handler reads it, and the connection finishes it.
+
+use std::{
+    mem,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use bytes::Bytes;
+use http::Response;
+use http_body::{Body, Frame};
+use hyper::body::Incoming;
+use parking_lot::Mutex;
+use quorate_net::early_response::RequestEnd;
+use tokio_util::sync::CancellationToken;
+
+use crate::body::BoxError;
+
+/// A body that a handler shares with its connection.
+#[derive(Clone)]
+pub struct Http1Body(Arc<Shared>);
+
+struct Shared {
+    state: Mutex<State>,
+    /// Cancelled when the client has closed its sending side. hyper does not see that during a call.
+    input_ended: CancellationToken,
+}
+
+enum State {
+    Open(Incoming),
+    Complete,
+    /// Reading has failed, or the connection has taken the rest.
+    Closed,
+}
+
+impl Http1Body {
+    pub(super) fn new(body: Incoming, input_ended: CancellationToken) -> Self {
+        let state = Mutex::new(State::Open(body));
+        Self(Arc::new(Shared { state, input_ended }))
+    }
+
+    /// Discards what the handler has not read, or announces in `response` that the connection closes.
+    pub(super) async fn finish<B>(self, end: RequestEnd, response: &mut Response<B>) {
+        // A stream keeps the body and continues to read it, unless it has been refused.
+        if Arc::strong_count(&self.0) > 1 && response.status().is_success() {
+            return;
+        }
+        let state = mem::replace(&mut *self.0.state.lock(), State::Closed);
+        match state {
+            State::Open(rest) => end.finish(rest, response).await,
+            State::Complete => {}
+            State::Closed => end.announce_close(response),
+        }
+    }
+
+    pub(crate) fn poll_frame(
+        &self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+        let state = &mut *self.0.state.lock();
+        let body = match state {
+            State::Open(body) => body,
+            State::Complete => return Poll::Ready(None),
+            State::Closed => return Poll::Ready(Some(Err("the request has ended".into()))),
+        };
+        let frame = match Pin::new(body).poll_frame(cx) {
+            Poll::Ready(frame) => frame.map(|frame| frame.map_err(Into::into)),
+            // hyper passes on all earlier data before it reads the end of the input.
+            Poll::Pending if self.0.input_ended.is_cancelled() => {
+                Some(Err("unexpected EOF".into()))
+            }
+            Poll::Pending => return Poll::Pending,
+        };
+        match frame {
+            Some(Ok(_)) => {}
+            Some(Err(_)) => *state = State::Closed,
+            None => *state = State::Complete,
+        }
+        Poll::Ready(frame)
+    }
+
+    pub(crate) fn is_end_stream(&self) -> bool {
+        match &*self.0.state.lock() {
+            State::Open(body) => body.is_end_stream(),
+            State::Complete => true,
+            State::Closed => false,
+        }
+    }
+}
