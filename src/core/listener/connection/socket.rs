@@ -28,6 +28,10 @@ use crate::counter::Counter;
 /// the HTTP/2 library reads all available data before it hands out the first call.
 const READS_PER_TURN: usize = 2;
 
+/// The most that HTTP/1 reads at a time. hyper doubles its buffer whenever a read fills it, and an
+/// idle connection keeps that buffer. With this limit it stops growing at 16 KiB.
+const HTTP1_READ_BYTES_MAX: u64 = 16 * 1024 - 1;
+
 /// Time for a response after the client has closed its sending side. It is above the default
 /// request timeout.
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(10);
@@ -172,7 +176,12 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
         }
         ready!(this.poll_turn(cx));
         let before = buffer.remaining();
-        let read = this.input.poll_read(&mut this.io, cx, buffer);
+        let read = if this.output.is_some() {
+            this.input.poll_read(&mut this.io, cx, buffer)
+        } else {
+            let mut io = (&mut this.io).take(HTTP1_READ_BYTES_MAX);
+            this.input.poll_read(&mut io, cx, buffer)
+        };
         this.reads = if read.is_ready() { this.reads + 1 } else { 0 };
         ready!(read)?;
         *this.last_read.lock() = clock::now();
@@ -298,6 +307,14 @@ mod tests {
         assert!(stream.read(&mut [0]).now_or_never().is_none());
         stream.shutdown().await.unwrap();
         assert!(matches!(stream.read(&mut [0]).now_or_never(), Some(Ok(0))));
+    }
+
+    /// Regression: a connection kept 130 kB after a large request, twice as much as in etcd.
+    #[tokio::test]
+    async fn reads_of_http1_do_not_fill_a_large_buffer() {
+        let mut stream = ClientStream::new(join(repeat(0), sink()), Protocol::Http1, b"");
+        let mut buffer = vec![0; 16 * 1024];
+        assert!(stream.read(&mut buffer).await.unwrap() < buffer.len());
     }
 
     /// Regression: a client that opened 240,000 watches at once delayed all other clients by
