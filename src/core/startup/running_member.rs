@@ -388,8 +388,8 @@ impl RunningMember {
         let give_up = flush.clone();
         let giving_up = jobs.spawn(async move {
             tokio::time::sleep(APPLY_GRACE).await;
-            tracing::warn!("stopping without applying all entries; they stay in the raft log");
             give_up.stop();
+            tracing::warn!("stopping without applying all entries; they stay in the raft log");
         });
         // These threads have already reported a panic.
         let _ = apply.join();
