@@ -13,7 +13,7 @@ use http_body::{Body, Frame};
 use http_body_util::{BodyExt, Either, Full, combinators::UnsyncBoxBody};
 use tonic::Status;
 
-use crate::connection::http1_body::Http1Body;
+use crate::http1_body::Http1Body;
 
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
 pub const PREFIX_BYTES: usize = 5;

@@ -12,7 +12,7 @@
 //! - [`limits`] protects the other clients from one that asks for too much.
 //! - [`traces`] sends sampled calls to a collector.
 //! - [`early`] answers on the ports while the member does not run yet.
-//! - [`body`], [`counter`] and [`yielding`] have small types that the folders share.
+//! - [`body`], `http1_body`, [`counter`] and [`yielding`] have small types that the folders share.
 
 pub mod accept;
 pub mod bind;
@@ -22,6 +22,7 @@ pub mod counter;
 pub mod early;
 pub mod grpc;
 pub mod http;
+mod http1_body;
 pub mod limits;
 pub mod requests;
 pub mod traces;

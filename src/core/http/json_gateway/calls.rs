@@ -40,7 +40,7 @@ use super::{
     responses::{GrpcMessages, UnaryResponse},
     routes::Route,
     streams::{LineBody, Lines, RequestStream},
-    websocket,
+    upgrade::asks_for_websocket,
 };
 use quorate_api::grpc::{reads::run_in_turn, router::GrpcRouter, unary::NESTED_BYTES_MAX};
 
@@ -235,7 +235,7 @@ impl JsonGateway {
             .unwrap_or_else(|| Bytes::from_static(b"{}"));
         let values = messages.values();
         // As in etcd, a request that is cut off is not applied. The input of a WebSocket has no end.
-        if !websocket::is_requested(&head.headers) {
+        if !asks_for_websocket(&head.headers) {
             messages.finish(json.len()).await?;
         }
         let kind = route.method.request.clone();

@@ -9,7 +9,7 @@ use quorate_listener::{
     },
 };
 
-use super::{calls::JsonGateway, openapi, routes, websocket};
+use super::{calls::JsonGateway, openapi, routes, upgrade::asks_for_websocket};
 
 impl JsonGateway {
     /// Whether the JSON gateway answers requests for this path, at least with an error.
@@ -30,7 +30,7 @@ impl JsonGateway {
         if unescaped_path(&head.uri) == openapi::PATH {
             return complete(StatusCode::OK, JSON, openapi::document());
         }
-        if websocket::is_requested(&head.headers) {
+        if asks_for_websocket(&head.headers) {
             self.open_websocket(head)
         } else {
             self.answer_call(head, body).await

@@ -29,6 +29,7 @@ mod requests;
 mod responses;
 mod routes;
 mod streams;
+mod upgrade;
 mod websocket;
 
 pub use calls::JsonGateway;

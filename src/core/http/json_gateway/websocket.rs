@@ -23,7 +23,7 @@ use std::{
 use bytes::{Buf, Bytes};
 use futures_util::StreamExt;
 use http::{
-    HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode,
+    HeaderMap, HeaderValue, Method, Response, StatusCode,
     header::{
         AUTHORIZATION, CONNECTION, COOKIE, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY,
         SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE,
@@ -68,7 +68,7 @@ use tokio_tungstenite::{
 };
 use tokio_util::io::InspectReader;
 
-use super::calls::JsonGateway;
+use super::{calls::JsonGateway, upgrade::lists};
 
 type Reader = WebSocketStream<Join<InspectReader<ReadHalf<TokioIo<Upgraded>>, CountBytes>, Sink>>;
 type CountBytes = Box<dyn FnMut(&[u8]) + Send>;
@@ -81,20 +81,6 @@ const FREE_BUFFER_BYTES: usize = 32 * 1024;
 const FRAME_HEADER_BYTES: usize = 6;
 /// Time for the client to take the last frame.
 const CLOSE_WITHIN: Duration = Duration::from_secs(1);
-
-/// Whether a request asks for a WebSocket.
-pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
-    lists(headers, CONNECTION, "upgrade") && lists(headers, UPGRADE, "websocket")
-}
-
-/// Whether a header has this word in its list.
-fn lists(headers: &HeaderMap, name: HeaderName, word: &str) -> bool {
-    let mut words = headers
-        .get_all(name)
-        .into_iter()
-        .flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
-    words.any(|listed| listed.trim_ascii().eq_ignore_ascii_case(word.as_bytes()))
-}
 
 impl JsonGateway {
     /// Accepts a WebSocket. The call begins when the connection has changed to its protocol.

@@ -4,7 +4,6 @@
 //! socket      detect the protocol, pace the reads, join small writes
 //! authority   replace an `:authority` that the library would refuse
 //! serve       run HTTP/1 or HTTP/2 until the connection ends
-//! http1_body  share the body of an HTTP/1 request between its handler and the connection
 //! http2       begin the calls of an HTTP/2 connection, send their responses
 //! calls       run these calls in the task of the connection
 //! ```
@@ -14,7 +13,6 @@
 pub mod authority;
 pub(crate) mod calls;
 pub mod client;
-pub(crate) mod http1_body;
 mod http2;
 pub mod info;
 pub mod serve;

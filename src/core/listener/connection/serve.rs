@@ -27,7 +27,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     calls::{CallQueue, WithCalls},
-    http1_body::Http1Body,
     http2::{Http2Connection, wait_until_silent},
     info::ConnectionInfo,
     socket::ClientStream,
@@ -35,6 +34,7 @@ use super::{
 use crate::{
     body::{BoxError, Incoming},
     counter::Counter,
+    http1_body::Http1Body,
     limits::connections::CloseReason,
     requests::{CountedBody, RequestHandler},
 };

@@ -14,8 +14,7 @@ use hyper::body::Incoming;
 use parking_lot::Mutex;
 use quorate_net::early_response::RequestEnd;
 use tokio_util::sync::CancellationToken;
-
-use crate::body::BoxError;
+use tonic::codegen::StdError;
 
 /// A body that a handler shares with its connection.
 #[derive(Clone)]
@@ -35,13 +34,13 @@ enum State {
 }
 
 impl Http1Body {
-    pub(super) fn new(body: Incoming, input_ended: CancellationToken) -> Self {
+    pub(crate) fn new(body: Incoming, input_ended: CancellationToken) -> Self {
         let state = Mutex::new(State::Open(body));
         Self(Arc::new(Shared { state, input_ended }))
     }
 
     /// Discards what the handler has not read, or announces in `response` that the connection closes.
-    pub(super) async fn finish<B>(self, end: RequestEnd, response: &mut Response<B>) {
+    pub(crate) async fn finish<B>(self, end: RequestEnd, response: &mut Response<B>) {
         // A stream keeps the body and continues to read it, unless it has been refused.
         if Arc::strong_count(&self.0) > 1 && response.status().is_success() {
             return;
@@ -57,7 +56,7 @@ impl Http1Body {
     pub(crate) fn poll_frame(
         &self,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, StdError>>> {
         let state = &mut *self.0.state.lock();
         let body = match state {
             State::Open(body) => body,
