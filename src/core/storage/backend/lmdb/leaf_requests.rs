@@ -14,7 +14,7 @@ use heed::RoTxn;
 use super::{
     super::{
         Table,
-        pages::{PageLink, large_values_after, leaves_from},
+        pages::{LeafFinder, large_values_after},
     },
     environment::OpenFile,
     read_ahead::STEP_BYTES,
@@ -63,13 +63,12 @@ impl OpenFile {
         (page, key): (u64, &[u8]),
         leaves_max: usize,
     ) -> usize {
-        for name in tree_names(table) {
-            let leaves = self.leaves_from(txn, name, key);
+        for mut finder in self.leaf_finders(txn, table) {
+            let leaves = finder.leaves_from(key, leaves_max).unwrap_or_default();
             if let Some((current, following)) = leaves.split_first()
-                && current.page == page
+                && *current == page
             {
-                let pages = following.iter().take(leaves_max).map(|leaf| leaf.page);
-                return self.request_pages(pages.collect());
+                return self.request_pages(following.to_vec());
             }
         }
         0
@@ -96,27 +95,19 @@ impl OpenFile {
     /// number.
     pub(super) fn request_records(&self, txn: &RoTxn<'_>, keys: &[impl AsRef<[u8]>]) -> usize {
         let mut pages = Vec::new();
-        for name in tree_names(Table::Record) {
-            let mut leaves = Vec::<PageLink>::new();
-            for key in keys.iter().map(AsRef::as_ref) {
-                if leaves.last().is_none_or(|last| last.is_before(key)) {
-                    leaves = self.leaves_from(txn, name, key);
-                }
-                let Some(leaf) = leaves.get(leaves.partition_point(|leaf| leaf.is_before(key)))
-                else {
-                    break;
-                };
-                pages.push(leaf.page);
-            }
+        for mut finder in self.leaf_finders(txn, Table::Record) {
+            let leaves = keys.iter().map(|key| finder.leaves_from(key.as_ref(), 0));
+            pages.extend(leaves.map_while(Result::ok).flatten());
         }
         self.request_pages(pages)
     }
 
-    fn leaves_from(&self, txn: &RoTxn<'_>, tree_name: &str, key: &[u8]) -> Vec<PageLink> {
-        let Ok(Some(tree)) = self.tree_records.get(txn, tree_name.as_bytes()) else {
-            return Vec::new();
-        };
-        leaves_from(&self.handle.file, self.page_bytes, tree, key).unwrap_or_default()
+    /// Returns a finder for each tree of a table that has rows.
+    fn leaf_finders(&self, txn: &RoTxn<'_>, table: Table) -> impl Iterator<Item = LeafFinder<'_>> {
+        tree_names(table).filter_map(|name| {
+            let tree = self.tree_records.get(txn, name.as_bytes()).ok()??;
+            LeafFinder::new(&self.handle.file, self.page_bytes, tree).ok()?
+        })
     }
 
     /// Starts to read pages, with one request for adjacent ones. Returns their number.
@@ -166,17 +157,13 @@ mod tests {
         let keys: Vec<_> = leaves.iter().step_by(3).map(|(_, key)| key).collect();
         assert_eq!(file.request_records(disk.txn(), &keys), keys.len());
 
+        let mut finder = file.leaf_finders(disk.txn(), Table::Record).next().unwrap();
         let mut requests = LeafRequests::default();
         let mut requested = 0;
         for (at, &(page, key)) in leaves.iter().enumerate() {
-            let found = file.leaves_from(disk.txn(), Table::Record.name(), key);
+            let found = finder.leaves_from(key, usize::MAX).ok().unwrap();
             let expected = leaves[at..][..found.len().max(1)].iter();
-            assert!(
-                found
-                    .iter()
-                    .map(|leaf| leaf.page)
-                    .eq(expected.map(|leaf| leaf.0))
-            );
+            assert!(found.into_iter().eq(expected.map(|leaf| leaf.0)));
 
             let wanted = requests.enter();
             if wanted > 0 {

@@ -41,7 +41,7 @@ mod leaf;
 pub(super) mod salvage;
 mod walk;
 
-pub(super) use branch::{PageLink, leaves_from};
+pub(super) use branch::LeafFinder;
 pub use file::is_state_file;
 pub(super) use file::{check, check_all, check_in_use};
 pub(super) use gaps::surplus_leaves;
