@@ -362,10 +362,13 @@ impl SplitNode {
 
     /// Returns the part with the last pair at or before `key`, or else the first part.
     pub(super) fn part_for(&self, key: &[u8]) -> &[u8] {
-        let wanted = match key.strip_prefix(&*self.prefix) {
-            Some(rest) => head(rest),
-            None if *key < *self.prefix => 0,
-            None => u32::MAX,
+        // `strip_prefix` would call glibc, which is slow for an empty vector on AMD's processors.
+        let wanted = if common_prefix(key, &self.prefix) == self.prefix.len() {
+            head(&key[self.prefix.len()..])
+        } else if *key < *self.prefix {
+            0
+        } else {
+            u32::MAX
         };
         let passed = self.starts.partition_point(|&(head, start)| {
             if head == wanted {
