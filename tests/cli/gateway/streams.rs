@@ -437,6 +437,27 @@ async fn websocket_answers_pings_and_counts_malformed_frames() {
     .await;
 }
 
+/// Regression: the client got a reset, and no reason.
+#[tokio::test]
+async fn websocket_is_closed_with_a_reason_after_a_message_that_is_too_large() {
+    let cluster = Cluster::single().await;
+    let endpoint = cluster.members[0].endpoint();
+    let mut socket = open(&endpoint, "/v3/kv/put", &[]).await.unwrap();
+    // A masked text frame that announces 32 MiB.
+    let mut frame = vec![0x81, 0xff, 0, 0, 0, 0, 2, 0, 0, 0];
+    frame.resize(100_000, 0);
+    socket.get_mut().write_all(&frame).await.unwrap();
+    let last = timeout(DEADLINE, socket.next()).await.unwrap();
+    let Some(Ok(Message::Close(Some(close)))) = last else {
+        panic!("{last:?}");
+    };
+    assert_eq!(u16::from(close.code), 1009);
+    assert!(
+        close.reason.contains("the request is larger than"),
+        "{close}"
+    );
+}
+
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 async fn unfinished_messages_use_bounded_memory() {

@@ -42,6 +42,13 @@ pub(crate) fn malformed(error: impl Display) -> Status {
     Status::invalid_argument(format!("malformed request: {error}"))
 }
 
+/// The error for a request whose JSON exceeds `bytes_max`.
+pub(super) fn too_large(bytes_max: usize) -> Status {
+    Status::resource_exhausted(format!(
+        "quorate: the request is larger than {bytes_max} bytes of JSON"
+    ))
+}
+
 /// Whether a body failed because of its encoding, and not because its connection ended.
 fn is_malformed_chunk(error: &BoxError) -> bool {
     let cause = error.source().and_then(|cause| cause.downcast_ref());
@@ -121,11 +128,7 @@ impl<B> JsonMessages<B> {
             )));
         }
         if end.unwrap_or(self.buffer.len()) > self.bytes_max {
-            let text = format!(
-                "quorate: the request is larger than {} bytes of JSON",
-                self.bytes_max
-            );
-            return Err(Status::resource_exhausted(text));
+            return Err(too_large(self.bytes_max));
         }
         Ok(end.map(|end| self.buffer.split_to(end).freeze()))
     }

@@ -43,7 +43,7 @@ use quorate_listener::{
         unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
     },
 };
-use quorate_net::http_limits;
+use quorate_net::{early_response::linger, http_limits};
 use quorate_server::{Charge, Phase};
 use tokio::{
     io::{AsyncWriteExt, Join, ReadHalf, Sink, WriteHalf},
@@ -55,20 +55,20 @@ use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::{
         Error, Message,
-        error::ProtocolError,
+        error::{CapacityError, ProtocolError},
         handshake::derive_accept_key,
         protocol::{
             Role,
             frame::{
                 FrameHeader,
-                coding::{Control, Data, OpCode},
+                coding::{CloseCode, Control, Data, OpCode},
             },
         },
     },
 };
 use tokio_util::io::InspectReader;
 
-use super::{calls::JsonGateway, upgrade::lists};
+use super::{calls::JsonGateway, requests::too_large, upgrade::lists};
 
 type Reader = WebSocketStream<Join<InspectReader<ReadHalf<TokioIo<Upgraded>>, CountBytes>, Sink>>;
 type CountBytes = Box<dyn FnMut(&[u8]) + Send>;
@@ -79,7 +79,7 @@ type Writer = Mutex<WriteHalf<TokioIo<Upgraded>>>;
 const FREE_BUFFER_BYTES: usize = 32 * 1024;
 /// Bytes of a small frame besides its payload.
 const FRAME_HEADER_BYTES: usize = 6;
-/// Time for the client to take the last frame.
+/// Time for the client to take the last frame, and again to close its side.
 const CLOSE_WITHIN: Duration = Duration::from_secs(1);
 
 impl JsonGateway {
@@ -167,23 +167,27 @@ impl JsonGateway {
 
         // Each side writes the last frame itself, because the other one may be within a frame.
         let read = async {
-            let close_code = forward_requests(&mut messages, &requests, &writer, usage).await?;
-            close(&writer, usage.count_unread(close_code)).await
+            let payload = forward_requests(&mut messages, &requests, &writer, usage).await?;
+            close(&writer, usage.count_unread(payload)).await
         };
         let write = async {
             let response = self.answer_call(head, StreamBody::new(frames)).await;
             send_lines(response.into_body(), &writer, usage).await?;
             close(&writer, usage.count_unread(Bytes::new())).await
         };
-        tokio::select! {
+        let ended = tokio::select! {
             ended = read => ended,
             ended = write => ended,
-        }
+        };
+        // Without this, a client that is still sending would get a reset in place of the last frame.
+        let io = messages.into_reader().unsplit(writer.into_inner());
+        linger(io, CLOSE_WITHIN).await;
+        ended
     }
 }
 
-/// Passes the client's messages to the call. Returns the encoded status code with which the client
-/// closed the WebSocket, or no bytes if it gave none.
+/// Passes the client's messages to the call. Returns the payload of the frame that closes the
+/// WebSocket: the client's status code if it gave one, or the refusal of a message that is too large.
 ///
 /// It also reads when the call needs no more requests: to answer pings, and to notice the end.
 async fn forward_requests(
@@ -195,7 +199,13 @@ async fn forward_requests(
     // The library's buffer keeps the size of the largest message.
     let mut buffer_bytes = FREE_BUFFER_BYTES;
     let mut _buffer_charge = None;
-    while let Some(message) = poll_fn(|cx| messages.poll_next(cx)).await.transpose()? {
+    while let Some(message) = poll_fn(|cx| messages.poll_next(cx)).await {
+        if let Some(max_size) = message.as_ref().err().and_then(exceeded_size) {
+            let reason = too_large(max_size);
+            let code = u16::from(CloseCode::Size).to_be_bytes();
+            return Ok([&code, reason.message().as_bytes()].concat().into());
+        }
+        let message = message?;
         if message.len() > buffer_bytes {
             buffer_bytes = message.len();
             _buffer_charge = Some(usage.memory.charge(Phase::Unread, buffer_bytes));
@@ -218,6 +228,14 @@ async fn forward_requests(
         }
     }
     Ok(Bytes::new())
+}
+
+/// Returns the limit in bytes, if the error is about a message above it.
+fn exceeded_size(error: &BoxError) -> Option<usize> {
+    match error.downcast_ref()? {
+        Error::Capacity(CapacityError::MessageTooLong { max_size, .. }) => Some(*max_size),
+        _ => None,
+    }
 }
 
 /// Sends the frame that closes the WebSocket, if the client takes it within [`CLOSE_WITHIN`].
@@ -258,6 +276,11 @@ impl Messages {
             unfinished,
             waiting: None,
         }
+    }
+
+    fn into_reader(self) -> ReadHalf<TokioIo<Upgraded>> {
+        let (reader, _sink) = self.source.into_inner().into_inner();
+        reader.into_inner()
     }
 
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Message, BoxError>>> {
