@@ -16,27 +16,43 @@ use quorate_net::early_response::RequestEnd;
 use tokio_util::sync::CancellationToken;
 use tonic::codegen::StdError;
 
+use crate::counter::Counted;
+
 /// A body that a handler shares with its connection.
 #[derive(Clone)]
 pub struct Http1Body(Arc<Shared>);
 
 struct Shared {
     state: Mutex<State>,
-    /// Cancelled when the client has closed its sending side. hyper does not see that during a call.
-    input_ended: CancellationToken,
+    /// Cancelled when hyper has read all of the input. It does not see that end during a call.
+    input_consumed: CancellationToken,
 }
 
 enum State {
-    Open(Incoming),
+    Open {
+        body: Incoming,
+        _counted: Counted,
+    },
     Complete,
     /// Reading has failed, or the connection has taken the rest.
     Closed,
 }
 
 impl Http1Body {
-    pub(crate) fn new(body: Incoming, input_ended: CancellationToken) -> Self {
-        let state = Mutex::new(State::Open(body));
-        Self(Arc::new(Shared { state, input_ended }))
+    /// `counted` is dropped when the whole body has been read.
+    pub(crate) fn new(body: Incoming, counted: Counted, input_consumed: CancellationToken) -> Self {
+        let state = if body.is_end_stream() {
+            State::Complete
+        } else {
+            State::Open {
+                body,
+                _counted: counted,
+            }
+        };
+        Self(Arc::new(Shared {
+            state: Mutex::new(state),
+            input_consumed,
+        }))
     }
 
     /// Discards what the handler has not read, or announces in `response` that the connection closes.
@@ -47,7 +63,7 @@ impl Http1Body {
         }
         let state = mem::replace(&mut *self.0.state.lock(), State::Closed);
         match state {
-            State::Open(rest) => end.finish(rest, response).await,
+            State::Open { body, .. } => end.finish(body, response).await,
             State::Complete => {}
             State::Closed => end.announce_close(response),
         }
@@ -59,31 +75,27 @@ impl Http1Body {
     ) -> Poll<Option<Result<Frame<Bytes>, StdError>>> {
         let state = &mut *self.0.state.lock();
         let body = match state {
-            State::Open(body) => body,
+            State::Open { body, .. } => body,
             State::Complete => return Poll::Ready(None),
             State::Closed => return Poll::Ready(Some(Err("the request has ended".into()))),
         };
-        let frame = match Pin::new(body).poll_frame(cx) {
+        let frame = match Pin::new(&mut *body).poll_frame(cx) {
             Poll::Ready(frame) => frame.map(|frame| frame.map_err(Into::into)),
             // hyper passes on all earlier data before it reads the end of the input.
-            Poll::Pending if self.0.input_ended.is_cancelled() => {
+            Poll::Pending if self.0.input_consumed.is_cancelled() => {
                 Some(Err("unexpected EOF".into()))
             }
             Poll::Pending => return Poll::Pending,
         };
         match frame {
-            Some(Ok(_)) => {}
+            Some(Ok(_)) if !body.is_end_stream() => {}
+            Some(Ok(_)) | None => *state = State::Complete,
             Some(Err(_)) => *state = State::Closed,
-            None => *state = State::Complete,
         }
         Poll::Ready(frame)
     }
 
     pub(crate) fn is_end_stream(&self) -> bool {
-        match &*self.0.state.lock() {
-            State::Open(body) => body.is_end_stream(),
-            State::Complete => true,
-            State::Closed => false,
-        }
+        matches!(*self.0.state.lock(), State::Complete)
     }
 }

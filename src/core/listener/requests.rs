@@ -67,7 +67,7 @@ impl RequestHandler {
     pub(crate) fn handle(
         &self,
         request: Request<Incoming>,
-        short_call: Option<Counted>,
+        http1_call: Option<Counted>,
     ) -> impl Future<Output = Response<CountedBody>> + Unpin + use<> {
         let usage = Arc::clone(&self.connection.usage);
         let call = usage.begin_call(request.headers()).ok();
@@ -95,7 +95,7 @@ impl RequestHandler {
                 body,
                 usage,
                 _call: call,
-                _short_call: short_call,
+                _http1_call: http1_call,
             })
         })
     }
@@ -209,8 +209,8 @@ pub(crate) struct CountedBody {
     /// when the client's flow-control window allows it.
     held: Option<Charge>,
     _call: Option<Charge>,
-    /// Keeps the connection open if the client has closed its sending side.
-    _short_call: Option<Counted>,
+    /// Counts the call at its HTTP/1 connection, which decides what the end of its input does.
+    _http1_call: Option<Counted>,
 }
 
 /// Charges the connection for a large body that is completely in memory.

@@ -44,8 +44,11 @@ async fn lose_writes(mut cluster: Cluster) {
             async move { tokio::join!(put(&mut leaves, "abandoned", ""), locks.lock(lock)) },
         );
     let connection = post(&cluster.members[0], "/v3/kv/put").await;
-    wait_for_proposals(&cluster.members[0], 4).await;
-    drop(connection);
+    // Regression: bytes behind a request hid that its client had left.
+    let mut with_line_break = post(&cluster.members[0], "/v3/kv/put").await;
+    with_line_break.write_all(b"\r\n").await.unwrap();
+    wait_for_proposals(&cluster.members[0], 5).await;
+    drop((connection, with_line_break));
     abandoned.abort();
     assert!(abandoned.await.is_err());
     // This read follows the cancellations on their connection.

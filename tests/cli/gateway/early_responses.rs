@@ -11,7 +11,7 @@ use tokio::{
 use crate::common::{
     Cluster, DEADLINE,
     proxy::{Proxy, command},
-    put,
+    put, range_all, wait_until,
 };
 
 /// More than the buffers of both sockets hold.
@@ -230,4 +230,45 @@ async fn request_is_not_applied_if_its_body_is_cut_off() {
     });
     join_all(cut_off).await;
     assert_eq!(put(&mut cluster.clients().await, "b", "").await, 2);
+}
+
+/// Regression: bytes behind a request hid that its client had left, so that client could get a lock.
+#[tokio::test]
+async fn waiting_call_ends_with_its_client_despite_bytes_behind_its_request() {
+    let cluster = Cluster::single().await;
+    let endpoint = cluster.members[0].endpoint();
+    let post = |path, body: &str| head(path, body.len()) + body;
+    let lock = post("/v3/lock/lock", r#"{"name":"bA=="}"#);
+    let mut holder = Connection::open(&endpoint).await;
+    assert_eq!(holder.exchange(&lock).await.status, 200);
+
+    let watch = post("/v3/watch", r#"{"create_request":{"key":"Yg=="}}"#);
+    let v2_wait = "GET /v2/keys/b?wait=true HTTP/1.1\r\nhost: a\r\n\r\n";
+    for request in [&lock, &watch, v2_wait] {
+        for behind in ["\r\n", &post("/v3/kv/put", PUT)] {
+            let mut connection = Connection::open(&endpoint).await;
+            let bytes = format!("{request}{behind}");
+            connection.0.write_all(bytes.as_bytes()).await.unwrap();
+            connection.0.shutdown().await.unwrap();
+            connection.wait_for_end().await;
+        }
+    }
+    let clients = &mut cluster.clients().await;
+    wait_until("only the holder has a key", async || {
+        range_all(clients).await.unwrap().count == 1
+    })
+    .await;
+}
+
+/// The member reads ahead to notice that a client leaves. That must not lose or reorder requests.
+#[tokio::test]
+async fn pipelined_reads_are_answered_after_the_client_has_stopped_sending() {
+    let cluster = Cluster::single().await;
+    let mut connection = Connection::open(&cluster.members[0].endpoint()).await;
+    let range = head("/v3/kv/range", PUT.len()) + PUT;
+    let requests = range.repeat(500);
+    connection.0.write_all(requests.as_bytes()).await.unwrap();
+    connection.0.shutdown().await.unwrap();
+    let responses = connection.wait_for_end().await;
+    assert_eq!(responses.matches("HTTP/1.1 200").count(), 500);
 }

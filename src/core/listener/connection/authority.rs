@@ -182,7 +182,7 @@ impl Rewriter {
 }
 
 /// Moves as many bytes as fit. An emptied buffer is freed.
-fn take(bytes: &mut BytesMut, buffer: &mut ReadBuf<'_>) {
+pub(super) fn take(bytes: &mut BytesMut, buffer: &mut ReadBuf<'_>) {
     let length = bytes.len().min(buffer.remaining());
     buffer.put_slice(&bytes[..length]);
     bytes.advance(length);

@@ -3,6 +3,7 @@
 //! ```text
 //! socket      detect the protocol, pace the reads, join small writes
 //! authority   replace an `:authority` that the library would refuse
+//! input_end   notice that a client of HTTP/1 has left
 //! serve       run HTTP/1 or HTTP/2 until the connection ends
 //! http2       begin the calls of an HTTP/2 connection, send their responses
 //! calls       run these calls in the task of the connection
@@ -15,5 +16,6 @@ pub(crate) mod calls;
 pub mod client;
 mod http2;
 pub mod info;
+mod input_end;
 pub mod serve;
 pub(crate) mod socket;

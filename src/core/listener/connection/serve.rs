@@ -29,11 +29,11 @@ use super::{
     calls::{CallQueue, WithCalls},
     http2::{Http2Connection, wait_until_silent},
     info::ConnectionInfo,
+    input_end::Http1Calls,
     socket::ClientStream,
 };
 use crate::{
     body::{BoxError, Incoming},
-    counter::Counter,
     http1_body::Http1Body,
     limits::connections::CloseReason,
     requests::{CountedBody, RequestHandler},
@@ -97,11 +97,14 @@ async fn serve_http1(
     close: &mut oneshot::Receiver<CloseReason>,
 ) {
     let info = Arc::clone(&handler.connection);
-    let short_calls = io.allow_half_close(info.input_ended.clone().unwrap_or_default());
+    let calls = Http1Calls {
+        input_ended: info.input_ended.clone().unwrap_or_default(),
+        ..Http1Calls::default()
+    };
+    io.serve_calls(calls.clone());
     let stopping = stop.clone();
-    let service = service_fn(move |request| {
-        answer_http1(&handler, request, short_calls.clone(), stopping.clone())
-    });
+    let service =
+        service_fn(move |request| answer_http1(&handler, request, &calls, stopping.clone()));
     let mut connection = http1_server()
         .serve_connection(TokioIo::new(io), service)
         .with_upgrades();
@@ -127,10 +130,14 @@ async fn serve_http1(
 fn answer_http1(
     handler: &RequestHandler,
     request: Request<hyper::body::Incoming>,
-    short_calls: Counter,
+    calls: &Http1Calls,
     stop: CancellationToken,
 ) -> impl Future<Output = Result<Response<CountedBody>, &'static str>> + use<> {
-    let short_call = (!handler.http.may_wait(request.uri())).then(|| short_calls.add());
+    let call = if handler.http.may_wait(request.uri()) {
+        calls.waiting.add()
+    } else {
+        calls.short.add()
+    };
     let (head, body) = request.into_parts();
     let end = RequestEnd::of(&head);
     // hyper hands the closed connection to a request for an upgrade, even if that was ignored.
@@ -143,10 +150,10 @@ fn answer_http1(
             }
         });
     }
-    let input_ended = handler.connection.input_ended.clone().unwrap_or_default();
-    let body = Http1Body::new(body, input_ended);
+    let body = Http1Body::new(body, calls.open_bodies.add(), calls.input_consumed.clone());
     let request = Request::from_parts(head, Incoming::Http1(body.clone()));
-    let response = handler.handle(request, short_call);
+    let response = handler.handle(request, Some(call));
+    let short_calls = calls.short.clone();
     async move {
         let mut response = response.await;
         // The error closes the connection, as when etcd stops. Some clients try the next

@@ -1,28 +1,25 @@
 //! A client's connection as HTTP sees it.
 //!
 //! It detects the protocol, passes HTTP/2 through [`AnyAuthority`], reads no faster than calls
-//! start, and joins small writes. In HTTP/1 it lets a client that has closed its sending side
-//! receive its response.
+//! start, and joins small writes. In HTTP/1, [`InputEnd`] handles the end of the input.
 
 use std::{
     io::{self, IoSlice},
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use parking_lot::Mutex;
 use quorate_net::joined_writes::JoinedWrites;
 use quorate_runtime::clock;
-use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf},
-    time::{Sleep, sleep},
-};
-use tokio_util::sync::CancellationToken;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 
-use super::authority::{AnyAuthority, PREFACE};
-use crate::counter::Counter;
+use super::{
+    authority::{AnyAuthority, PREFACE, take},
+    input_end::{Http1Calls, InputEnd},
+};
 
 /// Reads in a row before the calls have their turn. One read may contain more than 100 calls, and
 /// the HTTP/2 library reads all available data before it hands out the first call.
@@ -31,10 +28,6 @@ const READS_PER_TURN: usize = 2;
 /// The most that HTTP/1 reads at a time. hyper doubles its buffer whenever a read fills it, and an
 /// idle connection keeps that buffer. With this limit it stops growing at 16 KiB.
 const HTTP1_READ_BYTES_MAX: u64 = 16 * 1024 - 1;
-
-/// Time for a response after the client has closed its sending side. It is above the default
-/// request timeout.
-const HALF_CLOSED_MAX: Duration = Duration::from_secs(10);
 
 /// The version of HTTP that a client speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,49 +43,13 @@ pub enum Protocol {
 pub struct ClientStream<IO> {
     io: IO,
     input: AnyAuthority,
-    /// Reads since the connection last let its calls run.
+    /// Reads since the connection last let its calls run, or waited for input.
     reads: usize,
-    half_close: Option<HalfClose>,
+    input_end: Option<InputEnd>,
     /// `None` in HTTP/1.
     output: Option<JoinedWrites>,
     /// When the client last sent something.
     pub last_read: Arc<Mutex<Instant>>,
-}
-
-/// Hides the end of the input until the responses are sent, because hyper drops its call at that
-/// end.
-///
-/// hyper's own `half_close` would never notice that the client of a watch or a lock is gone.
-#[derive(Default)]
-struct HalfClose {
-    /// The calls whose responses the client still waits for.
-    calls: Counter,
-    has_unflushed: bool,
-    /// Cancelled when the end is first hidden.
-    input_ended: CancellationToken,
-    /// Set when the end is first hidden.
-    deadline: Option<Pin<Box<Sleep>>>,
-}
-
-impl HalfClose {
-    /// Returns `Ready` when hyper may see the end of the input.
-    fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        if self.calls.get() == 0 && !self.has_unflushed {
-            return Poll::Ready(());
-        }
-        self.input_ended.cancel();
-        self.deadline
-            .get_or_insert_with(|| Box::pin(sleep(HALF_CLOSED_MAX)))
-            .as_mut()
-            .poll(cx)
-    }
-
-    fn note_flush(&mut self, cx: &Context<'_>) {
-        self.has_unflushed = false;
-        if self.calls.get() == 0 && self.deadline.take().is_some() {
-            cx.waker().wake_by_ref();
-        }
-    }
 }
 
 impl<IO: AsyncRead + Unpin> ClientStream<IO> {
@@ -127,7 +84,7 @@ impl<IO> ClientStream<IO> {
             io,
             input: AnyAuthority::new(first_bytes),
             reads: 0,
-            half_close: None,
+            input_end: None,
             output,
             last_read,
         }
@@ -137,14 +94,9 @@ impl<IO> ClientStream<IO> {
         &self.io
     }
 
-    /// Returns a count for the calls that are answered even if the client stops sending.
-    /// `input_ended` is cancelled when it does.
-    pub(crate) fn allow_half_close(&mut self, input_ended: CancellationToken) -> Counter {
-        let half_close = HalfClose {
-            input_ended,
-            ..HalfClose::default()
-        };
-        self.half_close.insert(half_close).calls.clone()
+    /// Makes the end of the input depend on the calls of an HTTP/1 connection.
+    pub(super) fn serve_calls(&mut self, calls: Http1Calls) {
+        self.input_end = Some(InputEnd::new(calls));
     }
 
     /// Returns `Ready` if the connection may read.
@@ -175,6 +127,12 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
             written?;
         }
         ready!(this.poll_turn(cx));
+        if let Some(input_end) = &mut this.input_end
+            && !input_end.ahead.is_empty()
+        {
+            take(&mut input_end.ahead, buffer);
+            return Poll::Ready(Ok(()));
+        }
         let before = buffer.remaining();
         let read = if this.output.is_some() {
             this.input.poll_read(&mut this.io, cx, buffer)
@@ -185,16 +143,16 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
         this.reads = if read.is_ready() { this.reads + 1 } else { 0 };
         ready!(read)?;
         *this.last_read.lock() = clock::now();
-        if let Some(half_close) = &mut this.half_close
+        if let Some(input_end) = &mut this.input_end
             && buffer.remaining() == before
         {
-            ready!(half_close.poll_end(cx));
+            ready!(input_end.poll_reveal(cx));
         }
         Poll::Ready(Ok(()))
     }
 }
 
-impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
+impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
     fn poll_write(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -209,8 +167,8 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
         data: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let this = &mut *self;
-        if let Some(half_close) = &mut this.half_close {
-            half_close.has_unflushed = true;
+        if let Some(input_end) = &mut this.input_end {
+            input_end.has_unflushed = true;
         }
         match &mut this.output {
             Some(output) => output.poll_add(&mut this.io, cx, data),
@@ -223,13 +181,19 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if let Some(output) = &mut self.output {
+        let this = &mut *self;
+        if let Some(output) = &mut this.output {
             output.schedule_write(cx);
             return Poll::Ready(Ok(()));
         }
-        ready!(Pin::new(&mut self.io).poll_flush(cx))?;
-        if let Some(half_close) = &mut self.half_close {
-            half_close.note_flush(cx);
+        ready!(Pin::new(&mut this.io).poll_flush(cx))?;
+        if let Some(input_end) = &mut this.input_end {
+            input_end.note_flush(cx);
+            // hyper flushes whenever it runs, also when it has stopped reading.
+            let has_stopped_reading = this.reads > 0;
+            if has_stopped_reading {
+                input_end.search(&mut this.io, cx)?;
+            }
         }
         Poll::Ready(Ok(()))
     }
@@ -237,7 +201,7 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = &mut *self;
         // No response can follow, so the end of the input need not be hidden any more.
-        this.half_close = None;
+        this.input_end = None;
         if let Some(output) = &mut this.output {
             ready!(output.poll_write(&mut this.io, cx))?;
         }
@@ -302,7 +266,7 @@ mod tests {
     #[tokio::test]
     async fn end_of_the_input_is_not_hidden_after_the_output_has_ended() {
         let mut stream = ClientStream::new(join(&b""[..], sink()), Protocol::Http1, b"");
-        stream.allow_half_close(CancellationToken::new());
+        stream.serve_calls(Http1Calls::default());
         stream.write_all(b"not flushed").await.unwrap();
         assert!(stream.read(&mut [0]).now_or_never().is_none());
         stream.shutdown().await.unwrap();
