@@ -12,6 +12,7 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use quorate_net::log_limiter::LogLimiter;
 use quorate_proto::peer as wire;
+use quorate_runtime::clock::{self, Clock};
 use tokio::sync::{Notify, Semaphore, watch};
 use tonic::transport::Channel;
 use tracing::{info, warn};
@@ -294,15 +295,16 @@ impl Peer {
     }
 }
 
-/// Waits for `pause`, or until [`Peer::retry_now`] is called, but at least for [`RETRY_PAUSE_MIN`].
+/// Waits for up to `pause`, or until [`Peer::retry_now`] is called, but at least for
+/// [`RETRY_PAUSE_MIN`].
+///
+/// The wait ends at a multiple of `pause`. So all links that are down share one wakeup, and those to
+/// one host share the lookup of its name.
 pub(crate) async fn wait(peer: &Peer, pause: Duration) {
-    let wanted = peer.retry.notified();
-    tokio::pin!(wanted);
-    // Enabled before the first sleep, so that a call during that sleep is not missed.
-    wanted.as_mut().enable();
-    tokio::time::sleep(RETRY_PAUSE_MIN).await;
+    let earliest = clock::now() + RETRY_PAUSE_MIN;
     tokio::select! {
-        () = tokio::time::sleep(pause.saturating_sub(RETRY_PAUSE_MIN)) => {}
-        () = wanted => {}
+        () = Clock::System.sleep_to_multiple(pause) => {}
+        () = peer.retry.notified() => {}
     }
+    Clock::System.sleep_until(earliest).await;
 }
