@@ -1,6 +1,9 @@
 //! The methods of the Lease service.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_config::limits;
@@ -357,6 +360,9 @@ impl LeaseService {
                 return Ok(answer);
             }
             self.server.clock.sleep(LEADER_POLL).await;
+            if !fails_early {
+                self.wait_for_leader(deadline).await;
+            }
 
             let status = self.server.node.status();
             let is_cut_off = status.leader == 0 && status.is_cut_off;
@@ -374,6 +380,17 @@ impl LeaseService {
                 };
                 return Err(error.into());
             }
+        }
+    }
+
+    /// Waits until this member knows a leader, or until `deadline`.
+    async fn wait_for_leader(&self, deadline: Instant) {
+        let mut leadership = self.server.node.leadership();
+        tokio::select! {
+            biased;
+            // An error means that the node loop has ended, so no leader can follow.
+            _ = leadership.wait_for(|now| now.leader != 0) => {}
+            () = self.server.clock.sleep_until(deadline) => {}
         }
     }
 
