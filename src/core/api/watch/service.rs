@@ -1,6 +1,9 @@
 //! Opens watch streams and serves the requests on them: create, cancel and progress.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use bytes::Bytes;
 use http::{Request, Response};
@@ -8,14 +11,16 @@ use quorate_listener::body::ByteBody;
 use quorate_proto::etcdserverpb::{
     WatchCreateRequest, WatchRequest, watch_create_request::FilterType, watch_request::RequestUnion,
 };
-use quorate_runtime::{background::spawn_task, clock};
+use quorate_runtime::{
+    background::spawn_task,
+    clock::{self, Clock},
+};
 use quorate_server::{
     ServerHandle, Writer,
     api_error::ApiError,
     watch::{handle::WatchHandle, stream::WatchRequests},
 };
 use quorate_watch::{Filters, Rejection, WatchSpec};
-use tokio::time::{Interval, MissedTickBehavior, interval_at};
 use tonic::{Code, Status, body::Body};
 
 use super::responses::ResponseStream;
@@ -27,14 +32,16 @@ use crate::grpc::{
 
 /// A new watcher that has waited this long for the rate of its user queues again.
 const RATE_WAIT: Duration = Duration::from_secs(3600);
+/// Progress notifications wait up to this long for those of other streams.
+const PROGRESS_STEP_MAX: Duration = Duration::from_millis(250);
 
 /// Serves `etcdserverpb.Watch`.
 #[derive(Clone)]
 pub struct WatchService {
     pub server: ServerHandle,
     pub hub: WatchHandle,
-    /// Interval between progress notifications, for watchers that requested them. Each stream adds
-    /// up to 10 %.
+    /// Interval between progress notifications, for watchers that requested them. Each one is up
+    /// to 10 % late.
     pub progress_interval: Duration,
 }
 
@@ -90,16 +97,15 @@ async fn serve_requests(
     hub: WatchRequests,
     progress_interval: Duration,
 ) {
-    let mut progress = ticks(jittered(progress_interval));
     let mut client_sends = true;
-    let mut wants_progress = false;
+    // `None` until a watcher has asked for progress notifications.
+    let mut next_progress = None;
     loop {
         let message = tokio::select! {
             message = incoming.next(), if client_sends => message,
-            _ = progress.tick() => {
-                if wants_progress {
-                    hub.tick().await;
-                }
+            () = sleep_until(next_progress) => {
+                next_progress = Some(progress_after(clock::now(), progress_interval));
+                hub.tick().await;
                 continue;
             }
         };
@@ -116,7 +122,9 @@ async fn serve_requests(
                 // The future is boxed, because it would enlarge the task of every watch stream.
                 match Box::pin(admit_watcher(&server, &credentials, &permission, &create)).await {
                     Ok(()) => {
-                        wants_progress |= create.progress_notify;
+                        if create.progress_notify && next_progress.is_none() {
+                            next_progress = Some(progress_after(clock::now(), progress_interval));
+                        }
                         hub.create(spec(create)).await;
                     }
                     Err(rejection) => hub.reject(rejection).await,
@@ -219,17 +227,49 @@ pub fn spec(create: WatchCreateRequest) -> WatchSpec {
     }
 }
 
-fn ticks(period: Duration) -> Interval {
-    let mut ticks = interval_at((clock::now() + period).into(), period);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    ticks
+/// Sleeps until `deadline`, or for ever if there is none.
+async fn sleep_until(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => Clock::System.sleep_until(deadline).await,
+        None => std::future::pending().await,
+    }
 }
 
-/// Adds up to 10 %, so that streams that were opened together do not all tick together.
+/// Returns when the next progress notification of a stream is due.
+///
+/// A random delay spreads the streams that were opened together. The time is then rounded up, because
+/// a wakeup costs far more than a notification. Both add up to 5 % to `interval`.
 #[expect(
     clippy::disallowed_methods,
     reason = "when a stream ticks is no part of the state"
 )]
-fn jittered(period: Duration) -> Duration {
-    period + period.mul_f64(rand::random_range(0.0..0.1))
+fn progress_after(now: Instant, interval: Duration) -> Instant {
+    let delay_max = interval / 20;
+    let delay = delay_max.mul_f64(rand::random());
+    let step = delay_max.clamp(Duration::from_millis(1), PROGRESS_STEP_MAX);
+    clock::next_multiple(step, now + interval + delay)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    /// Regression: with the 5 s that kubeadm sets, each of 150 streams woke the member on its own.
+    #[test]
+    fn progress_notifications_share_wakeups_and_stay_spread() {
+        let start = clock::now();
+        for (seconds, wakeups) in [(5, 4..=6), (600, 60..=125)] {
+            let interval = Duration::from_secs(seconds);
+            let mut times = BTreeSet::new();
+            for millis in 0..1000 {
+                let now = start + Duration::from_millis(millis);
+                let due = progress_after(now, interval);
+                assert!((interval..=interval * 11 / 10).contains(&(due - now)));
+                times.insert(due);
+            }
+            assert!(wakeups.contains(&times.len()), "{}", times.len());
+        }
+    }
 }
