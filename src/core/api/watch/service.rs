@@ -98,14 +98,16 @@ async fn serve_requests(
     progress_interval: Duration,
 ) {
     let mut client_sends = true;
-    // `None` until a watcher has asked for progress notifications.
-    let mut next_progress = None;
+    let mut next_progress = progress_after(clock::now(), progress_interval);
+    let mut wants_progress = false;
     loop {
         let message = tokio::select! {
             message = incoming.next(), if client_sends => message,
-            () = sleep_until(next_progress) => {
-                next_progress = Some(progress_after(clock::now(), progress_interval));
-                hub.tick().await;
+            () = Clock::System.sleep_until(next_progress) => {
+                next_progress = progress_after(clock::now(), progress_interval);
+                if wants_progress {
+                    hub.tick().await;
+                }
                 continue;
             }
         };
@@ -122,9 +124,7 @@ async fn serve_requests(
                 // The future is boxed, because it would enlarge the task of every watch stream.
                 match Box::pin(admit_watcher(&server, &credentials, &permission, &create)).await {
                     Ok(()) => {
-                        if create.progress_notify && next_progress.is_none() {
-                            next_progress = Some(progress_after(clock::now(), progress_interval));
-                        }
+                        wants_progress |= create.progress_notify;
                         hub.create(spec(create)).await;
                     }
                     Err(rejection) => hub.reject(rejection).await,
@@ -224,14 +224,6 @@ pub fn spec(create: WatchCreateRequest) -> WatchSpec {
         filters,
         fragment: create.fragment,
         progress_notify: create.progress_notify,
-    }
-}
-
-/// Sleeps until `deadline`, or for ever if there is none.
-async fn sleep_until(deadline: Option<Instant>) {
-    match deadline {
-        Some(deadline) => Clock::System.sleep_until(deadline).await,
-        None => std::future::pending().await,
     }
 }
 
