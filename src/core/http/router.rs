@@ -14,6 +14,7 @@ use http::{
     Method, Request, Response, StatusCode, Uri,
     header::{ORIGIN, UPGRADE},
 };
+use percent_encoding::percent_decode_str;
 use quorate_listener::{
     body::Incoming,
     http::{
@@ -45,8 +46,8 @@ impl HttpHandler for HttpRouter {
     }
 
     fn may_wait(&self, uri: &Uri) -> bool {
-        let is_wait =
-            KeysApi::serves(uri.path()) && uri.query().is_some_and(|query| query.contains("wait="));
+        let query = percent_decode_str(uri.query().unwrap_or_default());
+        let is_wait = KeysApi::serves(uri.path()) && query.decode_utf8_lossy().contains("wait=");
         is_wait || JsonGateway::may_wait(&unescaped_path(uri))
     }
 }

@@ -8,6 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures_util::task::AtomicWaker;
 use http::Response;
 use http_body::{Body, Frame};
 use hyper::body::Incoming;
@@ -16,7 +17,7 @@ use quorate_net::early_response::RequestEnd;
 use tokio_util::sync::CancellationToken;
 use tonic::codegen::StdError;
 
-use crate::counter::Counted;
+use crate::counter::{Counted, Counter};
 
 /// A body that a handler shares with its connection.
 #[derive(Clone)]
@@ -31,7 +32,7 @@ struct Shared {
 enum State {
     Open {
         body: Incoming,
-        _counted: Counted,
+        _open: OpenBody,
     },
     Complete,
     /// Reading has failed, or the connection has taken the rest.
@@ -39,14 +40,18 @@ enum State {
 }
 
 impl Http1Body {
-    /// `counted` is dropped when the whole body has been read.
-    pub(crate) fn new(body: Incoming, counted: Counted, input_consumed: CancellationToken) -> Self {
+    /// The body counts in `open_bodies` until it has been read.
+    pub(crate) fn new(
+        body: Incoming,
+        open_bodies: &OpenBodies,
+        input_consumed: CancellationToken,
+    ) -> Self {
         let state = if body.is_end_stream() {
             State::Complete
         } else {
             State::Open {
                 body,
-                _counted: counted,
+                _open: open_bodies.add(),
             }
         };
         Self(Arc::new(Shared {
@@ -97,5 +102,45 @@ impl Http1Body {
 
     pub(crate) fn is_end_stream(&self) -> bool {
         matches!(*self.0.state.lock(), State::Complete)
+    }
+}
+
+/// Counts the bodies of a connection that their handlers have not read to the end.
+#[derive(Clone, Default)]
+pub(crate) struct OpenBodies {
+    count: Counter,
+    /// Wakes the connection, because the handler of a stream may run in another task.
+    connection: Arc<AtomicWaker>,
+}
+
+/// Counts as one of [`OpenBodies`] until it is dropped.
+struct OpenBody {
+    counted: Option<Counted>,
+    connection: Arc<AtomicWaker>,
+}
+
+impl OpenBodies {
+    /// Returns `Ready` if no body is open.
+    pub(crate) fn poll_none(&self, cx: &Context<'_>) -> Poll<()> {
+        self.connection.register(cx.waker());
+        if self.count.get() == 0 {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
+        }
+    }
+
+    fn add(&self) -> OpenBody {
+        OpenBody {
+            counted: Some(self.count.add()),
+            connection: Arc::clone(&self.connection),
+        }
+    }
+}
+
+impl Drop for OpenBody {
+    fn drop(&mut self) {
+        self.counted = None;
+        self.connection.wake();
     }
 }

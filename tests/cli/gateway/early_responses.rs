@@ -243,7 +243,7 @@ async fn waiting_call_ends_with_its_client_despite_bytes_behind_its_request() {
     assert_eq!(holder.exchange(&lock).await.status, 200);
 
     let watch = post("/v3/watch", r#"{"create_request":{"key":"Yg=="}}"#);
-    let v2_wait = "GET /v2/keys/b?wait=true HTTP/1.1\r\nhost: a\r\n\r\n";
+    let v2_wait = "GET /v2/keys/b?%77ait=true HTTP/1.1\r\nhost: a\r\n\r\n";
     for request in [&lock, &watch, v2_wait] {
         for behind in ["\r\n", &post("/v3/kv/put", PUT)] {
             let mut connection = Connection::open(&endpoint).await;
@@ -258,6 +258,20 @@ async fn waiting_call_ends_with_its_client_despite_bytes_behind_its_request() {
         range_all(clients).await.unwrap().count == 1
     })
     .await;
+}
+
+/// The requests of a watch are read in another task than its connection.
+#[tokio::test]
+async fn watch_ends_with_its_client_despite_bytes_behind_its_last_chunk() {
+    let cluster = Cluster::single().await;
+    let mut connection = Connection::open(&cluster.members[0].endpoint()).await;
+    let head = CHUNKED_PUT.replace("kv/put", "watch");
+    let create = r#"{"create_request":{"key":"Yg=="}}"#;
+    let request = format!("{head}{:x}\r\n{create}\r\n", create.len());
+    assert_eq!(connection.exchange(&request).await.status, 200);
+    connection.0.write_all(b"0\r\n\r\n\r\n").await.unwrap();
+    connection.0.shutdown().await.unwrap();
+    connection.wait_for_end().await;
 }
 
 /// The member reads ahead to notice that a client leaves. That must not lose or reorder requests.

@@ -20,7 +20,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::counter::Counter;
+use crate::{counter::Counter, http1_body::OpenBodies};
 
 /// Time for a response after the client has closed its sending side. It is above the default
 /// request timeout.
@@ -36,7 +36,7 @@ pub(super) struct Http1Calls {
     /// The calls that may wait without a limit. They end with the input.
     pub waiting: Counter,
     /// The requests whose handlers have not read their whole body.
-    pub open_bodies: Counter,
+    pub open_bodies: OpenBodies,
     /// Cancelled when the input has ended, even if hyper has not read all of it.
     pub input_ended: CancellationToken,
     /// Cancelled when hyper has read all of the input.
@@ -94,7 +94,8 @@ impl InputEnd {
     ) -> io::Result<()> {
         let has_short_call = self.calls.short.get() > 0;
         let has_call = has_short_call || self.calls.waiting.get() > 0;
-        if !has_call || self.calls.open_bodies.get() > 0 || self.read_ahead(io, cx).is_pending() {
+        let has_whole_request = has_call && self.calls.open_bodies.poll_none(cx).is_ready();
+        if !has_whole_request || self.read_ahead(io, cx).is_pending() {
             return Ok(());
         }
         self.calls.input_ended.cancel();

@@ -150,7 +150,7 @@ fn answer_http1(
             }
         });
     }
-    let body = Http1Body::new(body, calls.open_bodies.add(), calls.input_consumed.clone());
+    let body = Http1Body::new(body, &calls.open_bodies, calls.input_consumed.clone());
     let request = Request::from_parts(head, Incoming::Http1(body.clone()));
     let response = handler.handle(request, Some(call));
     let short_calls = calls.short.clone();
