@@ -16,6 +16,8 @@ LOAD = "kubernetes --connections 3 --clients 10 --pods 200 --rate 100"
 # Members need this long to finish the work of their start.
 SETTLING_SECONDS = 5
 COMMANDS = 300
+# With this flag, each watch of an API server gets a notification every 5 s. Source: kubeadm 1.34.
+KUBEADM_FLAGS = ["--watch-progress-notify-interval=5s"]
 
 
 def usage(members):
@@ -87,6 +89,12 @@ def measure(args, server, client, curve):
                 with api_server.running(args.api_server, members[0].url, tls, folder) as cluster:
                     millis, _ = per_second(members, lambda: cluster.churn(2 * args.seconds))
                 yield "one member under an API server: CPU in ms per second", millis
+        if args.api_server:
+            with lab.cluster(args.quorate, server + KUBEADM_FLAGS, ".", tls=tls) as members:
+                with api_server.running(args.api_server, members[0].url, tls, folder):
+                    time.sleep(2 * SETTLING_SECONDS)
+                    millis, _ = per_second(members, idle)
+                yield "one member under an idle API server, as kubeadm sets it up: CPU in ms per second", millis
 
 
 def main():
