@@ -230,7 +230,7 @@ pub fn spec(create: WatchCreateRequest) -> WatchSpec {
 /// Returns when the next progress notification of a stream is due.
 ///
 /// A random delay spreads the streams that were opened together. The time is then rounded up, because
-/// a wakeup costs far more than a notification. Both add up to 5 % to `interval`.
+/// a wakeup costs far more than a notification. Each of the two adds at most 5 % to `interval`.
 #[expect(
     clippy::disallowed_methods,
     reason = "when a stream ticks is no part of the state"
