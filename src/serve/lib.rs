@@ -144,6 +144,7 @@ fn start(
     );
     let stop = startup::CancellationToken::new();
     let signalled = signals::watch(stop.clone())?;
+    startup::report_crashes(&server);
     open_files::raise_limit();
     memory::keep_small();
     let is_first_start = !server.data_dir.join("member").exists();

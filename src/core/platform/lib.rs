@@ -9,6 +9,7 @@
 //! needs nothing else. LMDB does not use it for its meta page, so its caller checks
 //! [`FSYNC_IS_DURABLE`].
 
+mod crash;
 mod faults;
 #[cfg(target_os = "linux")]
 mod linux;
@@ -20,6 +21,7 @@ mod tests;
 
 use std::time::Duration;
 
+pub use crash::report_crashes;
 pub use faults::major_page_faults;
 #[cfg(target_os = "linux")]
 pub use linux::*;

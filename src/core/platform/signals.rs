@@ -109,7 +109,7 @@ fn discard(signal: libc::c_int) {
 
 /// Unblocks a signal for this thread, and for the threads that it starts.
 #[expect(unsafe_code, reason = "rustix lacks these calls")]
-fn unblock(signal: libc::c_int) {
+pub(crate) fn unblock(signal: libc::c_int) {
     // SAFETY: the set consists of integers. With all bits clear, it is empty on Linux and macOS.
     let mut set: libc::sigset_t = unsafe { std::mem::zeroed() };
     // SAFETY: the call only writes to the set.

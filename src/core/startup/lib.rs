@@ -48,7 +48,7 @@ mod witness;
 pub use error::{JoinError, ServeError};
 pub use managed::entering::FetchSnapshot;
 pub use opening::{OpenedMember, open_member};
-pub use repair::replace_state_and_log;
+pub use repair::{replace_state_and_log, report_crashes};
 pub use run::wait_until_closed;
 pub use run::{Hooks, run};
 pub use tokio_util::sync::CancellationToken;

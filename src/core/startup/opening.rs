@@ -23,7 +23,7 @@ use quorate_state::{
 use quorate_storage::{
     backend::{Backend, BackendError, Durable, Lmdb, index::check_last_record},
     data_dir::{
-        DataDir, DataDirError, LogOwner, StoredIdentity,
+        DataDir, DataDirError, LogOwner, StoredIdentity, notes,
         paths::{log_dir, log_files, state_file},
     },
     disk_space::DiskSpace,
@@ -159,6 +159,7 @@ fn open_used(
         Err(other) => return Err(other.into()),
     };
     let (state, applier) = load_or_repair(config, &dir, &scan)?;
+    notes::forget_crash(&config.data_dir)?;
     check_origin(&paths, &state.members.read())?;
     check_same_member(config, stored, &state.members.read())?;
 
@@ -238,6 +239,11 @@ fn load_or_repair(
 type LoadedState = (SharedState, Applier);
 
 fn load(config: &ServerConfig, file: Arc<Lmdb>) -> Result<LoadedState, BackendError> {
+    // A damaged page that has caused a crash would cause it again, and would never be reported.
+    if notes::has_crashed(&config.data_dir) {
+        tracing::warn!("the last run has crashed; checking all pages of the state file first");
+        file.check_all_pages()?;
+    }
     check_last_record(&*file.read()?)?;
     let backend = Arc::new(Backend::open(file)?);
     let state = SharedState::load(backend)?;

@@ -29,6 +29,7 @@ use quorate_storage::{
     data_dir::{
         DataDir, LogOwner,
         notes::{self, LastRun},
+        paths::{crash_mark, state_file},
     },
     wal::{LogScan, LogSettings, SegmentLog},
 };
@@ -43,6 +44,24 @@ const ASK_INTERVAL: Duration = Duration::from_millis(500);
 const FAILING_MAX: Duration = Duration::from_secs(15);
 /// Begins the reason in a mark that only the files of the log have caused.
 const LOG_REFUSED: &str = "a start has refused its log: ";
+
+/// Makes a crash of this process print a line on stderr, and makes the next start check all pages of
+/// the state file. If one is damaged, the repair follows.
+///
+/// This installs handlers for SIGSEGV, SIGBUS and SIGABRT, so it is for a process that runs only this
+/// member.
+pub fn report_crashes(config: &ServerConfig) {
+    let state = state_file(&config.data_dir);
+    let line = |signal: &str| {
+        format!(
+            "Error: the server has crashed with {signal}; the disk may be unable to read {}, or that \
+             file may be damaged; check the kernel's log, and start this member again, which checks \
+             the file",
+            state.display()
+        )
+    };
+    quorate_platform::report_crashes(line, &crash_mark(&config.data_dir));
+}
 
 /// Marks the directory if the member has stopped because of damage, and other members exist.
 pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> ServeError {

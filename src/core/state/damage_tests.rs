@@ -211,17 +211,71 @@ fn damaged_branch_is_not_copied() {
     {
         hide_last_node(&path, branch);
     }
-    assert!(matches!(
-        disk.scan(Table::Record, &[]).unwrap().last(),
-        Some(Err(BackendError::RowCount { .. }))
-    ));
     let mut copy = StoreCopy::new(Arc::new(Lmdb::open(&dir.path().join("copy.mdb")).unwrap()));
     let end =
         std::iter::repeat_with(|| copy.step(&*disk, 2000)).find(|step| !matches!(step, Ok(false)));
-    assert!(
-        matches!(end, Some(Err(BackendError::RowCount { .. }))),
-        "{end:?}"
-    );
+    assert!(end.unwrap().unwrap_err().is_damage());
+}
+
+/// Regression test: a scan of a part of a table skipped or repeated rows without an error. So a
+/// watcher missed events, and `HashKV` returned another hash.
+#[test]
+fn scan_returns_no_wrong_row_before_it_reports_a_damaged_branch() {
+    const ROWS: u32 = 3000;
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("state.mdb");
+    let page_bytes = rustix::param::page_size();
+    let lmdb = Lmdb::open(&path).unwrap();
+    // With these long keys, the tree has several levels of branches.
+    let key = |number: u32| [&[0; 300][..], &number.to_be_bytes()].concat();
+    lmdb.commit(&mut |batch| {
+        (0..ROWS).try_for_each(|number| batch.put(Table::Record, &key(number), &[0; 100]))
+    })
+    .unwrap();
+    let disk = lmdb.read().unwrap();
+    // Returns whether the scan has found damage.
+    let scan_from = |first: u32| {
+        let mut expected = first..ROWS;
+        let scanned = disk.scan(Table::Record, &key(first)).and_then(|mut rows| {
+            rows.try_for_each(|row| {
+                assert!(Some(row?.0) == expected.next().map(key).as_deref());
+                Ok(())
+            })
+        });
+        match &scanned {
+            Ok(()) => assert!(expected.is_empty()),
+            Err(error) => assert!(error.is_damage(), "{error}"),
+        }
+        scanned.is_err()
+    };
+    assert!(!scan_from(0));
+
+    let bytes = std::fs::read(&path).unwrap();
+    let short = |at: usize| u16::from_le_bytes([bytes[at], bytes[at + 1]]);
+    let nodes = |page: usize| usize::from(short(page + 12) - 16) / 2;
+    let pages = (0..bytes.len()).step_by(page_bytes);
+    let branches: Vec<_> = pages
+        .filter(|page| bytes[page + 10] == 1 && nodes(*page) > 2)
+        .collect();
+    assert!(branches.len() > 2);
+    for branch in branches {
+        let link = |node: usize| branch + usize::from(short(branch + 16 + 2 * node));
+        let last = nodes(branch) - 1;
+        for (at, new) in [
+            (branch + 12, short(branch + 12) - 2),
+            (link(0), short(link(1))),
+            (link(1), short(link(0))),
+            (link(1), short(link(last))),
+            (link(last), short(link(0))),
+        ] {
+            change(&path, at, |_| new);
+            assert!(scan_from(0), "byte {at}");
+            for first in (0..=ROWS).step_by(125) {
+                scan_from(first);
+            }
+            change(&path, at, |_| short(at));
+        }
+    }
 }
 
 /// Regression test: the table was created again, and all its rows were gone.

@@ -204,20 +204,12 @@ impl Scrubber {
         Ok(())
     }
 
-    /// Checks the next rows and their order. Returns whether there may be more.
+    /// Checks the next rows. Returns whether there may be more.
     fn check_rows(&self, table: Table, after: &mut Vec<u8>) -> Result<bool, BackendError> {
         let disk = self.server.state.store.backend().state().durable.read()?;
         let mut bytes = 0;
-        let mut previous: Option<&[u8]> = None;
         for row in disk.scan(table, after)? {
             let (key, value) = row?;
-            if previous.is_some_and(|previous| previous >= key) {
-                return Err(BackendError::Damaged {
-                    table: table.name(),
-                    key: key.to_vec(),
-                });
-            }
-            previous = Some(key);
             let row_bytes = key.len() + value.len();
             self.read_bytes.update(|read| read + row_bytes);
             bytes += row_bytes;

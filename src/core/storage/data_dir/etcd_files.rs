@@ -23,8 +23,8 @@ use super::{
     locked::{DataDir, unused_states},
     moves::{Mark, link_or_copy, move_files, remove_files},
     paths::{
-        DAMAGED, IDENTITY, LAST_RUN, SYNCED_MARK, log_dir, log_files, member_dir, state_dir,
-        state_file,
+        CRASHED, DAMAGED, IDENTITY, LAST_RUN, SYNCED_MARK, log_dir, log_files, member_dir,
+        state_dir, state_file,
     },
 };
 use crate::{backend::is_state_file, bbolt::Database};
@@ -171,7 +171,7 @@ fn remove_own_files(root: &Path, log: &Path) -> Result<()> {
         remove_files(&log_files(log)?)?;
     }
     remove_kept_etcd_files(root)?;
-    let small_files = [IDENTITY, LAST_RUN, DAMAGED, SYNCED_MARK];
+    let small_files = [IDENTITY, LAST_RUN, CRASHED, DAMAGED, SYNCED_MARK];
     remove_files(&small_files.map(|name| member_dir(root).join(name)))?;
     Mark::FromEtcd.remove(root)?;
     Mark::ToEtcd.remove(root)

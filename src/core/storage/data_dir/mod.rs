@@ -11,6 +11,7 @@
 //! wal/          the Raft log; empty if `--wal-dir` is set
 //! synced        how far that log was synced
 //! last-run      peers and etcd mode of the last run, as JSON
+//! crashed       exists from a crash until a start has checked all pages of the state
 //! damaged       exists from the detection of damage until the repair; contains the reason
 //! replaced      exists once a recovered cluster has replaced this one; contains the reason
 //! witness       term, vote and mark of a witness, which has no state and no log

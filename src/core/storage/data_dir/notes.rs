@@ -1,4 +1,4 @@
-//! The files `last-run`, `damaged` and `replaced`, which one run of a member writes for the next.
+//! The files `last-run`, `crashed`, `damaged` and `replaced`, which one run of a member writes for the next.
 
 use std::{
     fs,
@@ -12,7 +12,7 @@ use super::{
     error::DataDirError,
     files::{read_file, replace_file},
     moves::remove_files,
-    paths::{DAMAGED, LAST_RUN, REPLACED, member_dir},
+    paths::{DAMAGED, LAST_RUN, REPLACED, crash_mark, member_dir},
 };
 
 /// What a start must know about the last run, even if the state is unreadable.
@@ -83,6 +83,22 @@ impl LastRun {
             &serde_json::to_vec(self).expect("numbers and strings are JSON"),
         )
     }
+}
+
+/// Whether the directory has the [`crash_mark`].
+pub fn has_crashed(root: &Path) -> bool {
+    crash_mark(root).exists()
+}
+
+/// Removes the [`crash_mark`], if there is one.
+///
+/// # Errors
+/// [`DataDirError::Io`] if the mark cannot be removed durably.
+pub fn forget_crash(root: &Path) -> Result<(), DataDirError> {
+    if has_crashed(root) {
+        remove_files(&[crash_mark(root)])?;
+    }
+    Ok(())
 }
 
 /// Returns the reason if the directory is marked as damaged.

@@ -12,6 +12,7 @@ pub(super) const IDENTITY: &str = "identity";
 pub(super) const DIRECTORIES: &str = "directories";
 pub(super) const LAST_RUN: &str = "last-run";
 pub(super) const DAMAGED: &str = "damaged";
+pub(super) const CRASHED: &str = "crashed";
 pub(super) const REPLACED: &str = "replaced";
 pub(super) const WITNESS: &str = "witness";
 pub(super) const UNFINISHED: &str = "unfinished";
@@ -50,6 +51,12 @@ impl LogPaths {
 
 pub(super) fn member_dir(root: &Path) -> PathBuf {
     root.join("member")
+}
+
+/// The empty file that a crash of the server leaves. The next start then checks all pages of the state
+/// file.
+pub fn crash_mark(root: &Path) -> PathBuf {
+    member_dir(root).join(CRASHED)
 }
 
 /// The folder of the state file.

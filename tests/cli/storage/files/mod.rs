@@ -1,6 +1,7 @@
 //! Each file of a member is damaged, removed, swapped or put back in time, or is copied while the
 //! member runs. The member then has all confirmed data, or refuses with a remedy that works.
 
+mod crashes;
 mod foreign;
 mod outdated;
 mod state_file;

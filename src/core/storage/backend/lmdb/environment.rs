@@ -7,12 +7,15 @@ use std::sync::{
 
 use arc_swap::ArcSwap;
 use crossbeam_utils::CachePadded;
-use heed::{Env, EnvFlags, RwTxn, WithoutTls};
+use heed::{Env, EnvFlags, RoTxn, RwTxn, WithoutTls};
 use parking_lot::Mutex;
 use quorate_platform::FSYNC_IS_DURABLE;
 
 use super::{
-    super::{BackendError, Dictionaries, NodeCache, Result, Table, pages, pages::page_error},
+    super::{
+        BackendError, Dictionaries, NodeCache, Result, Table,
+        pages::{self, LeafFinder, page_error},
+    },
     raw::{LmdbTree, RawValue, ReadTxn},
     removal::GradualRemoval,
     rows::checked,
@@ -112,6 +115,20 @@ impl OpenFile {
     ) -> Result<&'a [u8]> {
         self.check_length(value)?;
         checked(table, key, value.bytes())
+    }
+
+    /// Returns a finder for the tree with this name. `None` if the tree is empty or does not exist.
+    pub(super) fn leaf_finder(
+        &self,
+        txn: &RoTxn<'_>,
+        name: &str,
+    ) -> Result<Option<LeafFinder<'_>>> {
+        let tree = self.tree_records.get(txn, name.as_bytes());
+        let Some(tree) = tree.map_err(fault(&self.place, "read"))? else {
+            return Ok(None);
+        };
+        LeafFinder::new(&self.handle.file, self.page_bytes, tree)
+            .map_err(|error| page_error(error, &self.place))
     }
 
     /// Checks the length of a large value. Reading beyond the file would kill the process.

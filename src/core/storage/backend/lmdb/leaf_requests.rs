@@ -54,24 +54,10 @@ impl LeafRequests {
 }
 
 impl OpenFile {
-    /// Requests up to `leaves_max` leaves after the one at `page`, which has `key`. Returns their
+    /// Requests up to `leaves_max` leaves after the one that `finder` has found last. Returns their
     /// number.
-    pub(super) fn request_leaves_after(
-        &self,
-        txn: &RoTxn<'_>,
-        table: Table,
-        (page, key): (u64, &[u8]),
-        leaves_max: usize,
-    ) -> usize {
-        for mut finder in self.leaf_finders(txn, table) {
-            let leaves = finder.leaves_from(key, leaves_max).unwrap_or_default();
-            if let Some((current, following)) = leaves.split_first()
-                && *current == page
-            {
-                return self.request_pages(following.to_vec());
-            }
-        }
-        0
+    pub(super) fn request_leaves_after(&self, finder: &LeafFinder<'_>, leaves_max: usize) -> usize {
+        self.request_pages(finder.following(leaves_max).unwrap_or_default())
     }
 
     /// Requests up to `values_max` large values after `key` in a checked leaf. Returns their number.
@@ -95,19 +81,13 @@ impl OpenFile {
     /// number.
     pub(super) fn request_records(&self, txn: &RoTxn<'_>, keys: &[impl AsRef<[u8]>]) -> usize {
         let mut pages = Vec::new();
-        for mut finder in self.leaf_finders(txn, Table::Record) {
-            let leaves = keys.iter().map(|key| finder.leaves_from(key.as_ref(), 0));
-            pages.extend(leaves.map_while(Result::ok).flatten());
+        let finders =
+            tree_names(Table::Record).filter_map(|name| self.leaf_finder(txn, name).ok()?);
+        for mut finder in finders {
+            let leaves = keys.iter().map(|key| finder.find(key.as_ref()));
+            pages.extend(leaves.map_while(Result::ok).map(|leaf| leaf.page));
         }
         self.request_pages(pages)
-    }
-
-    /// Returns a finder for each tree of a table that has rows.
-    fn leaf_finders(&self, txn: &RoTxn<'_>, table: Table) -> impl Iterator<Item = LeafFinder<'_>> {
-        tree_names(table).filter_map(|name| {
-            let tree = self.tree_records.get(txn, name.as_bytes()).ok()??;
-            LeafFinder::new(&self.handle.file, self.page_bytes, tree).ok()?
-        })
     }
 
     /// Starts to read pages, with one request for adjacent ones. Returns their number.
@@ -157,18 +137,19 @@ mod tests {
         let keys: Vec<_> = leaves.iter().step_by(3).map(|(_, key)| key).collect();
         assert_eq!(file.request_records(disk.txn(), &keys), keys.len());
 
-        let mut finder = file.leaf_finders(disk.txn(), Table::Record).next().unwrap();
+        let finder = file.leaf_finder(disk.txn(), Table::Record.name());
+        let mut finder = finder.unwrap().unwrap();
         let mut requests = LeafRequests::default();
         let mut requested = 0;
         for (at, &(page, key)) in leaves.iter().enumerate() {
-            let found = finder.leaves_from(key, usize::MAX).ok().unwrap();
-            let expected = leaves[at..][..found.len().max(1)].iter();
+            assert_eq!(finder.find(key).ok().unwrap().page, page);
+            let found = finder.following(usize::MAX).ok().unwrap();
+            let expected = leaves[at + 1..][..found.len()].iter();
             assert!(found.into_iter().eq(expected.map(|leaf| leaf.0)));
 
             let wanted = requests.enter();
             if wanted > 0 {
-                let count =
-                    file.request_leaves_after(disk.txn(), Table::Record, (page, key), wanted);
+                let count = file.request_leaves_after(&finder, wanted);
                 requests.requested(count);
                 requested += count;
             }

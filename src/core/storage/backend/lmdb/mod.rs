@@ -5,9 +5,9 @@
 //!   that reads from disk opens a transaction for a short time.
 //! - LMDB does not detect damaged pages. So each row ends with a checksum over its table, key and
 //!   value, and each read verifies it. The links between pages are checked when the file is opened:
-//!   see [`pages`]. Searches and scans also check the leaves that they use: see [`read`].
-//! - If the disk fails to deliver a mapped page while the member runs, the operating system ends
-//!   the process. No wrong data is returned.
+//!   see [`pages`]. Scans also check the leaves and branches that they use: see [`scan`].
+//! - The process crashes if the disk fails to deliver a mapped page, and may crash if LMDB follows a
+//!   damaged one. The next start then uses [`Lmdb::check_all_pages`].
 
 mod environment;
 mod estimate;
@@ -24,6 +24,7 @@ mod read_ahead;
 mod records;
 mod removal;
 pub(super) mod rows;
+mod scan;
 #[cfg(test)]
 mod sound_tests;
 mod write;
@@ -276,6 +277,16 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
 }
 
 impl Lmdb {
+    /// Checks all pages of the last commit, which [`Self::open`] does only for a small file. It reads
+    /// most of the file, and no commit may be in progress.
+    ///
+    /// # Errors
+    /// [`BackendError::DamagedFile`], and [`BackendError::Io`] if a page cannot be read.
+    pub fn check_all_pages(&self) -> Result<()> {
+        pages::check_all(self.environment.env.path())
+            .map_err(|error| page_error(error, &self.environment.file.place))
+    }
+
     /// Writes a synced copy without unused pages to a new, private file.
     ///
     /// # Errors

@@ -145,7 +145,7 @@ mod tests {
     fn records_by_tree(lmdb: &Lmdb) -> Vec<u64> {
         let disk = LmdbRead::begin(&lmdb.environment).unwrap();
         let trees = lmdb.environment.file.ordered_record_trees(disk.txn());
-        let count = |tree: LmdbTree| tree.len(disk.txn()).unwrap();
+        let count = |(_, tree): (_, LmdbTree)| tree.len(disk.txn()).unwrap();
         let counts = trees.unwrap().into_iter().map(count);
         counts.filter(|count| *count > 0).collect()
     }

@@ -1,7 +1,4 @@
-//! Reads from one commit, and checks that damage hides no row.
-//!
-//! A row's checksum shows that the row is right, but not that it is the right row. So a scan also
-//! checks the layout of each leaf, and the row before its start.
+//! Reads from one commit.
 
 use std::{
     cell::RefCell,
@@ -12,15 +9,13 @@ use std::{
 use quorate_platform::major_page_faults;
 
 use super::{
-    super::{BackendError, Dictionaries, DurableRead, NodeCache, Result, Row, Rows, Table, pages},
+    super::{Dictionaries, DurableRead, NodeCache, Result, Row, Rows, Table},
     environment::{Commit, Environment, OpenFile, Readers, fault},
-    leaf_requests::LeafRequests,
-    raw::{LmdbTree, MappedRow, MappedRows, RawValue, ReadTxn},
+    raw::{RawValue, ReadTxn},
     read_ahead::{
-        AROUND_NODE_BYTES, AROUND_RECORD_BYTES, ListReadAhead, ReadAhead, read_around,
-        request_values,
+        AROUND_NODE_BYTES, AROUND_RECORD_BYTES, ListReadAhead, read_around, request_values,
     },
-    rows::{checked_joined_row, checked_row},
+    scan::TreeScan,
 };
 use crate::revision::Revision;
 
@@ -123,58 +118,6 @@ impl LmdbRead {
         request_values(&large);
         Ok(large.len())
     }
-
-    /// Returns the rows of one tree from `from` on.
-    fn scan_tree(&self, table: Table, tree: LmdbTree, from: &[u8]) -> Result<TreeScan<'_>> {
-        let rows = self
-            .txn()
-            .rows_from(tree, from)
-            .map_err(fault(&self.file.place, "read"))?;
-        let mut scan = TreeScan {
-            file: &self.file,
-            txn: self.txn(),
-            table,
-            rows: Some(rows),
-            first: None,
-            counted: None,
-            found: 0,
-            leaf: &[],
-            read_ahead: ReadAhead::default(),
-            leaf_requests: LeafRequests::default(),
-            value_requests: LeafRequests::default(),
-        };
-        if from.is_empty() {
-            scan.counted = Some(
-                tree.len(self.txn())
-                    .map_err(fault(&self.file.place, "read"))?,
-            );
-        }
-        scan.first = scan.advance()?;
-        if from.is_empty() {
-            return Ok(scan);
-        }
-        // A search skips the wanted row if its key is damaged, and then finds an older version or
-        // none. So the row before the result is verified too.
-        let before = match scan
-            .first
-            .and_then(|(key, _)| pages::row_before(scan.leaf, key))
-        {
-            Some(row) => Some(checked_row(table, row)?),
-            None => {
-                let row = self
-                    .txn()
-                    .row_before(tree, from)
-                    .map_err(fault(&self.file.place, "read"))?;
-                row.map(|row| scan.check(row)).transpose()?
-            }
-        };
-        let begins_late = before.is_some_and(|(key, _)| key >= from);
-        let begins_early = scan.first.is_some_and(|(key, _)| key < from);
-        if begins_late || begins_early {
-            return Err(BackendError::damaged(table, from));
-        }
-        Ok(scan)
-    }
 }
 
 impl DurableRead for LmdbRead {
@@ -219,12 +162,13 @@ impl DurableRead for LmdbRead {
     }
 
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
+        let scan = |tree| TreeScan::new(&self.file, self.txn(), table, tree, from);
         if table != Table::Record {
             let tree = self.file.trees[table as usize];
-            return Ok(Box::new(self.scan_tree(table, tree, from)?));
+            return Ok(Box::new(scan((table.name(), tree))?));
         }
-        let trees = self.file.ordered_record_trees(self.txn())?.into_iter();
-        let scans = trees.map(|tree| self.scan_tree(table, tree, from));
+        let trees = self.file.ordered_record_trees(self.txn())?;
+        let scans = trees.into_iter().map(scan);
         Ok(Box::new(
             scans.collect::<Result<Vec<_>>>()?.into_iter().flatten(),
         ))
@@ -263,7 +207,7 @@ impl DurableRead for LmdbRead {
         let tree = match table {
             Table::Record => {
                 let trees = self.file.ordered_record_trees(self.txn())?;
-                *trees.last().expect("the records have trees")
+                trees.last().expect("the records have trees").1
             }
             _ => self.file.trees[table as usize],
         };
@@ -276,103 +220,5 @@ impl DurableRead for LmdbRead {
         };
         let value = self.file.checked_value(table, row.key(), row.value())?;
         Ok(Some((row.key(), value)))
-    }
-}
-
-/// Checked rows of one tree.
-struct TreeScan<'a> {
-    file: &'a OpenFile,
-    txn: &'a ReadTxn,
-    table: Table,
-    /// `None` after the last row.
-    rows: Option<MappedRows<'a>>,
-    /// The first row, which is read in advance, until it is returned.
-    first: Option<Row<'a>>,
-    /// The number of rows that LMDB has recorded for the tree. `None` if the scan covers a part.
-    counted: Option<u64>,
-    found: u64,
-    /// The last checked leaf.
-    leaf: &'a [u8],
-    read_ahead: ReadAhead,
-    leaf_requests: LeafRequests,
-    value_requests: LeafRequests,
-}
-
-impl<'a> TreeScan<'a> {
-    #[inline]
-    fn advance(&mut self) -> Result<Option<Row<'a>>> {
-        let Some(row) = self.rows.as_mut().and_then(Iterator::next) else {
-            self.rows = None;
-            return match self.counted.take().filter(|counted| *counted != self.found) {
-                Some(counted) => Err(BackendError::RowCount {
-                    table: self.table.name(),
-                    counted,
-                    found: self.found,
-                }),
-                None => Ok(None),
-            };
-        };
-        self.found += 1;
-        self.check(row.map_err(fault(&self.file.place, "read"))?)
-            .map(Some)
-    }
-
-    /// Checks a row that LMDB has returned.
-    #[inline]
-    fn check(&mut self, row: MappedRow<'a>) -> Result<Row<'a>> {
-        let key = row.key();
-        let stored = row.value().bytes();
-        if !self.leaf.as_ptr_range().contains(&key.as_ptr()) {
-            self.enter_leaf(row)?;
-        }
-        let start = key.as_ptr().addr().wrapping_sub(self.leaf.as_ptr().addr());
-        let value_follows_key = key.as_ptr_range().end == stored.as_ptr();
-        if value_follows_key
-            && let Some(row) = self
-                .leaf
-                .get(start..)
-                .and_then(|rest| rest.get(..key.len() + stored.len()))
-        {
-            return checked_joined_row(self.table, row, key.len());
-        }
-        // A large value has its own pages.
-        self.file.check_length(row.value())?;
-        self.read_ahead.visit(stored);
-        let wanted = self.value_requests.enter();
-        if wanted > 0 && !self.read_ahead.is_dense() && !self.leaf.is_empty() {
-            let requested = self.file.request_values_after(self.leaf, key, wanted);
-            self.value_requests.requested(requested);
-        }
-        checked_row(self.table, (key, stored))
-    }
-
-    #[inline(never)]
-    fn enter_leaf(&mut self, row: MappedRow<'a>) -> Result<()> {
-        let Some(leaf) = row.leaf() else {
-            return Ok(());
-        };
-        pages::check_leaf(leaf).map_err(|error| pages::page_error(error, &self.file.place))?;
-        self.read_ahead.visit(leaf);
-        self.leaf = leaf;
-        let wanted = self.leaf_requests.enter();
-        if wanted > 0 && !self.read_ahead.is_dense() {
-            let current = (pages::page_number(leaf), row.key());
-            let requested = self
-                .file
-                .request_leaves_after(self.txn, self.table, current, wanted);
-            self.leaf_requests.requested(requested);
-        }
-        Ok(())
-    }
-}
-
-impl<'a> Iterator for TreeScan<'a> {
-    type Item = Result<Row<'a>>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        match self.first.take() {
-            Some(first) => Some(Ok(first)),
-            None => self.advance().transpose(),
-        }
     }
 }

@@ -33,9 +33,9 @@ pub(super) struct RecordTrees {
 impl RecordTrees {
     pub(super) fn new(file: &OpenFile, txn: &RoTxn<'_>) -> Result<Self> {
         let mut trees = file.ordered_record_trees(txn)?;
-        let last = trees.pop().expect("the records have trees");
+        let (_, last) = trees.pop().expect("the records have trees");
         let mut bounded = Vec::new();
-        for tree in trees {
+        for (_, tree) in trees {
             let row = tree.last(txn).map_err(fault(&file.place, "read"))?;
             bounded.push((tree, row.map_or_else(Vec::new, |(key, _)| key.to_vec())));
         }
@@ -75,7 +75,7 @@ impl RecordTrees {
 }
 
 impl OpenFile {
-    /// Returns the trees of a table, in no particular order.
+    /// Returns the trees of a table, in the order of [`tree_names`].
     pub(super) fn trees_of(&self, table: Table) -> impl Iterator<Item = LmdbTree> {
         let further = match table {
             Table::Record => &self.further_records[..],
@@ -84,12 +84,16 @@ impl OpenFile {
         std::iter::once(self.trees[table as usize]).chain(further.iter().copied())
     }
 
-    /// Returns the trees of the records in the order of their keys. Empty ones come first.
-    pub(super) fn ordered_record_trees(&self, txn: &RoTxn<'_>) -> Result<Vec<LmdbTree>> {
+    /// Returns the trees of the records with their names, in the order of their keys. Empty ones come
+    /// first.
+    pub(super) fn ordered_record_trees(
+        &self,
+        txn: &RoTxn<'_>,
+    ) -> Result<Vec<(&'static str, LmdbTree)>> {
         let mut trees = Vec::new();
-        for tree in self.trees_of(Table::Record) {
+        for (name, tree) in tree_names(Table::Record).zip(self.trees_of(Table::Record)) {
             let first = RawValue::first(txn, tree).map_err(fault(&self.place, "read"))?;
-            trees.push((first, tree));
+            trees.push((first, (name, tree)));
         }
         // A damaged key matters only if it is compared with another.
         let first_rows = || trees.iter().filter_map(|(first, _)| *first);

@@ -3,7 +3,7 @@
 use std::fs::File;
 
 use super::{
-    layout::{BRANCH, Page, Result, TreeHeader, damage},
+    layout::{BRANCH, KEY_LENGTH_AT, Page, ROW_HEAD, Result, TreeHeader, damage, even, short},
     walk::read_at,
 };
 
@@ -16,12 +16,30 @@ pub(crate) struct LeafFinder<'a> {
     path: Vec<Branch>,
 }
 
+/// Where a leaf is in its tree. Two leaves are neighbours if one ends where the other starts.
+pub(crate) struct LeafPlace {
+    pub page: u64,
+    /// `None` for the first leaf.
+    pub start: Option<Border>,
+    /// `None` for the last leaf.
+    pub end: Option<Border>,
+}
+
+/// The row of a branch whose key separates two neighbouring leaves.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Border {
+    branch: u64,
+    row: usize,
+}
+
 /// A copy of a branch.
 #[derive(Clone)]
 struct Branch {
-    /// `None` if `bytes` is not a whole page.
+    /// `None` unless `bytes` is a checked page.
     page: Option<u64>,
     bytes: Vec<u8>,
+    /// The row that the last search has followed.
+    row: usize,
 }
 
 impl<'a> LeafFinder<'a> {
@@ -30,42 +48,69 @@ impl<'a> LeafFinder<'a> {
     /// `tree` is LMDB's record of the tree. A read transaction must keep its pages from being reused.
     pub(crate) fn new(file: &'a File, page_bytes: usize, tree: &[u8]) -> Result<Option<Self>> {
         let header = TreeHeader::read_checked(tree)?;
-        let unread = Branch {
+        let unread = || Branch {
             page: None,
             bytes: vec![0; page_bytes],
+            row: 0,
         };
         Ok(header.depth.checked_sub(1).map(|levels| Self {
             file,
             root: header.root,
-            path: vec![unread; levels.into()],
+            path: (0..levels).map(|_| unread()).collect(),
         }))
     }
 
-    /// Returns the leaf in which `key` belongs, and up to `following_max` of those after it in the
-    /// same branch.
-    pub(crate) fn leaves_from(&mut self, key: &[u8], following_max: usize) -> Result<Vec<u64>> {
-        let mut page = self.root;
-        let mut lowest = None;
-        for branch in &mut self.path {
-            let branch = branch.load(self.file, page)?;
-            let row = row_of(&branch, key)?;
-            page = branch.child(branch.row(row)?);
-            lowest = Some((branch, row));
-        }
-        let Some((branch, row)) = lowest else {
-            return Ok(vec![self.root]);
+    /// Returns the place of the leaf in which `key` belongs. It checks the layout of each branch on
+    /// the way.
+    pub(crate) fn find(&mut self, key: &[u8]) -> Result<LeafPlace> {
+        let mut place = LeafPlace {
+            page: self.root,
+            start: None,
+            end: None,
         };
-        let rows = (row..branch.rows).take(following_max.saturating_add(1));
+        for level in &mut self.path {
+            let branch = level.load(self.file, place.page)?;
+            let row = row_of(&branch, key)?;
+            let border = |row| Border {
+                branch: branch.number,
+                row,
+            };
+            if row > 0 {
+                place.start = Some(border(row));
+            }
+            if row + 1 < branch.rows {
+                place.end = Some(border(row + 1));
+            }
+            place.page = branch.child(branch.row(row)?);
+            level.row = row;
+        }
+        Ok(place)
+    }
+
+    /// Returns up to `leaves_max` leaves that follow the last found one in the same branch.
+    pub(crate) fn following(&self, leaves_max: usize) -> Result<Vec<u64>> {
+        let Some(Branch {
+            page: Some(page),
+            bytes,
+            row,
+        }) = self.path.last()
+        else {
+            return Ok(Vec::new());
+        };
+        let branch = Page::read(bytes, *page, BRANCH)?;
+        let rows = (row + 1..branch.rows).take(leaves_max);
         rows.map(|row| Ok(branch.child(branch.row(row)?))).collect()
     }
 }
 
 impl Branch {
-    /// Returns the branch at `page`. It is read unless this is its copy.
+    /// Returns the branch at `page`. It is read and checked unless this is its copy.
     fn load(&mut self, file: &File, page: u64) -> Result<Page<'_>> {
         if self.page.take() != Some(page) {
             let offset = page.saturating_mul(self.bytes.len() as u64);
             read_at(file, &mut self.bytes, offset)?;
+            let node_bytes = |at| even(ROW_HEAD + short(&self.bytes, at + KEY_LENGTH_AT));
+            Page::read(&self.bytes, page, BRANCH)?.check_nodes(node_bytes)?;
         }
         self.page = Some(page);
         Page::read(&self.bytes, page, BRANCH)

@@ -229,7 +229,24 @@ impl<'a> Page<'a> {
         }
     }
 
-    /// Checks that the nodes fill the page up to its end.
+    /// Checks that the nodes fill the page, and that none is listed twice. `node_bytes` returns the
+    /// size of the node at an offset.
+    #[inline]
+    pub(super) fn check_nodes(&self, node_bytes: impl Fn(usize) -> usize) -> Result<()> {
+        // If the nodes fill the page, each one ends where another one starts, or at the end of the
+        // page. Then every offset occurs twice, and the exclusive or of all of them is 0.
+        let mut offsets = short(self.bytes, NODES_START_AT) ^ self.bytes.len();
+        for row in 0..self.rows {
+            let at = self.row(row)?;
+            offsets ^= at ^ (at + node_bytes(at));
+        }
+        if offsets != 0 {
+            return damage(format!("the rows of page {} do not fill it", self.number));
+        }
+        Ok(())
+    }
+
+    /// Checks that nodes of this total size fill the page up to its end.
     pub(super) fn check_filled(&self, bytes: usize) -> Result<()> {
         if short(self.bytes, NODES_START_AT) + bytes != self.bytes.len() {
             return damage(format!("the rows of page {} do not fill it", self.number));

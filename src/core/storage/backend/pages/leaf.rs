@@ -3,27 +3,14 @@
 use std::ops::Range;
 
 use super::layout::{
-    BIG_VALUE, KEY_LENGTH_AT, LEAF, NODE_KIND_AT, NODES_START_AT, OVERFLOW, PAGE_HEAD,
-    PAGE_KIND_AT, Page, ROW_HEAD, Result, TABLE_END_AT, damage, even, number, short,
+    BIG_VALUE, KEY_LENGTH_AT, LEAF, NODE_KIND_AT, OVERFLOW, PAGE_HEAD, PAGE_KIND_AT, Page,
+    ROW_HEAD, Result, damage, even, number, short,
 };
-use crate::backend::Row;
 
 /// Checks that the nodes of a leaf fill it, and that none is listed twice. It takes no copy and
-/// compares no keys, so each search can afford it.
+/// compares no keys, so each scan can afford it.
 pub(crate) fn check_leaf(bytes: &[u8]) -> Result<()> {
-    let page = Page::read(bytes, page_number(bytes), LEAF)?;
-    // If the nodes fill the page, each one ends where another one starts, or at the end of the
-    // page. Then every offset occurs twice, and the exclusive or of all of them is 0.
-    let mut borders = short(bytes, NODES_START_AT) ^ bytes.len();
-    for row in 0..page.rows {
-        let at = page.row(row)?;
-        borders ^= at ^ (at + node_bytes(bytes, at));
-    }
-    if borders == 0 {
-        Ok(())
-    } else {
-        damage(format!("the rows of page {} do not fill it", page.number))
-    }
+    Page::read(bytes, page_number(bytes), LEAF)?.check_nodes(|at| node_bytes(bytes, at))
 }
 
 /// Returns the size of the node whose header is at `at` in a leaf.
@@ -75,29 +62,6 @@ pub(crate) fn check_large_value(page: &[u8], page_bytes: usize, length: usize) -
         ));
     }
     Ok(())
-}
-
-/// Returns the row before `key`, which is a part of a checked leaf. `None` unless all of that row
-/// is in this leaf.
-pub(crate) fn row_before<'a>(leaf: &'a [u8], key: &[u8]) -> Option<Row<'a>> {
-    let node = u16::try_from(
-        key.as_ptr()
-            .addr()
-            .checked_sub(leaf.as_ptr().addr() + ROW_HEAD)?,
-    )
-    .ok()?;
-    let (nodes, _) = leaf
-        .get(PAGE_HEAD..short(leaf.get(..PAGE_HEAD)?, TABLE_END_AT))?
-        .as_chunks::<2>();
-    let row = nodes
-        .iter()
-        .position(|at| *at == node.to_le_bytes())?
-        .checked_sub(1)?;
-    let (head, rest) = leaf
-        .get(short(&nodes[row], 0)..)?
-        .split_at_checked(ROW_HEAD)?;
-    let (key, rest) = rest.split_at_checked(short(head, KEY_LENGTH_AT))?;
-    (short(head, NODE_KIND_AT) == 0).then_some((key, rest.get(..short(head, 0))?))
 }
 
 /// Returns the bytes that a row takes in a leaf. If it would take more than half of the leaf, its

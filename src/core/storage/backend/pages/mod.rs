@@ -41,11 +41,11 @@ mod leaf;
 pub(super) mod salvage;
 mod walk;
 
-pub(super) use branch::LeafFinder;
+pub(super) use branch::{Border, LeafFinder};
 pub use file::is_state_file;
 pub(super) use file::{check, check_all, check_in_use};
 pub(super) use gaps::surplus_leaves;
 pub(super) use layout::{PAGE_HEAD, page_error};
 pub(super) use leaf::{
-    bytes_in_leaf, check_large_value, check_leaf, large_values_after, page_number, row_before,
+    bytes_in_leaf, check_large_value, check_leaf, large_values_after, page_number,
 };
