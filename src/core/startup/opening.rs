@@ -122,6 +122,7 @@ fn open_or_create(
         Some(stored) => open_used(config, settings, dir, &stored)?,
         None => create(config, settings, dir, new_member)?,
     };
+    notes::forget_crash(&config.data_dir)?;
     let Identity {
         cluster_id,
         member_id,
@@ -159,7 +160,6 @@ fn open_used(
         Err(other) => return Err(other.into()),
     };
     let (state, applier) = load_or_repair(config, &dir, &scan)?;
-    notes::forget_crash(&config.data_dir)?;
     check_origin(&paths, &state.members.read())?;
     check_same_member(config, stored, &state.members.read())?;
 
@@ -216,7 +216,8 @@ fn load_or_repair(
     dir: &DataDir,
     log: &LogScan,
 ) -> Result<LoadedState, ServeError> {
-    let (damage, has_opened) = match dir.open_state() {
+    let opened = check_after_crash(config).and_then(|()| dir.open_state());
+    let (damage, has_opened) = match opened {
         Err(DataDirError::Backend(error)) if error.is_damage() => (error, false),
         opened => match load(config, opened?) {
             Err(error) if error.is_damage() => (error, true),
@@ -236,14 +237,19 @@ fn load_or_repair(
     Ok(loaded)
 }
 
+/// Checks all pages of the state file if the last run has crashed. A damaged one would otherwise
+/// crash each run, and would never lead to a repair.
+fn check_after_crash(config: &ServerConfig) -> Result<(), DataDirError> {
+    if notes::has_crashed(&config.data_dir) {
+        tracing::warn!("the last run has crashed; checking all pages of the state file first");
+        Lmdb::check_all_pages(&state_file(&config.data_dir))?;
+    }
+    Ok(())
+}
+
 type LoadedState = (SharedState, Applier);
 
 fn load(config: &ServerConfig, file: Arc<Lmdb>) -> Result<LoadedState, BackendError> {
-    // A damaged page that has caused a crash would cause it again, and would never be reported.
-    if notes::has_crashed(&config.data_dir) {
-        tracing::warn!("the last run has crashed; checking all pages of the state file first");
-        file.check_all_pages()?;
-    }
     check_last_record(&*file.read()?)?;
     let backend = Arc::new(Backend::open(file)?);
     let state = SharedState::load(backend)?;

@@ -17,7 +17,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_config::ServerConfig;
+use quorate_config::{MemberKind, ServerConfig};
 use quorate_peer::{Ids, PackedRows, RepairClient, SnapshotSink};
 use quorate_proto::is_witness;
 use quorate_raft::{LogFault, OLDER_COPY, start_after_repair};
@@ -25,7 +25,7 @@ use quorate_runtime::clock::now;
 use quorate_server::{NewStateFile, corruption::REPAIR_REQUESTED};
 use quorate_state::{apply::read_applied, membership::Membership};
 use quorate_storage::{
-    backend::{DAMAGE_REMEDY, Durable, Table},
+    backend::{BackendError, DAMAGE_REMEDY, Durable, Table},
     data_dir::{
         DataDir, LogOwner,
         notes::{self, LastRun},
@@ -44,19 +44,23 @@ const ASK_INTERVAL: Duration = Duration::from_millis(500);
 const FAILING_MAX: Duration = Duration::from_secs(15);
 /// Begins the reason in a mark that only the files of the log have caused.
 const LOG_REFUSED: &str = "a start has refused its log: ";
+/// Begins the reason in a mark that only a failed read of the disk has caused.
+const STATE_UNREADABLE: &str = "a start could not read its state: ";
 
 /// Makes a crash of this process print a line on stderr, and makes the next start check all pages of
 /// the state file. If one is damaged, the repair follows.
 ///
 /// This installs handlers for SIGSEGV, SIGBUS and SIGABRT, so it is for a process that runs only this
-/// member.
+/// member. It does nothing for a witness, which has no state file.
 pub fn report_crashes(config: &ServerConfig) {
+    if config.kind == MemberKind::Witness {
+        return;
+    }
     let state = state_file(&config.data_dir);
     let line = |signal: &str| {
         format!(
-            "Error: the server has crashed with {signal}; the disk may be unable to read {}, or that \
-             file may be damaged; check the kernel's log, and start this member again, which checks \
-             the file",
+            "Error: the server has crashed with {signal}; one possible cause is that the disk has \
+             damaged {} or cannot read it; start this member again, which checks that file",
             state.display()
         )
     };
@@ -75,7 +79,11 @@ pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> Serve
     if !is_damage || is_marked || LastRun::read(&config.data_dir).peers.is_empty() {
         return error;
     }
-    let cause = if is_log_refused { LOG_REFUSED } else { "" };
+    let cause = match error {
+        ServeError::Backend(BackendError::Unreadable { .. }) => STATE_UNREADABLE,
+        _ if is_log_refused => LOG_REFUSED,
+        _ => "",
+    };
     match notes::mark_damaged(&config.data_dir, &format!("{cause}{reason}")) {
         Ok(()) => ServeError::Damaged(reason),
         Err(failure) => {
@@ -86,7 +94,7 @@ pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> Serve
 }
 
 /// Examines the log of a directory that is marked as damaged. The mark is removed if only a wrong log
-/// has caused it, and the right one is back.
+/// or a failed read has caused it, and the directory opens now.
 ///
 /// # Errors
 /// If the log is a foreign one. A repair would replace it, and a member with `--join` would move it
@@ -95,11 +103,9 @@ pub(crate) fn review_mark(config: &ServerConfig) -> Result<(), ServeError> {
     let Some(reason) = notes::damage(&config.data_dir)? else {
         return Ok(());
     };
-    if reason.starts_with(LOG_REFUSED)
-        && config.has_data()
-        && open_member(config, LogSettings::default()).is_ok()
-    {
-        tracing::warn!(reason, "the raft log is complete again");
+    let may_have_passed = reason.starts_with(LOG_REFUSED) || reason.starts_with(STATE_UNREADABLE);
+    if may_have_passed && config.has_data() && open_member(config, LogSettings::default()).is_ok() {
+        tracing::warn!(reason, "the data directory is usable again");
         return Ok(notes::mark_repaired(&config.data_dir)?);
     }
     let dir = DataDir::open(&config.data_dir, config.wal_dir.as_deref())?;

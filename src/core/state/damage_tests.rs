@@ -278,6 +278,21 @@ fn scan_returns_no_wrong_row_before_it_reports_a_damaged_branch() {
     }
 }
 
+/// Regression test: a defragmentation and a snapshot asked for terabytes of free space.
+#[test]
+fn damaged_count_of_pages_does_not_exceed_the_file() {
+    /// The third and fourth byte of the number of leaves in LMDB's record of a tree.
+    const LEAVES_AT: usize = 18;
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("state.mdb");
+    make(&path);
+    for name in places(&std::fs::read(&path).unwrap(), b"lease") {
+        change(&path, name + b"lease".len() + LEAVES_AT, |count| count ^ 1);
+    }
+    let sizes = Lmdb::open(&path).unwrap().sizes().unwrap();
+    assert_eq!(sizes.in_use, sizes.allocated);
+}
+
 /// Regression test: the table was created again, and all its rows were gone.
 #[test]
 fn damaged_name_of_a_table_is_refused() {

@@ -60,3 +60,12 @@ pub fn raise_file_limit() {
     )
     .expect("the soft limit may reach the hard limit");
 }
+
+/// Keeps members that are started from now on from writing a file when they crash.
+pub fn forbid_core_dumps() {
+    let limit = Rlimit {
+        current: Some(0),
+        ..getrlimit(Resource::Core)
+    };
+    setrlimit(Resource::Core, limit).expect("a soft limit may be lowered");
+}

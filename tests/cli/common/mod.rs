@@ -11,7 +11,7 @@
 //! | `calls` | sends the requests of the reference models |
 //! | `ports` | free loopback ports |
 //! | `wait` | polling, and the deadline of all waits |
-//! | `environment` | variables, temporary directories and the limit of open files |
+//! | `environment` | variables, temporary directories, and the limits of open files and core dumps |
 //! | `command`, `backup`, `blocking`, `shell`, `proxy`, `doctor` | commands as processes |
 //! | `auth`, `tls`, `certificate_users`, `issued` | members with users and certificates |
 //! | `http`, `http_1_proxy` | requests over HTTP/1.1, and a proxy that takes nothing else |
@@ -60,7 +60,7 @@ pub use cluster::{Cluster, LONG_ELECTION_TIMEOUT};
 pub use connect::{
     Clients, connect, header_revision, put, put_all, range_all, use_tls, wait_until_writable,
 };
-pub use environment::{env_number, factor};
+pub use environment::{env_number, factor, forbid_core_dumps};
 pub use member::{Member, ServerCommand};
 pub use ports::free_ports;
 pub use store_watch::StoreWatch;

@@ -1,6 +1,8 @@
-//! Members on real file systems: power cuts on ext4 and XFS, and one that leaves fields unset.
+//! Members on real file systems: power cuts on ext4 and XFS, unset fields, and unreadable pages.
 
+mod mirror;
 mod power_cuts;
+mod unreadable_page;
 mod unset_fields;
 
 use rand::{RngCore, SeedableRng, rngs::StdRng};

@@ -1,24 +1,17 @@
 //! File systems behind FUSE report 0 for each field of `stat` and `statfs` that they leave unset.
 //! Nothing may be destroyed or refused because of that.
 
-use std::{fs, path::Path, process::Stdio};
+use std::{fs, path::Path};
 
-use tokio::process::Command;
-
-use super::noise;
+use super::{mirror::mount, noise};
 use crate::common::{
     Clients, Cluster, Member, ServerCommand,
     faults::mounts::Mounts,
     migration::text,
     put, range_all,
     storage::{self, compact_all},
-    wait_until,
 };
 
-const SCRIPT: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/tests/external/file_systems/unset_fields.py"
-);
 const STAT: &str = "st_ino st_nlink st_uid st_gid st_blksize st_blocks st_atime st_mtime st_ctime";
 /// With this many large values, an old state file is removed in steps.
 const KEYS: usize = 18;
@@ -77,28 +70,6 @@ async fn keeps_its_data(unset: &str) {
         quorate(&format!("snapshot restore {data_flag}"), &file);
         starts_with_all_keys(&mut cluster.members[0]).await;
     }
-}
-
-/// Mounts the file system at `disk`. It is served until the result is dropped.
-async fn mount(mounts: &Mounts, disk: &Path, unset: &str) -> tokio::process::Child {
-    let folder = disk.with_extension("files");
-    fs::create_dir(disk).unwrap();
-    fs::create_dir(&folder).unwrap();
-    fs::write(folder.join("mounted"), "").unwrap();
-    let mut server = Command::from(mounts.command("/usr/bin/python3"))
-        .args([SCRIPT, text(&folder), text(disk)])
-        .args(unset.split(' '))
-        .stdin(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
-        .unwrap();
-    wait_until("the file system is mounted", async || {
-        let ended = server.try_wait().unwrap();
-        assert!(ended.is_none(), "install python3-fusepy, and allow FUSE");
-        mounts.inside(&disk.join("mounted")).exists()
-    })
-    .await;
-    server
 }
 
 /// Starts the member, checks its keys, and kills it.

@@ -4,9 +4,10 @@
 use quorate_peer::CLUSTER;
 use quorate_state::{apply::decode_applied, membership::Membership};
 use quorate_storage::{
-    backend::IntactCommit,
+    backend::{CheckExtent, IntactCommit},
     data_dir::{
         DataDirError, StoredIdentity,
+        notes::has_crashed,
         paths::{LogPaths, log_files, state_file},
         read_directories,
     },
@@ -46,7 +47,12 @@ pub fn commit_for_repair(
     let is_continued = |commit: &IntactCommit| {
         decode_applied(commit.applied.as_deref()).is_ok_and(|it| log.continues(it.point()))
     };
-    let commits = IntactCommit::find(&state_file(&place.data_dir)).into_iter();
+    let extent = if has_crashed(&place.data_dir) {
+        CheckExtent::AllPages
+    } else {
+        CheckExtent::Start
+    };
+    let commits = IntactCommit::find(&state_file(&place.data_dir), extent).into_iter();
     commits.skip(is_last_unusable.into()).find(is_continued)
 }
 

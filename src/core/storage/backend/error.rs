@@ -26,6 +26,15 @@ pub enum BackendError {
     /// The pages of the file are inconsistent.
     #[error("state file {path} is damaged: {detail}; {DAMAGE_REMEDY}")]
     DamagedFile { path: String, detail: String },
+    /// The disk has failed to deliver a page of the file.
+    #[error(
+        "the disk cannot read the state file {path}: {source}; if that was a passing fault, start \
+         this member again; otherwise {DAMAGE_REMEDY}"
+    )]
+    Unreadable {
+        path: String,
+        source: std::io::Error,
+    },
     /// A write failed because the disk is full.
     #[error(
         "the disk is full: {path} could not be written ({reason}); remove other files or enlarge \
@@ -73,11 +82,12 @@ impl BackendError {
         }
     }
 
-    /// Returns whether data on disk is damaged, rather than temporarily unreadable.
+    /// Returns whether data on disk is damaged, so that a repair is the remedy.
     pub fn is_damage(&self) -> bool {
         match self {
             Self::Damaged { .. }
             | Self::DamagedFile { .. }
+            | Self::Unreadable { .. }
             | Self::RowCount { .. }
             | Self::Missing(_) => true,
             Self::Lmdb { source, .. } => is_damage(source),

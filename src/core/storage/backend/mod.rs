@@ -50,6 +50,7 @@ pub use lmdb::{Lmdb, Preload, SizeEstimate, etcd_record_bytes};
 pub use node_cache::NodeCache;
 pub use overlay::{Found, Generation, IndexKey, OverlayVersion};
 pub use pages::{
+    CheckExtent,
     commits::IntactCommit,
     is_state_file,
     salvage::{RowLosses, salvage_rows},

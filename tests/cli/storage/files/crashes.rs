@@ -6,17 +6,20 @@ use std::{
     os::unix::{fs::FileExt, process::ExitStatusExt},
 };
 
-use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
+use rustix::process::Signal;
 
 use super::{STATE, first_values, outcome, value};
-use crate::common::{Cluster, Member, migration::text, put, storage::compact_all, wait_for};
+use crate::common::{
+    Cluster, Member, forbid_core_dumps, migration::text, put, storage::compact_all, wait_for,
+};
 
 const CHECKING: &str = "checking all pages of the state file";
 
 /// Regression: the process ended without a word.
 #[tokio::test]
 async fn crash_is_reported_and_only_the_next_start_checks_all_pages() {
-    let mut cluster = single_without_core_dumps().await;
+    forbid_core_dumps();
+    let mut cluster = Cluster::single().await;
     put(&mut cluster.clients().await, "0", value("own", 0)).await;
     let member = &mut cluster.members[0];
     for (signal, name) in [
@@ -44,7 +47,8 @@ async fn crash_is_reported_and_only_the_next_start_checks_all_pages() {
 #[tokio::test]
 async fn start_after_a_crash_finds_a_damaged_leaf_of_a_large_file() {
     const LARGE_FILE_BYTES: u64 = 3 << 30;
-    let mut cluster = single_without_core_dumps().await;
+    forbid_core_dumps();
+    let mut cluster = Cluster::single().await;
     let mut clients = cluster.clients().await;
     for key in 0..300 {
         put(&mut clients, key.to_string(), format!("value {key:03}")).await;
@@ -56,7 +60,11 @@ async fn start_after_a_crash_finds_a_damaged_leaf_of_a_large_file() {
     // Each leaf with this value loses its last row. The rest of the file is a hole.
     let path = member.data_dir.join(STATE);
     let state = fs::read(&path).unwrap();
-    let file = fs::File::options().write(true).open(&path).unwrap();
+    let file = fs::File::options()
+        .read(true)
+        .write(true)
+        .open(&path)
+        .unwrap();
     let page_bytes = rustix::param::page_size();
     for (number, page) in state.chunks(page_bytes).enumerate() {
         if page.windows(9).any(|bytes| bytes == b"value 150") {
@@ -69,21 +77,16 @@ async fn start_after_a_crash_finds_a_damaged_leaf_of_a_large_file() {
     file.set_len(LARGE_FILE_BYTES).unwrap();
 
     // The mark stays, so a second start does not serve either.
+    let meta_pages = &state[..2 * page_bytes];
     for _ in 0..2 {
         member.start();
         let refusal = outcome(member).await.unwrap_err();
         assert!(refusal.contains("do not fill it"), "{refusal}");
         assert!(!refusal.contains("opened data directory"), "{refusal}");
+        let mut found = vec![0; meta_pages.len()];
+        file.read_exact_at(&mut found, 0).unwrap();
+        assert!(found == meta_pages, "a refused start has changed the file");
     }
-}
-
-async fn single_without_core_dumps() -> Cluster {
-    let limit = Rlimit {
-        current: Some(0),
-        ..getrlimit(Resource::Core)
-    };
-    setrlimit(Resource::Core, limit).unwrap();
-    Cluster::single().await
 }
 
 async fn crash(member: &mut Member, signal: Signal) {

@@ -63,7 +63,11 @@ impl Environment {
             .env
             .non_free_pages_size()
             .map_err(fault(&self.file.place, "size"))?;
-        Ok(*commit.in_use.get_or_init(|| bytes))
+        // No check covers LMDB's counts of pages. A damaged one must not prevent the
+        // defragmentation that replaces it.
+        Ok(*commit
+            .in_use
+            .get_or_init(|| bytes.min(allocated(&self.env))))
     }
 
     /// Replaces the error of a failed write if the disk is full. LMDB reports a short write as

@@ -33,7 +33,10 @@ use std::{fs::File, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
 
 use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls};
 use parking_lot::Mutex;
-use rustix::process::{Resource, getrlimit};
+use rustix::{
+    io::Errno,
+    process::{Resource, getrlimit},
+};
 
 pub(crate) use self::removal::Removal;
 use self::{
@@ -50,7 +53,7 @@ use self::{
 pub use self::{estimate::SizeEstimate, etcd_size::etcd_record_bytes, preload::Preload};
 use super::{
     BackendError, Batch, Dictionaries, Durable, DurableRead, Result, Sizes, Table, pages,
-    pages::page_error,
+    pages::{CheckExtent, page_error},
     table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE, THIRD_RECORD_TREE, meta},
 };
 use crate::{directory_lock::DirectoryLock, revision::Revision};
@@ -122,7 +125,7 @@ impl Lmdb {
             path.to_owned()
         };
         let place = final_path.display().to_string();
-        pages::check(path).map_err(|error| page_error(error, &place))?;
+        pages::check(path, CheckExtent::Start).map_err(|error| page_error(error, &place))?;
         let lock_file = LockFile::prepare(path)?;
         // These flags do not affect safety: NO_SUB_DIR says that the path is a file, and
         // NO_READ_AHEAD is a hint to the system.
@@ -210,7 +213,7 @@ impl Lmdb {
     /// Those of [`Self::open`], and [`BackendError::DamagedFile`] if a table is missing.
     pub fn open_read_only(path: &Path) -> Result<Self> {
         let place = path.display().to_string();
-        pages::check_all(path).map_err(|error| page_error(error, &place))?;
+        pages::check(path, CheckExtent::AllPages).map_err(|error| page_error(error, &place))?;
         // The data directory is locked, so no other process has the file open, and LMDB's lock file
         // is not needed.
         let flags = EnvFlags::NO_SUB_DIR
@@ -277,14 +280,22 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
 }
 
 impl Lmdb {
-    /// Checks all pages of the last commit, which [`Self::open`] does only for a small file. It reads
-    /// most of the file, and no commit may be in progress.
+    /// Reads and checks all pages of the last commit of a file that is not open. [`Self::open`] checks
+    /// only small files, and may crash on a damaged page of a large one.
     ///
     /// # Errors
-    /// [`BackendError::DamagedFile`], and [`BackendError::Io`] if a page cannot be read.
-    pub fn check_all_pages(&self) -> Result<()> {
-        pages::check_all(self.environment.env.path())
-            .map_err(|error| page_error(error, &self.environment.file.place))
+    /// [`BackendError::DamagedFile`], [`BackendError::Unreadable`] if the disk fails to deliver a
+    /// page, and [`BackendError::Io`] for other errors of the system.
+    pub fn check_all_pages(path: &Path) -> Result<()> {
+        let checked = pages::check(path, CheckExtent::AllPages);
+        match checked.map_err(|error| page_error(error, &path.display().to_string())) {
+            Err(BackendError::Io { path, source })
+                if Errno::from_io_error(&source) == Some(Errno::IO) =>
+            {
+                Err(BackendError::Unreadable { path, source })
+            }
+            checked => checked,
+        }
     }
 
     /// Writes a synced copy without unused pages to a new, private file.

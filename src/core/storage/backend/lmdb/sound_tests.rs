@@ -5,7 +5,7 @@ use std::{env, path::Path, sync::Arc};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{
-    super::{Batch, Durable, Result, StoreCopy, Table, pages, salvage_rows},
+    super::{Batch, Durable, Result, StoreCopy, Table, salvage_rows},
     Lmdb,
 };
 use crate::memory_store::MemoryStore;
@@ -86,7 +86,7 @@ fn random_work_causes_no_false_alarm() {
 
 /// Runs the checks of the start, of the scrub thread, of scans and of searches.
 fn check(lmdb: &Lmdb, path: &Path) -> Result<()> {
-    pages::check_all(path).map_err(|error| super::page_error(error, "file"))?;
+    Lmdb::check_all_pages(path)?;
     lmdb.check_pages()?;
     let disk = lmdb.read()?;
     for table in Table::ALL {

@@ -15,7 +15,7 @@ use std::{
 };
 
 use super::{
-    file::{check_at_start, read_meta_page, read_meta_pages},
+    file::{CheckExtent, check_commit, read_meta_page, read_meta_pages},
     layout::{self, MetaPage, TRANSACTION_AT, newest, page_error},
     walk::read_at,
 };
@@ -31,7 +31,7 @@ pub struct IntactCommit {
 
 impl IntactCommit {
     /// Returns those of the last two commits that can be read and are intact, the newest first.
-    pub fn find(path: &Path) -> Vec<Self> {
+    pub fn find(path: &Path, extent: CheckExtent) -> Vec<Self> {
         let Ok(file) = File::open(path) else {
             return Vec::new();
         };
@@ -41,7 +41,7 @@ impl IntactCommit {
             if meta.transaction % 2 != page || meta.page_bytes != page_bytes {
                 return None;
             }
-            let applied = match check_at_start(&file, &meta).ok()? {
+            let applied = match check_commit(&file, &meta, extent).ok()? {
                 Some(row) => Some(checked(Table::Meta, meta::APPLIED, &row).ok()?.to_vec()),
                 None => None,
             };

@@ -13,21 +13,30 @@ use crate::backend::{Table, table::meta};
 const LEAVES_BYTES_MAX: u64 = 512 << 20;
 /// In files above this size the branches are checked only after the start, by [`check_in_use`].
 const BRANCHES_AT_START_BYTES_MAX: u64 = 2 << 30;
+
+/// How much of a file a check reads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum CheckExtent {
+    /// The branches of a file of up to 2 GiB, and the leaves of one of up to 512 MiB.
+    Start,
+    /// The same, with the branches of a file of any size.
+    AllBranches,
+    /// Every page that is in use.
+    AllPages,
+}
+
 /// Checks the trees of the newest commit. A missing or empty file is valid, because LMDB creates a
 /// new one.
-pub(crate) fn check(path: &Path) -> Result<()> {
-    check_path(path, LEAVES_BYTES_MAX, BRANCHES_AT_START_BYTES_MAX)
+pub(crate) fn check(path: &Path, extent: CheckExtent) -> Result<()> {
+    match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        file => check_file(&file?, extent, ()),
+    }
 }
 
-/// Like [`check`], with the branches of files of any size. Drops `guard` when it has read the meta
-/// pages.
+/// Like [`check`], with [`CheckExtent::AllBranches`]. Drops `guard` when it has read the meta pages.
 pub(crate) fn check_in_use<G>(file: &File, guard: G) -> Result<()> {
-    check_file(file, LEAVES_BYTES_MAX, u64::MAX, guard)
-}
-
-/// Like [`check`], but includes the leaves of files of any size.
-pub(crate) fn check_all(path: &Path) -> Result<()> {
-    check_path(path, u64::MAX, u64::MAX)
+    check_file(file, CheckExtent::AllBranches, guard)
 }
 
 /// Whether either of a file's first two pages is a meta page of LMDB.
@@ -49,26 +58,13 @@ pub fn is_state_file(file: &File) -> io::Result<bool> {
     Ok(false)
 }
 
-fn check_path(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64) -> Result<()> {
-    match File::open(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        file => check_file(&file?, leaves_bytes_max, branches_bytes_max, ()),
-    }
-}
-
-/// Checks a file. Its leaves and its branches are left out if it is larger than their limits.
-fn check_file<G>(
-    file: &File,
-    leaves_bytes_max: u64,
-    branches_bytes_max: u64,
-    guard: G,
-) -> Result<()> {
+fn check_file<G>(file: &File, extent: CheckExtent, guard: G) -> Result<()> {
     if file.metadata()?.len() == 0 {
         return Ok(());
     }
     let metas = read_meta_pages(file)?;
     drop(guard);
-    check_commit(file, newest(&metas)?, leaves_bytes_max, branches_bytes_max).map(drop)
+    check_commit(file, newest(&metas)?, extent).map(drop)
 }
 
 pub(super) fn read_meta_pages(file: &File) -> Result<[MetaPage; 2]> {
@@ -84,15 +80,10 @@ pub(super) fn read_meta_page(file: &File, page: u64, page_bytes: usize) -> Resul
 }
 
 /// Like [`check`], for any commit. Returns the stored value of its row `applied`, if it has one.
-pub(super) fn check_at_start(file: &File, head: &MetaPage) -> Result<Option<Vec<u8>>> {
-    check_commit(file, head, LEAVES_BYTES_MAX, BRANCHES_AT_START_BYTES_MAX)
-}
-
-fn check_commit(
+pub(super) fn check_commit(
     file: &File,
     head: &MetaPage,
-    leaves_bytes_max: u64,
-    branches_bytes_max: u64,
+    extent: CheckExtent,
 ) -> Result<Option<Vec<u8>>> {
     let length = file.metadata()?.len();
     let page_bytes = head.page_bytes;
@@ -113,15 +104,18 @@ fn check_commit(
         pages,
         used: vec![false; pages.min(held)],
         leaves: true,
+        whole_values: extent == CheckExtent::AllPages,
     };
     walk.take(0)?;
     walk.take(1)?;
     let trees = walk.tables(&head.trees)?;
+    let reads_leaves = extent == CheckExtent::AllPages || length <= LEAVES_BYTES_MAX;
+    let reads_branches = extent != CheckExtent::Start || length <= BRANCHES_AT_START_BYTES_MAX;
     let mut applied = None;
     for (name, tree) in &trees {
         let is_meta = name == Table::Meta.name();
-        walk.leaves = is_meta || length <= leaves_bytes_max;
-        if is_meta || length <= branches_bytes_max {
+        walk.leaves = is_meta || reads_leaves;
+        if is_meta || reads_branches {
             check_table(&mut walk, name, tree, &mut |row| {
                 if is_meta && row.key == meta::APPLIED {
                     applied = Some(row.value.to_vec());

@@ -42,8 +42,8 @@ pub(super) mod salvage;
 mod walk;
 
 pub(super) use branch::{Border, LeafFinder};
-pub use file::is_state_file;
-pub(super) use file::{check, check_all, check_in_use};
+pub use file::{CheckExtent, is_state_file};
+pub(super) use file::{check, check_in_use};
 pub(super) use gaps::surplus_leaves;
 pub(super) use layout::{PAGE_HEAD, page_error};
 pub(super) use leaf::{

@@ -222,6 +222,7 @@ impl Source {
             pages: 1 << 40,
             used: vec![false; pages],
             leaves: true,
+            whole_values: false,
         }
     }
 

@@ -58,6 +58,8 @@ pub(super) struct Walk<'a> {
     pub used: Vec<bool>,
     /// Whether leaves are read, or only marked as used.
     pub leaves: bool,
+    /// Whether all pages of a large value are read, which shows that the disk can deliver them.
+    pub whole_values: bool,
 }
 
 impl Walk<'_> {
@@ -287,6 +289,7 @@ impl Walk<'_> {
     fn large_values(&mut self, mut overflow: Vec<(u64, u64)>) -> Result<()> {
         let page_bytes = self.page_bytes;
         overflow.sort_unstable();
+        let mut buffer = vec![0; page_bytes * RUN_PAGES];
         for (first, needed) in overflow {
             let mut head = [0; PAGE_HEAD];
             read_at(
@@ -304,6 +307,14 @@ impl Walk<'_> {
             }
             for page in first..first + pages {
                 self.take(page)?;
+            }
+            if self.whole_values {
+                let end = first + needed;
+                for page in (first + 1..end).step_by(RUN_PAGES) {
+                    let run = RUN_PAGES.min((end - page) as usize);
+                    let offset = page * page_bytes as u64;
+                    read_at(self.file, &mut buffer[..run * page_bytes], offset)?;
+                }
             }
         }
         Ok(())

@@ -1,8 +1,11 @@
 """Mirrors a folder through FUSE, and leaves fields of stat and statfs at 0.
 
-    unset_fields.py FOLDER MOUNT_POINT FIELD...
+    mirror.py FOLDER MOUNT_POINT FIELD...
+
+If FOLDER has a file `unreadable` with an inode number and an offset, reads of that byte fail.
 """
 
+import errno
 import os
 import sys
 
@@ -57,6 +60,11 @@ class Mirror(fusepy.Operations):
         return os.open(folder + path, os.O_RDWR)
 
     def read(self, path, size, offset, handle):
+        if os.path.exists(folder + "/unreadable"):
+            with open(folder + "/unreadable") as file:
+                inode, at = map(int, file.read().split())
+            if inode == os.fstat(handle).st_ino and offset <= at < offset + size:
+                raise fusepy.FuseOSError(errno.EIO)
         return os.pread(handle, size, offset)
 
     def write(self, path, data, offset, handle):
