@@ -129,7 +129,9 @@ impl Snapshot {
                 error if error.is_disk_full() => Error::Scratch(io::ErrorKind::StorageFull.into()),
                 EtcdFileError::File(BboltError::Io(error)) => Error::Scratch(error),
                 EtcdFileError::Backend(
-                    error @ (BackendError::Io { .. } | BackendError::Lmdb { .. }),
+                    error @ (BackendError::Io { .. }
+                    | BackendError::DiskFault { .. }
+                    | BackendError::Lmdb { .. }),
                 ) => Error::Scratch(io::Error::other(error)),
                 error => damaged(error),
             })?,

@@ -25,7 +25,7 @@ use quorate_runtime::clock::now;
 use quorate_server::{NewStateFile, corruption::REPAIR_REQUESTED};
 use quorate_state::{apply::read_applied, membership::Membership};
 use quorate_storage::{
-    backend::{BackendError, DAMAGE_REMEDY, Durable, Table},
+    backend::{DAMAGE_REMEDY, Durable, Table},
     data_dir::{
         DataDir, LogOwner,
         notes::{self, LastRun},
@@ -44,8 +44,6 @@ const ASK_INTERVAL: Duration = Duration::from_millis(500);
 const FAILING_MAX: Duration = Duration::from_secs(15);
 /// Begins the reason in a mark that only the files of the log have caused.
 const LOG_REFUSED: &str = "a start has refused its log: ";
-/// Begins the reason in a mark that only a failed read of the disk has caused.
-const STATE_UNREADABLE: &str = "a start could not read its state: ";
 
 /// Makes a crash of this process print a line on stderr, and makes the next start check all pages of
 /// the state file. If one is damaged, the repair follows.
@@ -79,11 +77,7 @@ pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> Serve
     if !is_damage || is_marked || LastRun::read(&config.data_dir).peers.is_empty() {
         return error;
     }
-    let cause = match error {
-        ServeError::Backend(BackendError::Unreadable { .. }) => STATE_UNREADABLE,
-        _ if is_log_refused => LOG_REFUSED,
-        _ => "",
-    };
+    let cause = if is_log_refused { LOG_REFUSED } else { "" };
     match notes::mark_damaged(&config.data_dir, &format!("{cause}{reason}")) {
         Ok(()) => ServeError::Damaged(reason),
         Err(failure) => {
@@ -94,7 +88,7 @@ pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> Serve
 }
 
 /// Examines the log of a directory that is marked as damaged. The mark is removed if only a wrong log
-/// or a failed read has caused it, and the directory opens now.
+/// has caused it, and the right one is back.
 ///
 /// # Errors
 /// If the log is a foreign one. A repair would replace it, and a member with `--join` would move it
@@ -103,9 +97,11 @@ pub(crate) fn review_mark(config: &ServerConfig) -> Result<(), ServeError> {
     let Some(reason) = notes::damage(&config.data_dir)? else {
         return Ok(());
     };
-    let may_have_passed = reason.starts_with(LOG_REFUSED) || reason.starts_with(STATE_UNREADABLE);
-    if may_have_passed && config.has_data() && open_member(config, LogSettings::default()).is_ok() {
-        tracing::warn!(reason, "the data directory is usable again");
+    if reason.starts_with(LOG_REFUSED)
+        && config.has_data()
+        && open_member(config, LogSettings::default()).is_ok()
+    {
+        tracing::warn!(reason, "the raft log is complete again");
         return Ok(notes::mark_repaired(&config.data_dir)?);
     }
     let dir = DataDir::open(&config.data_dir, config.wal_dir.as_deref())?;

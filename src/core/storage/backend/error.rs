@@ -26,12 +26,14 @@ pub enum BackendError {
     /// The pages of the file are inconsistent.
     #[error("state file {path} is damaged: {detail}; {DAMAGE_REMEDY}")]
     DamagedFile { path: String, detail: String },
-    /// The disk has failed to deliver a page of the file.
+    /// The disk has reported an error for a page. That does not count as damage: it may pass, and
+    /// shared storage may fail for all members at once.
     #[error(
-        "the disk cannot read the state file {path}: {source}; if that was a passing fault, start \
-         this member again; otherwise {DAMAGE_REMEDY}"
+        "the disk of the state file {path} has failed: {source}; start this member again when the \
+         disk works; if it does not recover, use another disk and `quorate member replace`, or, if \
+         no other member has the data, a backup or `quorate recover salvage`"
     )]
-    Unreadable {
+    DiskFault {
         path: String,
         source: std::io::Error,
     },
@@ -82,18 +84,18 @@ impl BackendError {
         }
     }
 
-    /// Returns whether data on disk is damaged, so that a repair is the remedy.
+    /// Returns whether data on disk is damaged, rather than temporarily unreadable.
     pub fn is_damage(&self) -> bool {
         match self {
             Self::Damaged { .. }
             | Self::DamagedFile { .. }
-            | Self::Unreadable { .. }
             | Self::RowCount { .. }
             | Self::Missing(_) => true,
             Self::Lmdb { source, .. } => is_damage(source),
             Self::OlderLayout { .. }
             | Self::OlderFormat { .. }
             | Self::Io { .. }
+            | Self::DiskFault { .. }
             | Self::DiskFull { .. }
             | Self::NewerFormat { .. } => false,
         }

@@ -33,10 +33,7 @@ use std::{fs::File, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
 
 use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls};
 use parking_lot::Mutex;
-use rustix::{
-    io::Errno,
-    process::{Resource, getrlimit},
-};
+use rustix::process::{Resource, getrlimit};
 
 pub(crate) use self::removal::Removal;
 use self::{
@@ -284,18 +281,11 @@ impl Lmdb {
     /// only small files, and may crash on a damaged page of a large one.
     ///
     /// # Errors
-    /// [`BackendError::DamagedFile`], [`BackendError::Unreadable`] if the disk fails to deliver a
+    /// [`BackendError::DamagedFile`], [`BackendError::DiskFault`] if the disk fails to deliver a
     /// page, and [`BackendError::Io`] for other errors of the system.
     pub fn check_all_pages(path: &Path) -> Result<()> {
-        let checked = pages::check(path, CheckExtent::AllPages);
-        match checked.map_err(|error| page_error(error, &path.display().to_string())) {
-            Err(BackendError::Io { path, source })
-                if Errno::from_io_error(&source) == Some(Errno::IO) =>
-            {
-                Err(BackendError::Unreadable { path, source })
-            }
-            checked => checked,
-        }
+        pages::check(path, CheckExtent::AllPages)
+            .map_err(|error| page_error(error, &path.display().to_string()))
     }
 
     /// Writes a synced copy without unused pages to a new, private file.

@@ -2,6 +2,8 @@
 
 use std::io;
 
+use rustix::io::Errno;
+
 use crate::backend::BackendError;
 
 pub(crate) const PAGE_HEAD: usize = 16;
@@ -58,6 +60,12 @@ pub(crate) fn page_error(error: PageError, place: &str) -> BackendError {
         PageError::OlderLayout => BackendError::OlderLayout {
             path: place.to_owned(),
         },
+        PageError::Io(source) if Errno::from_io_error(&source) == Some(Errno::IO) => {
+            BackendError::DiskFault {
+                path: place.to_owned(),
+                source,
+            }
+        }
         PageError::Io(source) => BackendError::Io {
             path: place.to_owned(),
             source,
