@@ -644,9 +644,18 @@ impl ServerHandle {
     /// # Errors
     /// [`Unavailable::Timeout`] after the request timeout.
     pub async fn flush_applied(&self) -> Result<(), Unavailable> {
+        self.flush_applied_within(self.config.request_timeout())
+            .await
+    }
+
+    /// Like [`Self::flush_applied`], with another limit.
+    ///
+    /// # Errors
+    /// [`Unavailable::Timeout`] after `limit`.
+    pub async fn flush_applied_within(&self, limit: Duration) -> Result<(), Unavailable> {
         let flushed = self.disk.flush.flush_until(self.progress.index());
         self.clock
-            .timeout(self.config.request_timeout(), flushed)
+            .timeout(limit, flushed)
             .await
             .map_err(|_| Unavailable::Timeout)
     }

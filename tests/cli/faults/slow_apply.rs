@@ -3,7 +3,10 @@
 
 use std::fs;
 
-use quorate_proto::etcdserverpb::{MemberRemoveRequest, PutRequest};
+use quorate_proto::{
+    etcdserverpb::{MemberRemoveRequest, PutRequest, SnapshotRequest},
+    storage::{UsageRequest, storage_client::StorageClient},
+};
 use rustix::{
     fs::{CWD, Mode, mkfifoat},
     process::Signal,
@@ -36,6 +39,26 @@ async fn wait_for_revision(member: &Member, revision: i64) {
         status.unwrap().header.unwrap().revision >= revision
     })
     .await;
+}
+
+/// Regression: a backup of a large and busy store failed after the request timeout.
+#[tokio::test]
+async fn snapshot_waits_longer_for_a_flush_than_other_requests() {
+    let cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    let frozen = FrozenThread::named(&cluster.members[0], "flush").await;
+    clients.kv.put(put("key")).await.unwrap();
+
+    let mut storage = StorageClient::new(clients.channel.clone());
+    let other_request = async {
+        let refusal = storage.usage(UsageRequest::default()).await.unwrap_err();
+        assert_eq!(refusal.message(), "etcdserver: request timed out");
+        drop(frozen);
+    };
+    let snapshot = clients.maintenance.snapshot(SnapshotRequest {});
+    let (snapshot, ()) = tokio::join!(snapshot, other_request);
+    let first = snapshot.unwrap().into_inner().message().await.unwrap();
+    assert!(!first.unwrap().blob.is_empty());
 }
 
 /// Regression: with 32 MiB to apply, a follower accepted no entries, so the quorum waited for it.

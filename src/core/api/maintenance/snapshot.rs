@@ -41,6 +41,9 @@ use tracing::{info, warn};
 /// Backups that are sent at a time. Further requests wait, for at most [`QUEUE_TIMEOUT`].
 const SNAPSHOTS_MAX: usize = 4;
 const QUEUE_TIMEOUT: Duration = Duration::from_hours(1);
+/// How long a backup waits for each of two commits before it begins. In a large and busy store, they
+/// can take longer than the request timeout. etcd 3.7 has no limit.
+const FLUSH_TIMEOUT: Duration = Duration::from_mins(5);
 /// Bytes of the file in one message. Source: etcd 3.7,
 /// `server/etcdserver/api/v3rpc/maintenance.go`.
 const BLOB_BYTES: usize = 32 * 1024;
@@ -167,10 +170,11 @@ async fn flushed_records(server: &ServerHandle) -> Result<HeldRecords, Status> {
             "quorate: the disk is too slow: recent writes could not be flushed in time",
         )
     };
-    server.flush_applied().await.map_err(|_| too_slow())?;
+    let flushed = server.flush_applied_within(FLUSH_TIMEOUT).await;
+    flushed.map_err(|_| too_slow())?;
     let durable = Arc::clone(&server.state.store.backend().state().durable);
     let holding = server.disk.sweep.hold(durable);
-    let held = tokio::time::timeout(server.config.request_timeout(), holding).await;
+    let held = tokio::time::timeout(FLUSH_TIMEOUT, holding).await;
     held.map_err(|_| too_slow())
 }
 

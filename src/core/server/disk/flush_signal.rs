@@ -106,7 +106,9 @@ impl FlushSignal {
 
     /// Flushes the entries up to an applied index, and waits until they are on disk.
     pub(crate) async fn flush_until(&self, index: u64) {
-        if self.shared.flushed.index() < index && self.wake.is_empty() {
+        // A sweep may postpone the request of a full generation, so that one is not enough.
+        let is_requested = self.wake.len() > usize::from(self.is_full());
+        if self.shared.flushed.index() < index && !is_requested {
             self.request_flush();
         }
         self.shared.flushed.reached(index).await;

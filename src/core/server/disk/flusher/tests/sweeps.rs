@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use quorate_runtime::clock::{self, Clock};
 use quorate_state::{
     apply::read_applied,
@@ -116,6 +117,32 @@ fn sweep_keeps_up_with_generations_that_are_always_full() {
     flusher.woken.try_recv().unwrap();
     flusher.continue_sweep(&mut on_disk).unwrap();
     assert_eq!(records(&world), 2 * KEYS - ADDED / 2);
+}
+
+/// Regression: the request of a client was dropped behind that of a full generation. So a snapshot
+/// waited for the whole turn of the sweep, and failed after the request timeout.
+#[test]
+fn sweep_gives_way_to_a_client_although_the_generation_is_full() {
+    const KEYS: u64 = 9000;
+    let world = World::new();
+    let (flusher, mut on_disk) = overwritten(&world, KEYS);
+    world.apply([put(2 * KEYS + 2, "later")]);
+    flusher.flush(&mut on_disk).unwrap();
+    let after_flush = records(&world);
+
+    flusher.signal.request_if_full(0, usize::MAX);
+    for _client in 0..3 {
+        assert!(
+            flusher
+                .signal
+                .flush_until(u64::MAX)
+                .now_or_never()
+                .is_none()
+        );
+    }
+    flusher.continue_sweep(&mut on_disk).unwrap();
+    assert_eq!(records(&world), after_flush);
+    assert_eq!(flusher.woken.len(), 2, "clients share one request");
 }
 
 /// Regression: a sweep began with the flushed revisions. The few others then needed a second one,
