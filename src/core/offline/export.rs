@@ -284,7 +284,8 @@ fn begin(data_dir: &Path) -> Result<PathBuf, OfflineError> {
     if is_placeholder {
         fs::remove_file(&member).map_err(io_at(&member))?;
     }
-    if !is_vacant(data_dir)? {
+    // The placeholder needs that name, so even an empty folder is in its way.
+    if member.is_dir() || !is_vacant(data_dir)? {
         return Err(DataDirError::NotEmpty {
             path: data_dir.display().to_string(),
         }

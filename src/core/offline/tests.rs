@@ -423,3 +423,20 @@ fn interrupted_export_begins_anew() {
         "{again}"
     );
 }
+
+/// Regression: the export failed with "Is a directory", and left `member.part` behind.
+#[test]
+fn export_refuses_a_directory_with_an_empty_member_folder() {
+    let root = tempfile::tempdir().unwrap();
+    let from = Export::Backup(snapshot(root.path()));
+    let to = root.path().join("etcd");
+    fs::create_dir_all(to.join("member")).unwrap();
+
+    let error = export(&from, &of_three(root.path(), "m1").cluster, &to).unwrap_err();
+
+    assert!(
+        matches!(error, OfflineError::DataDir(DataDirError::NotEmpty { .. })),
+        "{error}"
+    );
+    assert_eq!(fs::read_dir(&to).unwrap().count(), 1);
+}
