@@ -19,6 +19,7 @@ use quorate_proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest,
 };
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IteratorRandom};
+use serde_json::Value;
 use servers::ObjectServer;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -81,7 +82,7 @@ async fn load(endpoints: &[String], stop: &AtomicBool) {
                 .lease
                 .lease_grant(LeaseGrantRequest {
                     id: lease,
-                    ttl: 600,
+                    ttl: 3600,
                 })
                 .await
                 .is_err()
@@ -169,7 +170,12 @@ async fn restores_have_the_hashes_of_the_cluster(
     for revision in (first..=last).choose_multiple(&mut rand::rng(), 100) {
         hashes.insert(revision, clients.hash_kv(revision).await.unwrap().hash);
     }
-    backup.reaches(last).await;
+    // A write that the load has given up may have been applied after the last one.
+    wait_until("the backup has the last write", async || {
+        let has_it = |row: &Value| row["last_revision"].as_i64() >= Some(last);
+        backup.list().await.iter().any(has_it)
+    })
+    .await;
     clients
         .kv
         .compact(CompactionRequest {
