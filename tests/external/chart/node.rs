@@ -19,6 +19,11 @@ use crate::programs;
 /// The limit of each wait. The kubelet alone may take 90 seconds to update a mounted file.
 const DEADLINE: Duration = Duration::from_secs(300);
 
+/// What a failed test prints. Members reach each other through Services, so it includes their routes.
+const SHOW_STATE: &str = "kubectl get pods,pvc,services,endpointslices -o wide; \
+    iptables-save | grep -E 'DNAT|REJECT'; \
+    tail -n 25 ~/log/kube-proxy ~/log/kube-controller-manager ~/log/pods/*/*/*.log; true";
+
 /// The running node. Dropping it ends all its processes.
 pub struct Node {
     script: Child,
@@ -121,7 +126,7 @@ pub fn poll(what: &str, condition: impl Fn() -> bool) {
 impl Drop for Node {
     fn drop(&mut self) {
         if thread::panicking() {
-            let state = self.try_run("kubectl get pods,pvc; tail -n 25 ~/log/pods/*/*/*.log; true");
+            let state = self.try_run(SHOW_STATE);
             eprintln!("{}", state.unwrap_or_else(|error| error));
         }
         // This closes the script's input first.
