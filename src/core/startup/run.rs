@@ -318,12 +318,15 @@ fn shut_down(
         serving.close_peers();
         member.server().transport.set_peers(Vec::new());
     }
-    jobs.block_on(async {
+    let has_open_work = jobs.block_on(async {
         tokio::select! {
-            () = serving.clients_ended() => {}
-            _ = timeout(WORK_GRACE, grace_period(member.server())) => {}
+            () = serving.clients_ended() => false,
+            waited = timeout(WORK_GRACE, grace_period(&member)) => waited.is_err(),
         }
     });
+    if has_open_work {
+        tracing::warn!(waited = ?WORK_GRACE, "the time for open requests has run out; ending them");
+    }
     member.end_requests();
     serving.requests_ended.cancel();
     jobs.block_on(serving.clients_ended());
@@ -342,10 +345,11 @@ fn shut_down(
     ended
 }
 
-/// Waits for [`REQUESTS_GRACE`], and then until no work is in progress.
-async fn grace_period(server: &ServerHandle) {
+/// Waits for [`REQUESTS_GRACE`], and then until no work is in progress. A fault ends the second
+/// wait, because the work may depend on the thread that has failed.
+async fn grace_period(member: &RunningMember) {
     tokio::time::sleep(REQUESTS_GRACE).await;
-    while has_work(server) {
+    while member.is_healthy() && has_work(member.server()) {
         tokio::time::sleep(WORK_CHECK_INTERVAL).await;
     }
 }

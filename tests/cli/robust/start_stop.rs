@@ -1,21 +1,30 @@
 //! Start on a directory or port that is in use, and shutdown by signal.
 
 use std::{
-    os::unix::process::ExitStatusExt,
+    fs,
+    os::unix::{fs::FileExt, process::ExitStatusExt},
     process::ExitStatus,
     time::{Duration, Instant},
 };
 
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest, SnapshotRequest,
+    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest, RangeRequest, SnapshotRequest,
     SnapshotResponse, WatchCreateRequest, WatchRequest, watch_request::RequestUnion,
 };
 use rustix::process::Signal;
-use tokio::sync::mpsc;
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+    sync::mpsc,
+};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Streaming};
 
-use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, put, range_all, wait_for};
+use crate::common::{
+    Clients, Cluster, DEADLINE, ServerCommand, put, range_all, wait_for, wait_until,
+};
+
+const ENDING_REQUESTS: &str = "the time for open requests has run out";
 
 /// Runs the server until it exits. Returns its exit status and stderr.
 async fn run(flags: &[String]) -> (ExitStatus, String) {
@@ -213,6 +222,85 @@ async fn backup_in_progress_delays_the_stop_even_without_a_quorum() {
     assert!(stopped_by_signal(status), "{status}");
 }
 
+/// Regression: the member closed its socket as soon as the system had the last response. The next
+/// frame of the client then caused a reset, and the end of a backup or list was lost.
+#[tokio::test]
+async fn stopping_member_accepts_frames_for_a_second_after_its_last_response() {
+    assert!(time_until_socket_is_closed(true).await >= Duration::from_secs(1));
+    // The ping of the stop waits behind a large response. The member gives up on it after 0.9 s.
+    assert!(time_until_socket_is_closed(false).await >= Duration::from_millis(1900));
+}
+
+/// Stops a member that has a client of HTTP/2, and returns how long that client can still send.
+async fn time_until_socket_is_closed(answers_pings: bool) -> Duration {
+    const PING: u8 = 6;
+    const ACK: u8 = 1;
+    const EMPTY_SETTINGS: [u8; 9] = [0, 0, 0, 4, 0, 0, 0, 0, 0];
+    const WINDOW_UPDATE: [u8; 13] = [0, 0, 4, 8, 0, 0, 0, 0, 0, 0, 0, 0, 1];
+    let mut cluster = Cluster::single().await;
+    let member = &mut cluster.members[0];
+    let address = member.endpoint().replace("http://", "");
+    let mut socket = TcpStream::connect(address).await.unwrap();
+    let preface = [&b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"[..], &EMPTY_SETTINGS].concat();
+    socket.write_all(&preface).await.unwrap();
+    socket.peek(&mut [0]).await.unwrap();
+
+    let began = Instant::now();
+    member.signal(Signal::TERM);
+    let mut head = [0; 9];
+    while socket.read_exact(&mut head).await.is_ok() {
+        let mut payload = vec![0; head[2].into()];
+        socket.read_exact(&mut payload).await.unwrap();
+        if head[3] == PING && answers_pings {
+            head[4] = ACK;
+            let answer = [&head[..], &payload].concat();
+            // On a busy machine, the member may have given up on the answer.
+            let _ = socket.write_all(&answer).await;
+        }
+    }
+    wait_until("the member closes its socket", async || {
+        socket.write_all(&WINDOW_UPDATE).await.is_err()
+    })
+    .await;
+    let took = began.elapsed();
+
+    let status = wait_for("the member exits", async || member.exited()).await;
+    assert!(stopped_by_signal(status), "{status}");
+    took
+}
+
+/// Regression: the member waited 7 s for maintenance that could not end, such as a physical
+/// compaction whose sweep had found the damage.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stop_for_a_fault_does_not_wait_for_work() {
+    const VALUE: &[u8] = b"the value that gets damaged";
+    let mut cluster = Cluster::single().await;
+    let mut c = cluster.clients().await;
+    put(&mut c, "key", VALUE).await;
+    let _unread = open_backup(&mut c).await;
+    let member = &mut cluster.members[0];
+
+    let path = member.data_dir.join("member/snap/db");
+    let file = fs::File::options().write(true).open(&path).unwrap();
+    let state = fs::read(&path).unwrap();
+    for (at, bytes) in state.windows(VALUE.len()).enumerate() {
+        if bytes == VALUE {
+            file.write_all_at(b"T", at as u64).unwrap();
+        }
+    }
+    let mut other = Clients::to(&member.endpoint()).await;
+    let request = RangeRequest {
+        key: "key".into(),
+        ..RangeRequest::default()
+    };
+    other.kv.range(request).await.unwrap_err();
+
+    let status = wait_for("the member exits", async || member.exited()).await;
+    assert_eq!(status.code(), Some(1));
+    let log = member.log_text();
+    assert!(!log.contains(ENDING_REQUESTS), "{log}");
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn later_sigint_aborts_a_stop_that_waits_for_a_backup() {
     let mut cluster = Cluster::single().await;
@@ -253,6 +341,7 @@ async fn lease_does_not_expire_during_a_long_stop() {
     c.lease.lease_grant(grant).await.unwrap();
 
     cluster.members[0].terminate().await;
+    assert!(cluster.members[0].log_text().contains(ENDING_REQUESTS));
     cluster.members[0].restart().await;
 
     let mut c = cluster.clients().await;
@@ -333,8 +422,7 @@ async fn file_descriptor_limit_is_raised() {
     );
     cluster.members[0].start();
     cluster.all_ready().await.unwrap();
-    let limits =
-        std::fs::read_to_string(format!("/proc/{}/limits", cluster.members[0].pid())).unwrap();
+    let limits = fs::read_to_string(format!("/proc/{}/limits", cluster.members[0].pid())).unwrap();
     let line = limits
         .lines()
         .find(|line| line.starts_with("Max open files"))

@@ -8,8 +8,8 @@
 //! Malformed bytes or a panic in a handler close only the connection concerned.
 //! The limits for clients are in [`limits`](super::limits).
 //!
-//! On stop, a listener accepts no more connections. When the member has ended its requests, their
-//! responses have [`STOP_GRACE`] to leave. Then the connections are closed.
+//! On stop, a listener accepts no more connections. When the member has ended its requests, each
+//! connection has a short time to deliver their responses, and then closes itself.
 
 #[cfg(test)]
 mod tls_tests;
@@ -25,7 +25,7 @@ use quorate_net::{
 use quorate_runtime::background::all_ended;
 use quorate_security::users::Source;
 use quorate_server::metrics::Metrics;
-use tokio::{task::JoinSet, time::timeout};
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -34,7 +34,7 @@ use super::{
         calls::CallQueue,
         client::Client,
         info::{AfterUpgrade, ConnectionInfo},
-        serve::{STOP_GRACE, handle_requests},
+        serve::handle_requests,
         socket::{ClientStream, Protocol},
     },
     grpc::handler::GrpcHandler,
@@ -81,7 +81,6 @@ async fn serve_until_stop(
     stop: CancellationToken,
 ) {
     let slots = Arc::clone(&limits.slots);
-    let requests_ended = limits.requests_ended.clone();
     let stopped = stop.clone().cancelled_owned();
     let task_for = move |accepted| {
         let server = ConnectionServer {
@@ -101,22 +100,7 @@ async fn serve_until_stop(
         () = stopped => {}
         never = acceptor.serve(&slots, &mut connections, task_for) => match never {},
     }
-
-    if let Some(requests_ended) = requests_ended {
-        requests_ended
-            .run_until_cancelled(all_ended(&mut connections))
-            .await;
-    }
-    if timeout(STOP_GRACE, all_ended(&mut connections))
-        .await
-        .is_err()
-    {
-        tracing::debug!(
-            connections = connections.len(),
-            "closing connections with open requests"
-        );
-        connections.shutdown().await;
-    }
+    all_ended(&mut connections).await;
 }
 
 impl ConnectionServer {

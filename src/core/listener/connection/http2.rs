@@ -27,15 +27,15 @@ use crate::{body::Incoming, limits::connections::UnreadData};
 const CLAIMED_BYTES_MAX: usize = 16 * 1024;
 
 /// A connection as a future. It passes each request to `handle`, and adds the call to `calls`.
-pub(super) struct Http2Connection<H> {
-    pub h2: Connection<ClientStream<Stream>, UnreadData>,
+pub(super) struct Http2Connection<'a, H> {
+    pub h2: Connection<&'a mut ClientStream<Stream>, UnreadData>,
     pub calls: CallQueue,
     pub handle: H,
 }
 
-impl<H> Unpin for Http2Connection<H> {}
+impl<H> Unpin for Http2Connection<'_, H> {}
 
-impl<H, F, B> Future for Http2Connection<H>
+impl<H, F, B> Future for Http2Connection<'_, H>
 where
     H: Fn(Request<Incoming>) -> F,
     F: Future<Output = Response<B>> + Send + Unpin + 'static,

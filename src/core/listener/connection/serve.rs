@@ -21,7 +21,7 @@ use quorate_net::{
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::oneshot,
-    time::timeout,
+    time::{sleep, timeout},
 };
 use tokio_util::sync::CancellationToken;
 
@@ -35,16 +35,19 @@ use super::{
 use crate::{
     body::{BoxError, Incoming},
     http1_body::Http1Body,
-    limits::connections::CloseReason,
+    limits::{connection_limits::ConnectionLimits, connections::CloseReason},
     requests::{CountedBody, RequestHandler},
 };
 
-/// Time for open requests to finish when the server stops.
-pub(crate) const STOP_GRACE: Duration = Duration::from_millis(500);
+/// Time for the last responses to leave when the server closes a connection.
+const CLOSE_GRACE: Duration = Duration::from_millis(500);
+/// How long a client of HTTP/2 may continue to send after the last response. Source: gRPC for Go,
+/// `internal/transport/http2_server.go`.
+const HTTP2_LINGER: Duration = Duration::from_secs(1);
 
 /// Handles the requests of a connection until it is closed.
 pub(crate) async fn handle_requests(
-    io: ClientStream<Stream>,
+    mut io: ClientStream<Stream>,
     handler: RequestHandler,
     stop: &CancellationToken,
     mut close_requested: oneshot::Receiver<CloseReason>,
@@ -55,7 +58,12 @@ pub(crate) async fn handle_requests(
         match info.calls.clone() {
             None => serve_http1(io, handler, stop, close).await,
             Some(calls) => {
-                let ended = serve_http2(io, handler, calls, stop, close).await;
+                let ended = serve_http2(&mut io, handler, calls, stop, close).await;
+                if matches!(ended, Ended::Normally) {
+                    // A client of HTTP/2 sends updates of its window while it receives. If one met
+                    // a closed socket, the system would discard the end of the last response.
+                    linger(io, HTTP2_LINGER).await;
+                }
                 report(ended, &info);
             }
         }
@@ -108,9 +116,15 @@ async fn serve_http1(
     let mut connection = http1_server()
         .serve_connection(TokioIo::new(io), service)
         .with_upgrades();
-    let ended = run_until_closed(Pin::new(&mut connection), stop, close, |connection| {
-        connection.graceful_shutdown();
-    })
+    let ended = run_until_closed(
+        Pin::new(&mut connection),
+        &info,
+        stop,
+        close,
+        |connection| {
+            connection.graceful_shutdown();
+        },
+    )
     .await;
     let is_closed_by_server = matches!(ended, Ended::ClosedByServer(_));
     report(ended, &info);
@@ -122,7 +136,8 @@ async fn serve_http1(
         (None, Some(work)) => work,
         (None, None) => return,
     };
-    let ended = run_until_closed(pin!(rest.map(Ok::<_, Infallible>)), stop, close, |_| {}).await;
+    let rest = pin!(rest.map(Ok::<_, Infallible>));
+    let ended = run_until_closed(rest, &info, stop, close, |_| {}).await;
     report(ended, &info);
 }
 
@@ -175,7 +190,7 @@ async fn linger_until(io: impl AsyncRead + AsyncWrite + Unpin, stop: Cancellatio
 
 /// Serves HTTP/2 until the connection ends, or the client no longer answers pings.
 async fn serve_http2(
-    io: ClientStream<Stream>,
+    io: &mut ClientStream<Stream>,
     handler: RequestHandler,
     calls: CallQueue,
     stop: &CancellationToken,
@@ -200,7 +215,7 @@ async fn serve_http2(
         handle: move |request| handler.handle(request, None)
     });
     let connection = pin!(WithCalls::new(connection, calls));
-    let serving = run_until_closed(connection, stop, close, |mut all| {
+    let serving = run_until_closed(connection, &info, stop, close, |mut all| {
         all.connection().h2.graceful_shutdown();
     });
     tokio::select! {
@@ -229,11 +244,12 @@ impl<E: Into<BoxError>> From<Result<(), E>> for Ended {
 ///
 /// | cause | open requests |
 /// |---|---|
-/// | the server stops | may finish, new ones are refused |
-/// | [`CloseReason::Idle`] | may finish within [`STOP_GRACE`] |
+/// | the server stops | may finish until [`CLOSE_GRACE`] after the member has ended its requests |
+/// | [`CloseReason::Idle`] | may finish within [`CLOSE_GRACE`] |
 /// | [`CloseReason::Unread`], [`CloseReason::Operator`] | are cut off |
 async fn run_until_closed<C, E>(
     mut connection: Pin<&mut C>,
+    info: &ConnectionInfo,
     stop: &CancellationToken,
     close_requested: &mut oneshot::Receiver<CloseReason>,
     finish: impl FnOnce(Pin<&mut C>),
@@ -246,14 +262,25 @@ where
         ended = connection.as_mut() => return ended.into(),
         () = stop.cancelled() => {
             finish(connection.as_mut());
-            return connection.await.into();
+            return tokio::select! {
+                ended = connection => ended.into(),
+                () = wait_for_end_of_stop(&info.limits) => Ended::Normally,
+            };
         }
         Ok(reason) = close_requested => reason,
     };
     if reason == CloseReason::Idle {
         finish(connection.as_mut());
         // The connection is closed in any case.
-        let _ = timeout(STOP_GRACE, connection).await;
+        let _ = timeout(CLOSE_GRACE, connection).await;
     }
     Ended::ClosedByServer(reason)
+}
+
+/// Returns when a stopping server no longer waits for open requests.
+async fn wait_for_end_of_stop(limits: &ConnectionLimits) {
+    if let Some(requests_ended) = &limits.requests_ended {
+        requests_ended.cancelled().await;
+    }
+    sleep(CLOSE_GRACE).await;
 }
