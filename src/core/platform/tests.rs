@@ -2,11 +2,29 @@
 
 #![expect(clippy::disallowed_methods, reason = "the timer takes real times")]
 
-use std::{fs::File, num::NonZero, os::unix::fs::FileExt, time::Instant};
+use std::{
+    fs::File,
+    io::Write,
+    net::{TcpListener, TcpStream},
+    num::NonZero,
+    os::{fd::AsRawFd, unix::fs::FileExt},
+    time::Instant,
+};
 
 use rustix::time::{ClockId, clock_gettime};
 
 use super::*;
+
+#[test]
+fn socket_whose_peer_does_not_read_has_undelivered_bytes() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut socket = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+    assert_eq!(undelivered_bytes(socket.as_raw_fd()).unwrap(), 0);
+
+    socket.set_nonblocking(true).unwrap();
+    while socket.write(&[0; 4096]).is_ok() {}
+    assert!(undelivered_bytes(socket.as_raw_fd()).unwrap() > 0);
+}
 
 #[test]
 fn file_without_a_name_is_read_through_its_path() {

@@ -19,7 +19,7 @@ use quorate_listener::{
     early::{self, Versions},
     grpc::handler::NoServices,
     http::origins::AllowedOrigins,
-    limits::connection_limits::ConnectionLimits,
+    limits::{connection_limits::ConnectionLimits, connections::Connections},
     requests::Serves,
     traces::Traces,
 };
@@ -66,6 +66,8 @@ pub(crate) struct ServingPorts {
     close_peers: CancellationToken,
     /// Lets the stopping listeners for clients close the connections that are still open.
     pub requests_ended: CancellationToken,
+    /// The connections of clients. `None` in a witness.
+    pub connections: Option<Arc<Connections>>,
 }
 
 impl ServingPorts {
@@ -245,6 +247,7 @@ impl BoundPorts {
                 .with_traces(config, monitoring.traces.clone())
                 .with_threads(&runtimes.clients);
         connections.requests_ended = Some(serving.requests_ended.clone());
+        serving.connections = Some(Arc::clone(&connections.connections));
         jobs.spawn(connections.enforce_limits().boxed());
         let mut http = pages(config, facts, metrics);
         let serve = |listener, serves, http: &HttpRouter| {

@@ -6,6 +6,7 @@ use futures_util::FutureExt;
 use parking_lot::Mutex;
 use quorate_config::{ListenUrl, MemberKind, ServerConfig};
 use quorate_http::log_level::SetLogLevel;
+use quorate_listener::limits::connections::Connections;
 use quorate_listener::{grpc::call_metrics, traces::Traces};
 use quorate_peer::{Outbox, Transport};
 use quorate_runtime::{background::return_free_memory, clock::now};
@@ -318,10 +319,11 @@ fn shut_down(
         serving.close_peers();
         member.server().transport.set_peers(Vec::new());
     }
+    let connections = serving.connections.clone();
     let has_open_work = jobs.block_on(async {
         tokio::select! {
             () = serving.clients_ended() => false,
-            waited = timeout(WORK_GRACE, grace_period(&member)) => waited.is_err(),
+            waited = timeout(WORK_GRACE, grace_period(&member, connections.as_deref())) => waited.is_err(),
         }
     });
     if has_open_work {
@@ -345,11 +347,13 @@ fn shut_down(
     ended
 }
 
-/// Waits for [`REQUESTS_GRACE`], and then until no work is in progress. A fault ends the second
-/// wait, because the work may depend on the thread that has failed.
-async fn grace_period(member: &RunningMember) {
+/// Waits for [`REQUESTS_GRACE`], and then until no work is in progress and its responses are
+/// delivered. A fault ends the second wait, because the work may depend on the thread that has failed.
+async fn grace_period(member: &RunningMember, connections: Option<&Connections>) {
+    let is_busy =
+        || has_work(member.server()) || connections.is_some_and(Connections::are_delivering);
     tokio::time::sleep(REQUESTS_GRACE).await;
-    while member.is_healthy() && has_work(member.server()) {
+    while member.is_healthy() && is_busy() {
         tokio::time::sleep(WORK_CHECK_INTERVAL).await;
     }
 }

@@ -18,6 +18,7 @@ use tokio::{
 use tonic::{Code, Status, body::Body};
 use tower_service::Service;
 
+use super::frames::{PREFACE, call_headers, frame, last_message};
 use crate::common::{
     Clients, Cluster, DEADLINE, ServerCommand, connect,
     http::{call, get},
@@ -26,7 +27,6 @@ use crate::common::{
     put, range_all, wait_until,
 };
 
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const CANCEL: [u8; 4] = [0, 0, 0, 8];
 
 /// Starts a member and a gRPC proxy for it. Returns the addresses of both too.
@@ -37,37 +37,6 @@ async fn member_and_proxy() -> (Cluster, Proxy, [String; 2]) {
     (cluster, proxy, endpoints)
 }
 
-fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
-    [
-        &(payload.len() as u32).to_be_bytes()[1..],
-        &[kind, flags],
-        &stream.to_be_bytes(),
-        payload,
-    ]
-    .concat()
-}
-
-/// Returns the frame that begins a put.
-fn headers(stream: u32, authority: &str) -> Vec<u8> {
-    let field = |(name, value): (&str, &str)| {
-        [
-            &[0, name.len() as u8],
-            name.as_bytes(),
-            &[value.len() as u8],
-            value.as_bytes(),
-        ]
-        .concat()
-    };
-    let fields = [
-        (":method", "POST"),
-        (":scheme", "http"),
-        (":path", "/etcdserverpb.KV/Put"),
-        (":authority", authority),
-        ("content-type", "application/grpc"),
-    ];
-    frame(1, 4, stream, &fields.map(field).concat())
-}
-
 /// Sends `before` and then a put on a new connection, in one write. Waits until the key exists.
 async fn put_after(endpoint: &str, before: &[u8], authority: &str) {
     let key = Bytes::from(format!("{endpoint} {authority}"));
@@ -75,21 +44,14 @@ async fn put_after(endpoint: &str, before: &[u8], authority: &str) {
     let message = PutRequest {
         key: key.clone(),
         ..PutRequest::default()
-    }
-    .encode_to_vec();
-    let body = frame(
-        0,
-        1,
-        stream,
-        &[&[0, 0, 0, 0, message.len() as u8], &message[..]].concat(),
-    );
+    };
     let mut connection = TcpStream::connect(endpoint).await.unwrap();
     let bytes = [
         PREFACE,
         &frame(4, 0, 0, &[])[..],
         before,
-        &headers(stream, authority),
-        &body,
+        &call_headers(stream, "Put", authority),
+        &last_message(stream, &message),
     ]
     .concat();
     connection.write_all(&bytes).await.unwrap();
@@ -127,9 +89,13 @@ async fn any_authority_is_served() {
 #[tokio::test]
 async fn cancelled_calls_do_not_close_the_connection() {
     let (_cluster, _proxy, endpoints) = member_and_proxy().await;
-    let cancelled = (1..400)
-        .step_by(2)
-        .flat_map(|stream| [headers(stream, "localhost"), frame(3, 0, stream, &CANCEL)].concat());
+    let cancelled = (1..400).step_by(2).flat_map(|stream| {
+        [
+            call_headers(stream, "Put", "localhost"),
+            frame(3, 0, stream, &CANCEL),
+        ]
+        .concat()
+    });
     let cancelled: Vec<_> = cancelled.collect();
     join_all(
         endpoints
@@ -142,7 +108,7 @@ async fn cancelled_calls_do_not_close_the_connection() {
 /// Returns a call with a high number, and data for `count` streams below it, which are closed.
 fn late_data(count: u32) -> Vec<u8> {
     let data = (0..count).flat_map(|at| frame(0, 1, 2 * at + 1, b"late"));
-    headers(2 * count + 1, "localhost")
+    call_headers(2 * count + 1, "Put", "localhost")
         .into_iter()
         .chain(data)
         .collect()
@@ -182,7 +148,13 @@ async fn violations_of_the_protocol_are_counted_and_logged() {
     let violations = [
         b"no request\r\n\r\n".to_vec(),
         http2(&frame(0, 0, 0, b"data without a stream")),
-        http2(&[headers(1, "a:1,b:2"), frame(1, 4, 3, &[0xff; 64])].concat()),
+        http2(
+            &[
+                call_headers(1, "Put", "a:1,b:2"),
+                frame(1, 4, 3, &[0xff; 64]),
+            ]
+            .concat(),
+        ),
         http2(&late_data(70_000)),
     ];
     for (endpoint, page) in endpoints.iter().zip(["/metrics", "/proxy/metrics"]) {
@@ -263,7 +235,12 @@ async fn client_that_has_closed_its_sending_side_gets_its_response() {
 async fn write_that_arrives_with_its_cancellation_is_not_applied() {
     let (mut cluster, _proxy, [endpoint, proxy]) = member_and_proxy().await;
     let message = frame(0, 1, 1, b"\0\0\0\0\x03\n\x01k");
-    let cancelled = [headers(1, "a"), message, frame(3, 0, 1, &CANCEL)].concat();
+    let cancelled = [
+        call_headers(1, "Put", "a"),
+        message,
+        frame(3, 0, 1, &CANCEL),
+    ]
+    .concat();
     put_after(&endpoint, &cancelled, "a").await;
     put_after(&proxy, &cancelled, "a").await;
 

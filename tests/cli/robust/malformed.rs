@@ -14,18 +14,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, body::Body, transport::Channel};
 use tower_service::Service;
 
+use super::frames::{PREFACE, frame};
 use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, connect, put, range_all};
-
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-
-/// Builds an HTTP/2 frame: length, kind, flags, stream, payload.
-fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
-    let mut bytes = (payload.len() as u32).to_be_bytes()[1..].to_vec();
-    bytes.extend([kind, flags]);
-    bytes.extend(stream.to_be_bytes());
-    bytes.extend(payload);
-    bytes
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn malformed_http2_closes_only_its_connection() {

@@ -15,6 +15,7 @@
 //! | `start_stop` | a second server on the same directory or port, and shutdown |
 
 mod bursts;
+mod frames;
 mod honest_clients;
 mod large_answers;
 mod large_ranges;

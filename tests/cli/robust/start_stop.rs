@@ -14,12 +14,14 @@ use quorate_proto::etcdserverpb::{
 use rustix::process::Signal;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
+    net::{TcpSocket, TcpStream},
     sync::mpsc,
+    time::sleep,
 };
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Streaming};
 
+use super::frames::{PREFACE, call_headers, frame, last_message};
 use crate::common::{
     Clients, Cluster, DEADLINE, ServerCommand, put, range_all, wait_for, wait_until,
 };
@@ -209,7 +211,7 @@ async fn backup_in_progress_delays_the_stop_even_without_a_quorum() {
     let began = Instant::now();
     let slow_reader = async {
         // This is longer than the time that an open watch or lock gets.
-        tokio::time::sleep(Duration::from_secs(2)).await;
+        sleep(Duration::from_secs(2)).await;
         while let Some(piece) = pieces.message().await.transpose() {
             // A busy machine may need more than the time that the backup gets.
             if let Err(status) = piece {
@@ -231,35 +233,86 @@ async fn stopping_member_accepts_frames_for_a_second_after_its_last_response() {
     assert!(time_until_socket_is_closed(false).await >= Duration::from_millis(1900));
 }
 
+/// A client of HTTP/2 with large windows and a small socket buffer, as behind a slow link.
+struct SlowClient(TcpStream);
+
+impl SlowClient {
+    const DATA: u8 = 0;
+    const SETTINGS: u8 = 4;
+    const PING: u8 = 6;
+    const WINDOW_UPDATE: u8 = 8;
+
+    /// Connects, sends `frames`, and waits until the member serves the connection.
+    async fn connect(endpoint: &str, frames: &[u8]) -> Self {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.set_recv_buffer_size(4096).unwrap();
+        let address = endpoint.replace("http://", "").parse().unwrap();
+        let mut client = Self(socket.connect(address).await.unwrap());
+        let window = (1_u32 << 24).to_be_bytes();
+        let stream_window = [&[0, 4], &window[..]].concat();
+        let first = [
+            PREFACE,
+            &frame(Self::SETTINGS, 0, 0, &stream_window),
+            &frame(Self::WINDOW_UPDATE, 0, 0, &window),
+            frames,
+        ];
+        client.0.write_all(&first.concat()).await.unwrap();
+        client.0.peek(&mut [0]).await.unwrap();
+        client
+    }
+
+    /// Returns the kind and payload of the next frame, or `None` at the end of the connection.
+    async fn next_frame(&mut self) -> Option<(u8, Vec<u8>)> {
+        let mut head = [0; 9];
+        self.0.read_exact(&mut head).await.ok()?;
+        let mut payload = vec![0; u16::from_be_bytes([head[1], head[2]]).into()];
+        self.0.read_exact(&mut payload).await.ok()?;
+        Some((head[3], payload))
+    }
+
+    /// Reads up to the ping with which the member's stop begins, and answers it.
+    async fn answer_ping(&mut self) {
+        while let Some((kind, payload)) = self.next_frame().await {
+            if kind == Self::PING {
+                // On a busy machine, the member may have given up on the answer.
+                let _ = self.0.write_all(&frame(Self::PING, 1, 0, &payload)).await;
+                return;
+            }
+        }
+    }
+
+    /// Reads all frames, and returns the number of bytes of the responses.
+    async fn read_to_end(&mut self) -> usize {
+        let mut bytes = 0;
+        while let Some((kind, payload)) = self.next_frame().await {
+            if kind == Self::DATA {
+                bytes += payload.len();
+            }
+        }
+        bytes
+    }
+
+    /// Sends an update of the window, and returns whether that was possible.
+    async fn update_window(&mut self) -> bool {
+        let update = frame(Self::WINDOW_UPDATE, 0, 0, &1_u32.to_be_bytes());
+        self.0.write_all(&update).await.is_ok()
+    }
+}
+
 /// Stops a member that has a client of HTTP/2, and returns how long that client can still send.
 async fn time_until_socket_is_closed(answers_pings: bool) -> Duration {
-    const PING: u8 = 6;
-    const ACK: u8 = 1;
-    const EMPTY_SETTINGS: [u8; 9] = [0, 0, 0, 4, 0, 0, 0, 0, 0];
-    const WINDOW_UPDATE: [u8; 13] = [0, 0, 4, 8, 0, 0, 0, 0, 0, 0, 0, 0, 1];
     let mut cluster = Cluster::single().await;
     let member = &mut cluster.members[0];
-    let address = member.endpoint().replace("http://", "");
-    let mut socket = TcpStream::connect(address).await.unwrap();
-    let preface = [&b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"[..], &EMPTY_SETTINGS].concat();
-    socket.write_all(&preface).await.unwrap();
-    socket.peek(&mut [0]).await.unwrap();
+    let mut client = SlowClient::connect(&member.endpoint(), &[]).await;
 
     let began = Instant::now();
     member.signal(Signal::TERM);
-    let mut head = [0; 9];
-    while socket.read_exact(&mut head).await.is_ok() {
-        let mut payload = vec![0; head[2].into()];
-        socket.read_exact(&mut payload).await.unwrap();
-        if head[3] == PING && answers_pings {
-            head[4] = ACK;
-            let answer = [&head[..], &payload].concat();
-            // On a busy machine, the member may have given up on the answer.
-            let _ = socket.write_all(&answer).await;
-        }
+    if answers_pings {
+        client.answer_ping().await;
     }
+    client.read_to_end().await;
     wait_until("the member closes its socket", async || {
-        socket.write_all(&WINDOW_UPDATE).await.is_err()
+        !client.update_window().await
     })
     .await;
     let took = began.elapsed();
@@ -267,6 +320,79 @@ async fn time_until_socket_is_closed(answers_pings: bool) -> Duration {
     let status = wait_for("the member exits", async || member.exited()).await;
     assert!(stopped_by_signal(status), "{status}");
     took
+}
+
+/// Regression: a call counted as finished when the system had its response. A client that needed
+/// more than 1.9 s to receive that lost the rest. etcd 3.7.5 delivers it.
+#[tokio::test]
+async fn stopping_member_waits_for_a_client_behind_a_slow_link() {
+    const VALUE_BYTES: usize = 100_000;
+    const TIME_ON_THE_LINK: Duration = Duration::from_secs(3);
+    let request = RangeRequest {
+        key: "large".into(),
+        ..RangeRequest::default()
+    };
+    // The ping of the stop is either ahead of the response or behind it.
+    for is_ping_ahead in [true, false] {
+        let mut cluster = Cluster::single().await;
+        put(
+            &mut cluster.clients().await,
+            "large",
+            vec![b'x'; VALUE_BYTES],
+        )
+        .await;
+        let member = &mut cluster.members[0];
+        let headers = call_headers(1, "Range", "localhost");
+        let mut client = SlowClient::connect(&member.endpoint(), &headers).await;
+
+        let message = last_message(1, &request);
+        if is_ping_ahead {
+            member.signal(Signal::TERM);
+            client.answer_ping().await;
+            client.0.write_all(&message).await.unwrap();
+        } else {
+            client.0.write_all(&message).await.unwrap();
+            member.signal(Signal::TERM);
+        }
+        sleep(TIME_ON_THE_LINK).await;
+        client.update_window().await;
+
+        let received = client.read_to_end().await;
+        assert!(received > VALUE_BYTES, "{received}, {is_ping_ahead}");
+        drop(client);
+        let status = wait_for("the member exits", async || member.exited()).await;
+        assert!(stopped_by_signal(status), "{status}");
+    }
+}
+
+/// Regression: a stopping follower ignored renewals for 500 ms before it closed their connection.
+/// Go's client then came too late to another member for a lease of 2 s.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stopping_member_refuses_the_renewals_that_it_cannot_answer() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let follower = (cluster.leader().await + 1) % 3;
+    let member = &mut cluster.members[follower];
+    let mut c = Clients::to(&member.endpoint()).await;
+    let grant = LeaseGrantRequest { id: 1, ttl: 600 };
+    c.lease.lease_grant(grant).await.unwrap();
+    let (requests, outgoing) = mpsc::channel(1);
+    let renewal = LeaseKeepAliveRequest { id: 1 };
+    requests.send(renewal).await.unwrap();
+    let opened = c.lease.lease_keep_alive(ReceiverStream::new(outgoing));
+    let mut responses = opened.await.unwrap().into_inner();
+
+    member.signal(Signal::TERM);
+    let refusal = loop {
+        match responses.message().await {
+            Ok(response) => assert_eq!(response.unwrap().ttl, 600),
+            Err(status) => break status,
+        }
+        // An error means that the stream has ended, and the next response tells why.
+        let _ = requests.send(renewal).await;
+    };
+
+    assert_eq!(refusal.message(), "quorate: the member is stopping");
+    assert_eq!(refusal.code(), Code::Unavailable);
 }
 
 /// Regression: the member waited 7 s for maintenance that could not end, such as a physical

@@ -14,7 +14,7 @@
 #[cfg(test)]
 mod tls_tests;
 
-use std::sync::Arc;
+use std::{os::fd::AsRawFd, sync::Arc};
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -142,7 +142,8 @@ impl ConnectionServer {
         let certificate = stream.get_ref().peer_certificate();
         let name = certificate.as_ref().map(|it| Arc::clone(&it.common_name));
         let client = Client::new(Arc::clone(&address), name.unwrap_or_default());
-        let (usage, close_requested) = limits.connections.add(client);
+        let http2_socket = (protocol == Protocol::Http2).then(|| stream.get_ref().as_raw_fd());
+        let (usage, close_requested) = limits.connections.add(client, http2_socket);
         let handler = RequestHandler {
             serves,
             grpc: Mutex::new(grpc),

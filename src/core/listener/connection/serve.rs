@@ -60,9 +60,7 @@ pub(crate) async fn handle_requests(
             Some(calls) => {
                 let ended = serve_http2(&mut io, handler, calls, stop, close).await;
                 if matches!(ended, Ended::Normally) {
-                    // A client of HTTP/2 sends updates of its window while it receives. If one met
-                    // a closed socket, the system would discard the end of the last response.
-                    linger(io, HTTP2_LINGER).await;
+                    linger_after_http2(io, &info.limits, stop).await;
                 }
                 report(ended, &info);
             }
@@ -224,6 +222,26 @@ async fn serve_http2(
     }
 }
 
+/// Lets the client take its last responses, for [`HTTP2_LINGER`]. During a stop, that time begins when
+/// the member has ended its requests.
+///
+/// The client sends updates of its window while it receives. If one met a closed socket, the system
+/// would discard the end of the last response.
+async fn linger_after_http2(
+    io: ClientStream<Stream>,
+    limits: &ConnectionLimits,
+    stop: &CancellationToken,
+) {
+    if stop.is_cancelled() {
+        tokio::select! {
+            () = linger(io, Duration::MAX) => {}
+            () = wait_after_end_of_requests(limits, HTTP2_LINGER) => {}
+        }
+    } else {
+        linger(io, HTTP2_LINGER).await;
+    }
+}
+
 /// How a connection ended.
 enum Ended {
     Normally,
@@ -264,7 +282,7 @@ where
             finish(connection.as_mut());
             return tokio::select! {
                 ended = connection => ended.into(),
-                () = wait_for_end_of_stop(&info.limits) => Ended::Normally,
+                () = wait_after_end_of_requests(&info.limits, CLOSE_GRACE) => Ended::Normally,
             };
         }
         Ok(reason) = close_requested => reason,
@@ -277,10 +295,10 @@ where
     Ended::ClosedByServer(reason)
 }
 
-/// Returns when a stopping server no longer waits for open requests.
-async fn wait_for_end_of_stop(limits: &ConnectionLimits) {
+/// Waits until a stopping member has ended its requests, and then for `time`.
+async fn wait_after_end_of_requests(limits: &ConnectionLimits, time: Duration) {
     if let Some(requests_ended) = &limits.requests_ended {
         requests_ended.cancelled().await;
     }
-    sleep(CLOSE_GRACE).await;
+    sleep(time).await;
 }

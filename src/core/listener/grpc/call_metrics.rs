@@ -262,7 +262,7 @@ mod tests {
         Arc::new(ConnectionInfo {
             address: "client".into(),
             source: Default::default(),
-            usage: limits.connections.add(Default::default()).0,
+            usage: limits.connections.add(Default::default(), None).0,
             after_upgrade: Default::default(),
             calls: None,
             input_ended: None,

@@ -11,6 +11,7 @@
 use std::{
     cmp::Reverse,
     fmt,
+    os::fd::RawFd,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
@@ -18,6 +19,7 @@ use std::{
 use bytes::{Buf, Bytes};
 use http::{HeaderMap, HeaderValue};
 use parking_lot::Mutex;
+use quorate_platform::undelivered_bytes;
 use quorate_runtime::clock::Clock;
 use quorate_server::{
     Account, CHECK_INTERVAL, Charge, MemoryBudget, Phase, Unavailable, WriteAccount,
@@ -42,6 +44,8 @@ const SLOW_CHECKS_MIN: u32 = 3;
 const CALL_BYTES: usize = 8 * 1024;
 /// Approximate memory of an unread response besides its data.
 const RESPONSE_BYTES: usize = 2 * 1024;
+/// So many bytes may be on their way to a client that has no large response to receive.
+const IN_FLIGHT_BYTES: usize = 16 * 1024;
 
 /// Why the server closes a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -74,6 +78,7 @@ pub struct Connections {
 /// A connection, and what the last checks found.
 struct OpenConnection {
     usage: Arc<ConnectionUsage>,
+    http2_socket: Option<RawFd>,
     close: oneshot::Sender<CloseReason>,
     read_bytes: usize,
     idle_checks: u32,
@@ -110,8 +115,12 @@ impl Connections {
     }
 
     /// Adds a connection. It has ended when the receiver is dropped, and must be closed when the
-    /// receiver gets a reason.
-    pub fn add(&self, client: Client) -> (Arc<ConnectionUsage>, oneshot::Receiver<CloseReason>) {
+    /// receiver gets a reason. In HTTP/2, its socket is needed for [`Self::are_delivering`].
+    pub fn add(
+        &self,
+        client: Client,
+        http2_socket: Option<RawFd>,
+    ) -> (Arc<ConnectionUsage>, oneshot::Receiver<CloseReason>) {
         let usage = Arc::new(ConnectionUsage {
             memory: self.budget.account(),
             writes: WriteAccount::default(),
@@ -120,6 +129,7 @@ impl Connections {
         let (close, close_requested) = oneshot::channel();
         let connection = OpenConnection {
             usage: Arc::clone(&usage),
+            http2_socket,
             close,
             read_bytes: 0,
             idle_checks: 0,
@@ -136,6 +146,17 @@ impl Connections {
             .filter(|connection| !connection.close.is_closed())
             .map(|connection| Arc::clone(&connection.usage))
             .collect()
+    }
+
+    /// Whether the system still holds a large response for a client of HTTP/2. Such a client sends
+    /// while it receives, and a frame that meets a closed socket makes the system discard the rest.
+    pub fn are_delivering(&self) -> bool {
+        let open = self.open.lock();
+        open.iter()
+            .filter(|connection| !connection.close.is_closed())
+            .filter_map(|connection| connection.http2_socket)
+            // An error means that the connection has ended just now.
+            .any(|socket| undelivered_bytes(socket).is_ok_and(|bytes| bytes > IN_FLIGHT_BYTES))
     }
 
     /// Closes the selected connections, which ends their calls at once. Returns their number.
@@ -332,9 +353,9 @@ mod tests {
     fn longest_idle_connection_is_closed() {
         let connections = Connections::new(MemoryBudget::with_limits(1 << 30, 1 << 20));
         let mut added = [
-            connections.add(Client::default()),
-            connections.add(Client::default()),
-            connections.add(Client::default()),
+            connections.add(Client::default(), None),
+            connections.add(Client::default(), None),
+            connections.add(Client::default(), None),
         ];
         let _call = added[2].0.begin_call(&HeaderMap::new());
         check(&connections, 1);
@@ -369,7 +390,7 @@ mod tests {
     fn trickling_reader_is_closed_only_if_the_memory_is_used_up() {
         for (unread_max, expected) in [(2_000_000, None), (1_000_000, Some(CloseReason::Unread))] {
             let connections = Connections::new(MemoryBudget::with_limits(1 << 30, unread_max));
-            let mut added = [connections.add(Client::default())];
+            let mut added = [connections.add(Client::default(), None)];
             let mut unread = added[0].0.count_unread(vec![7; 1_000_000].into());
             for _ in 0..SLOW_CHECKS_MIN {
                 unread.advance(5_000);
@@ -383,9 +404,9 @@ mod tests {
     fn largest_slow_readers_are_closed_while_memory_is_short() {
         let connections = Connections::new(MemoryBudget::with_limits(1 << 30, 20_000_000));
         let mut added = [
-            connections.add(Client::default()),
-            connections.add(Client::default()),
-            connections.add(Client::default()),
+            connections.add(Client::default(), None),
+            connections.add(Client::default(), None),
+            connections.add(Client::default(), None),
         ];
         let unread = |at: usize, bytes| added[at].0.count_unread(Bytes::from(vec![7; bytes]));
         let _small = unread(0, 1_000_000);

@@ -9,7 +9,11 @@ use std::{
     fs::File,
     io,
     num::NonZero,
-    os::{fd::AsRawFd, linux::net::SocketAddrExt, unix::net::SocketAddr},
+    os::{
+        fd::{AsRawFd, RawFd},
+        linux::net::SocketAddrExt,
+        unix::net::SocketAddr,
+    },
     path::PathBuf,
 };
 
@@ -78,6 +82,21 @@ pub fn continue_writing(file: &File) -> io::Result<()> {
         Some(libc::ENOSYS | libc::EPERM) => Ok(()),
         _ => Err(error),
     }
+}
+
+/// Returns the bytes that were written to a socket, and that the other side has not acknowledged.
+///
+/// # Errors
+/// If the descriptor is no open socket.
+pub fn undelivered_bytes(socket: RawFd) -> io::Result<usize> {
+    let mut bytes: libc::c_int = 0;
+    #[expect(unsafe_code, reason = "rustix lacks this call")]
+    // SAFETY: the call writes one integer, and changes nothing about the descriptor.
+    let result = unsafe { libc::ioctl(socket, libc::TIOCOUTQ, &raw mut bytes) };
+    if result != 0 {
+        return Err(io::Error::last_os_error());
+    }
+    usize::try_from(bytes).map_err(io::Error::other)
 }
 
 /// Returns the address of a Unix socket in the abstract namespace.

@@ -7,7 +7,10 @@ use std::{
     fs::File,
     io,
     num::NonZero,
-    os::{fd::AsRawFd, unix::net::SocketAddr},
+    os::{
+        fd::{AsRawFd, RawFd},
+        unix::net::SocketAddr,
+    },
     path::PathBuf,
 };
 
@@ -50,6 +53,31 @@ pub fn remove_from_cache(_file: &File, _bytes: NonZero<u64>) {}
 
 /// Does nothing. Later writes allocate the space.
 pub fn allocate(_file: &File, _offset: u64, _bytes: u64) {}
+
+/// Returns the bytes that were written to a socket, and that the other side has not acknowledged.
+///
+/// # Errors
+/// If the descriptor is no open socket.
+pub fn undelivered_bytes(socket: RawFd) -> io::Result<usize> {
+    let mut bytes: libc::c_int = 0;
+    let mut length = size_of_val(&bytes) as libc::socklen_t;
+    let value = (&raw mut bytes).cast();
+    #[expect(unsafe_code, reason = "rustix lacks this option")]
+    // SAFETY: the call writes at most `length` bytes, and changes nothing about the descriptor.
+    let result = unsafe {
+        libc::getsockopt(
+            socket,
+            libc::SOL_SOCKET,
+            libc::SO_NWRITE,
+            value,
+            &raw mut length,
+        )
+    };
+    if result != 0 {
+        return Err(io::Error::last_os_error());
+    }
+    usize::try_from(bytes).map_err(io::Error::other)
+}
 
 /// Fails, because only Linux has an abstract namespace for Unix sockets.
 ///

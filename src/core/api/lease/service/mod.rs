@@ -338,7 +338,7 @@ impl LeaseService {
         there: impl FnOnce(u64) -> F,
     ) -> Result<Option<T>, Status> {
         match here.await {
-            Ok(None) | Err(Unavailable::NoLeader) => {}
+            Ok(None) | Err(Unavailable::NoLeader | Unavailable::Stopped) => {}
             answer => return Ok(answer?),
         }
         match self.server.call_leader(there).await {
@@ -347,8 +347,12 @@ impl LeaseService {
         }
     }
 
-    /// Repeats an attempt to ask the leader until that responds or the request times out. With
-    /// `fails_early`, a member that cannot reach any leader fails without waiting for the timeout.
+    /// Repeats an attempt to ask the leader until that responds, the request times out, or this
+    /// member stops. With `fails_early`, a member that cannot reach any leader fails without waiting
+    /// for the timeout.
+    ///
+    /// The early errors have no text of etcd, after which Go's client would end some kinds of
+    /// renewals.
     async fn until_answered<T, F: Future<Output = Result<Option<T>, Status>>>(
         &self,
         attempt: impl Fn() -> F,
@@ -359,6 +363,9 @@ impl LeaseService {
             if let Some(answer) = attempt().await? {
                 return Ok(answer);
             }
+            if self.server.node.has_ended() {
+                return Err(Status::unavailable("quorate: the member is stopping"));
+            }
             self.server.clock.sleep(LEADER_POLL).await;
             if !fails_early {
                 self.wait_for_leader(deadline).await;
@@ -367,7 +374,6 @@ impl LeaseService {
             let status = self.server.node.status();
             let is_cut_off = status.leader == 0 && status.is_cut_off;
             if fails_early && (is_cut_off || self.connects_to_no_voter()) {
-                // After a text of etcd, Go's client would end some kinds of renewals.
                 return Err(Status::unavailable(
                     "quorate: this member cannot reach the leader",
                 ));
