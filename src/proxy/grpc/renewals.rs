@@ -1,7 +1,7 @@
 //! Forwards a stream of lease renewals to the current member.
 //!
 //! A member answers renewals in order, and a repeated renewal does no harm. So when the proxy
-//! switches members or loses its connection, it sends the unanswered renewals on a new stream. The
+//! switches members or loses its member, it sends the unanswered renewals on a new stream. The
 //! client's stream stays open.
 
 use std::{collections::VecDeque, sync::Arc};
@@ -63,7 +63,7 @@ struct Renewals {
     client_sends: bool,
     responses: mpsc::Sender<Result<Bytes, Status>>,
     unanswered: VecDeque<LeaseKeepAliveRequest>,
-    /// When a connection was first lost since the last answer.
+    /// When a member was first lost since the last answer.
     lost_at: Option<Instant>,
 }
 
@@ -76,7 +76,7 @@ impl Renewals {
             let member = proxy.upstream.relay.current();
             let status = tokio::select! {
                 ended = self.forward(&member) => match ended {
-                    Err(status) if rpc_error::is_connection_error(&status) => status,
+                    Err(status) if is_member_gone(&status) => status,
                     ended => return ended,
                 },
                 _ = switches.changed() => continue,
@@ -127,4 +127,9 @@ impl Renewals {
         }
         Ok(())
     }
+}
+
+/// Whether the connection is lost, or its member is about to close it.
+fn is_member_gone(status: &Status) -> bool {
+    rpc_error::is_connection_error(status) || status.message() == "quorate: the member is stopping"
 }

@@ -10,6 +10,7 @@ use quorate_proto::{
     v3electionpb::{CampaignRequest, election_client::ElectionClient},
     v3lockpb::{LockRequest, lock_client::LockClient},
 };
+use rustix::process::Signal;
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
@@ -370,6 +371,36 @@ async fn renewals_leave_a_frozen_or_killed_member() {
             [Some((2, 600)), Some((3, 600)), None]
         );
     }
+}
+
+/// Such a member refuses renewals before it closes the connection.
+#[tokio::test]
+async fn renewals_leave_a_stopping_member() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let follower = (cluster.leader().await + 1) % 3;
+    let member = &mut cluster.members[follower];
+    let flags = ["--endpoints-auto-sync-interval=50ms"];
+    let proxy = start(&[member.endpoint()], &flags).await;
+    proxy.wait_for_log("added an endpoint").await;
+    let mut leases = proxy.clients().await.lease;
+    let grant = LeaseGrantRequest { id: 1, ttl: 600 };
+    leases.lease_grant(grant).await.unwrap();
+    let (requests, receiver) = mpsc::channel(1);
+    let opened = leases.lease_keep_alive(ReceiverStream::new(receiver));
+    let mut answers = opened.await.unwrap().into_inner();
+    let mut renew = async || {
+        let renewal = LeaseKeepAliveRequest { id: 1 };
+        requests.send(renewal).await.unwrap();
+        let answer = timeout(DEADLINE, answers.message()).await.unwrap();
+        assert_eq!(answer.unwrap().unwrap().ttl, 600);
+    };
+    renew().await;
+
+    member.signal(Signal::TERM);
+    while member.exited().is_none() {
+        renew().await;
+    }
+    renew().await;
 }
 
 #[tokio::test]
