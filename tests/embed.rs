@@ -1,7 +1,5 @@
 //! Members that run inside this test program, and the client library against them.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::{net::TcpListener, time::Duration};
 
 use futures_util::FutureExt;

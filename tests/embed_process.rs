@@ -2,8 +2,6 @@
 //!
 //! This program has a single test, because the runtime of any other one would open files.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::{fs, time::Duration};
 
 use quorate_core::embed::Member;

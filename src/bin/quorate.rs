@@ -13,11 +13,7 @@ use quorate_command_line::Invocation;
 mod cmd;
 
 fn main() -> ExitCode {
-    // SAFETY: no other thread runs yet.
-    #[expect(unsafe_code, reason = "mimalloc's options are not thread-safe")]
-    unsafe {
-        quorate_allocator::set_purge_delay(quorate_allocator::PURGE_DELAY_MAX);
-    }
+    quorate_allocator::set_purge_delay(quorate_allocator::PURGE_DELAY_MAX);
     quorate_platform::treat_signals_as_go_does();
     cmd::run(&Invocation::of_process())
 }

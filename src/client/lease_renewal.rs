@@ -3,7 +3,7 @@
 //! A renewal is sent after a third of the time to live. A lost or silent connection is replaced,
 //! through any endpoint, for as long as the lease can still be alive.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
 use tokio::{
@@ -132,7 +132,7 @@ async fn renew_on_stream(
     client: &Client,
     id: i64,
     renewals: &mpsc::Sender<LeaseKeepAliveResponse>,
-) -> Result<Infallible, Status> {
+) -> Result<!, Status> {
     let connection = client.connection_without_deadline().await;
     if let Some(status) = client.login_error() {
         return Err(status);

@@ -231,7 +231,7 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
         return Ok(ExitCode::SUCCESS);
     }
     ignored::check_lock(personality, &line)?;
-    let first = line.path.first().map(String::as_str).unwrap_or_default();
+    let first = line.path.first().map_or_default(String::as_str);
     if line.help.is_some() || command_line::command_at(&root, &line.path).has_subcommands() {
         if line.help.is_none()
             && let Some(word) = line.args.first()

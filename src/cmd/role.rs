@@ -98,10 +98,7 @@ impl Reach {
     ) -> Result<(Bytes, Bytes), CliError> {
         // The byte 0 is the lowest key. As the end of a range it means that there is no end.
         let open = || Bytes::from_static(&[0]);
-        let key = words
-            .first()
-            .map(|word| bytes(word.clone()))
-            .unwrap_or_default();
+        let key = words.first().map_or_default(|word| bytes(word.clone()));
         let has_end = words.len() > 1 && !key.is_empty();
         if self.prefix && self.from_key && !has_end {
             return Err(CliError::bad_args(

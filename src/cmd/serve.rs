@@ -19,11 +19,7 @@ pub(super) fn run(program: Program, args: &[OsString]) -> ExitCode {
         fetcher,
         without_secrets: Store::without_secrets,
     };
-    // SAFETY: reading the command line has started no thread.
-    #[expect(unsafe_code, reason = "mimalloc's options are not thread-safe")]
-    unsafe {
-        quorate_serve::run(program, args, backups)
-    }
+    quorate_serve::run(program, args, backups)
 }
 
 /// Returns the function that downloads the newest restore point of the backup.

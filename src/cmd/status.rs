@@ -81,7 +81,7 @@ impl Args {
                 }
                 let title = format!(
                     "{}, every {}; Ctrl-C ends",
-                    jiff::Zoned::now().strftime("%T"),
+                    jiff::ZonedDateTime::now().strftime("%T"),
                     format_duration(interval)
                 );
                 output::line(&style(title).dim().to_string())?;
@@ -120,12 +120,8 @@ fn print_page(
     let tally = view.tally();
     let (verdict, colour) = verdict(view);
     let verdict = style(verdict).fg(colour);
-    let revision = revision(view)
-        .map(|revision| format!("; revision {revision}"))
-        .unwrap_or_default();
-    let rate = writes_per_second
-        .map(|rate| format!(", {rate:.0} writes/s"))
-        .unwrap_or_default();
+    let revision = revision(view).map_or_default(|revision| format!("; revision {revision}"));
+    let rate = writes_per_second.map_or_default(|rate| format!(", {rate:.0} writes/s"));
     output::line(&format!("{}: {tally}{revision}{rate}\n", verdict.bold()))?;
     output.rows(&rows)?;
     let releases = overview::releases(view);

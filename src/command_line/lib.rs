@@ -353,10 +353,7 @@ fn push_flag(arg: &Arg, value: OsString, line: &mut Line) -> Result<(), Mistake>
     if is_switch(arg)
         && let Err(error) = parse_bool(&value.to_string_lossy())
     {
-        let short = arg
-            .get_short()
-            .map(|c| format!("-{c}, "))
-            .unwrap_or_default();
+        let short = arg.get_short().map_or_default(|c| format!("-{c}, "));
         let value = value.to_string_lossy();
         return Err(Mistake::new(format!(
             "invalid argument \"{value}\" for \"{short}--{name}\" flag: {error}"

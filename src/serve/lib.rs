@@ -57,11 +57,7 @@ use settings::{Action, Settings, without_secrets};
 const USAGE_EXIT_CODE: u8 = 2;
 
 /// Runs a server with the arguments after the program's or subcommand's name.
-///
-/// # Safety
-/// No other thread may run, because this sets an option of the allocator.
-#[expect(unsafe_code, reason = "mimalloc's options are not thread-safe")]
-pub unsafe fn run(program: Program, args: &[OsString], backups: Backups) -> ExitCode {
+pub fn run(program: Program, args: &[OsString], backups: Backups) -> ExitCode {
     let (mut settings, action) = match Settings::from_args(args) {
         Ok(read) => read,
         Err(mistake) => {
@@ -77,8 +73,7 @@ pub unsafe fn run(program: Program, args: &[OsString], backups: Backups) -> Exit
     }
     let completed = sources::complete(&mut settings);
     let purge_delay = memory::purge_delay(config::memory_bytes(&settings));
-    // SAFETY: the caller runs no other thread. The logger starts the first one.
-    unsafe { quorate_allocator::set_purge_delay(purge_delay) };
+    quorate_allocator::set_purge_delay(purge_delay);
     match start(program, args, &settings, completed, backups) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -25,11 +25,7 @@
 //! | `QUORATE_TEST_ROTATIONS` | number of times that three members under load replace all their TLS files |
 //! | `QUORATE_TEST_RECORD` | if set, the transcripts in `commands/` are rewritten |
 
-#![expect(
-    clippy::disallowed_methods,
-    clippy::unwrap_used,
-    reason = "tests have their own deadlines, and may panic"
-)]
+#![expect(clippy::disallowed_methods, reason = "tests have their own deadlines")]
 #![expect(unreachable_pub, reason = "a test program exports nothing")]
 
 mod auth;

@@ -22,7 +22,7 @@
 
 use std::ffi::{CStr, c_char, c_int, c_void};
 
-use libc::{iovec, mode_t, off_t, size_t, ssize_t};
+use libc::{O_CREAT, O_TMPFILE, iovec, mode_t, off_t, size_t, ssize_t};
 
 use super::disk::{Call, watched};
 
@@ -74,13 +74,14 @@ fn run(call: Call<'_>, system: impl Fn(usize) -> ssize_t) -> ssize_t {
     }
 }
 
-// The third argument is variadic in C and fixed here. On x86-64 and AArch64 with Linux, an integer
-// argument uses the same register in both cases. The kernel reads it only where C requires it.
 macro_rules! opens {
     ($($name:ident)*) => {$(
         // SAFETY: the C library's name, with its signature and meaning.
         #[unsafe(no_mangle)]
-        extern "C" fn $name(path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
+        unsafe extern "C" fn $name(path: *const c_char, flags: c_int, mut more: ...) -> c_int {
+            let creates = flags & O_CREAT != 0 || flags & O_TMPFILE == O_TMPFILE;
+            // SAFETY: a caller that creates a file passes its mode.
+            let mode: mode_t = if creates { unsafe { more.next_arg() } } else { 0 };
             let call = Call::Open { path: text(path), flags };
             run(call, |_| system!(SYS_openat, libc::AT_FDCWD, path, flags, mode)) as c_int
         }
@@ -108,7 +109,7 @@ positioned!(pwrite pread  pwrite64 pread64);
 
 // SAFETY: the C library's name, with its signature and meaning.
 #[unsafe(no_mangle)]
-extern "C" fn write(fd: c_int, buffer: *const c_void, length: size_t) -> ssize_t {
+unsafe extern "C" fn write(fd: c_int, buffer: *const c_void, length: size_t) -> ssize_t {
     let call = Call::Write {
         fd,
         offset: None,
@@ -119,7 +120,7 @@ extern "C" fn write(fd: c_int, buffer: *const c_void, length: size_t) -> ssize_t
 
 // SAFETY: the C library's name, with its signature and meaning.
 #[unsafe(no_mangle)]
-extern "C" fn read(fd: c_int, buffer: *mut c_void, length: size_t) -> ssize_t {
+unsafe extern "C" fn read(fd: c_int, buffer: *mut c_void, length: size_t) -> ssize_t {
     run(Call::Read { fd }, |_| system!(SYS_read, fd, buffer, length))
 }
 

@@ -27,7 +27,6 @@
 
 // The replaced functions make system calls of Linux.
 #![cfg(target_os = "linux")]
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
 #![expect(unreachable_pub, reason = "a test program exports nothing")]
 
 mod crash;

@@ -17,7 +17,7 @@ use quorate_state::{
     prefix_quota::PrefixQuotaChange,
 };
 use quorate_storage::wal::LogSettings;
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use super::{
     disk::Disk,

@@ -8,7 +8,6 @@
 
 use std::{
     collections::BTreeSet,
-    convert::Infallible,
     net::SocketAddr,
     process::Stdio,
     time::{Duration, Instant},
@@ -22,7 +21,7 @@ use quorate_proto::{
     },
     v3lockpb::{LockRequest, lock_client::LockClient},
 };
-use rand::RngCore;
+use rand::Rng;
 use serde_json::json;
 use tokio::{net::TcpStream, process::Command, time::sleep};
 use tonic::{Request, Status};
@@ -498,7 +497,7 @@ async fn on_both(test: impl AsyncFn(&ServerCommand)) {
 }
 
 /// Runs `load` until `work` is done.
-async fn during(load: impl Future<Output = Infallible>, work: impl Future<Output = ()>) {
+async fn during(load: impl Future<Output = !>, work: impl Future<Output = ()>) {
     tokio::select! {
         never = Box::pin(load) => match never {},
         () = Box::pin(work) => {}
@@ -543,7 +542,7 @@ async fn put_keys(
 }
 
 /// Writes up to 500 values of 4 KB per second.
-async fn write_values(mut clients: Clients) -> Infallible {
+async fn write_values(mut clients: Clients) -> ! {
     loop {
         // Timeouts on a slow disk are for the alerts to notice.
         let _ = put_keys(&mut clients, "", 50, 4000).await;
@@ -552,7 +551,7 @@ async fn write_values(mut clients: Clients) -> Infallible {
 }
 
 /// Opens streams and cancels them, as Go's client does: at their deadline, if they have one.
-async fn hang_up(endpoint: &str, has_deadline: bool) -> Infallible {
+async fn hang_up(endpoint: &str, has_deadline: bool) -> ! {
     let (mut sender, connection) =
         h2::client::handshake(TcpStream::connect(endpoint).await.unwrap())
             .await
@@ -580,7 +579,7 @@ async fn hang_up(endpoint: &str, has_deadline: bool) -> Infallible {
 }
 
 /// Sends a member without a leader writes that time out, and reads that need a leader.
-async fn ask_in_vain(clients: Clients) -> Infallible {
+async fn ask_in_vain(clients: Clients) -> ! {
     loop {
         let mut read = with_deadline(auth::range("a", "b"));
         read.metadata_mut()

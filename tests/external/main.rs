@@ -26,11 +26,7 @@
 //!
 //! The helpers and the environment variables are those of `tests/cli`.
 
-#![expect(
-    clippy::disallowed_methods,
-    clippy::unwrap_used,
-    reason = "tests have their own deadlines, and may panic"
-)]
+#![expect(clippy::disallowed_methods, reason = "tests have their own deadlines")]
 #![expect(unreachable_pub, reason = "a test program exports nothing")]
 
 mod alerts;

@@ -1,7 +1,5 @@
 //! Authorities and certificates for tests.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 use std::{
     fs,
     path::{Path, PathBuf},

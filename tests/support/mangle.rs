@@ -149,9 +149,8 @@ pub fn never_panics_with_cases(cases: u32, good: &[Vec<u8>], reader: impl Fn(&[u
             "{reason}, from {bytes:02x?} ({:?})",
             String::from_utf8_lossy(&bytes)
         );
-    } else {
-        run.expect("the pieces can be made");
     }
+    run.expect("the pieces can be made");
 }
 
 /// Like [`never_panics`] for readers of text.

@@ -9,8 +9,6 @@
 //!
 //! Paths that a macro builds are not seen. The manifests guard the layers between crates.
 
-#![expect(clippy::unwrap_used, reason = "tests may panic")]
-
 mod source;
 
 use std::{

@@ -39,10 +39,7 @@ pub(crate) fn build_arm64() -> Result<PathBuf> {
     let tools = Tools::for_building()?;
 
     eprintln!("Building for arm64");
-    // The installed toolchain has the standard library for arm64 only as source code.
-    run(build(&tools, ARM64, &[])?
-        .arg("-Zbuild-std")
-        .env("RUSTC_BOOTSTRAP", "1"))?;
+    run(&mut build(&tools, ARM64, &[])?)?;
     publish(&tools, ARM64, "quorate-arm64")
 }
 

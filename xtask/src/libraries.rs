@@ -43,7 +43,7 @@ const BUNDLED: &[Bundled] = &[
         in_crate: "libmimalloc-sys",
         name: "mimalloc",
         licence: "MIT",
-        licence_file: "c_src/mimalloc/v3/LICENSE",
+        licence_file: "mimalloc/LICENSE",
     },
     Bundled {
         in_crate: "lmdb-master-sys",

@@ -1,4 +1,4 @@
-//! Installs pinned, prebuilt tools from conda-forge and PyPI.
+//! Installs pinned, prebuilt tools with rustup, and from conda-forge and PyPI.
 
 use std::{
     env,
@@ -10,12 +10,10 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{commands::run, paths};
+use crate::{commands::run, dist::ARM64, paths};
 
-/// The compiler of `rust-toolchain.toml`, with LLVM's tools and the standard library's source.
-const RUST: &str = "--no-deps rust=1.95.0 rust-src=1.95.0 rust-std-x86_64-unknown-linux-gnu=1.95.0";
 /// Zig compiles C and links for any processor and any version of glibc.
-const ZIG: &str = "ziglang==0.17.1 cargo-zigbuild==0.24.1";
+const ZIG: &str = "ziglang==0.17.1 cargo-zigbuild==0.25.1";
 const PACKAGING: &str = "syft=1.44.0 buildah=1.43.0 rpm-tools=4.20.1 kubernetes-helm=4.2.0";
 
 /// The folders of the installed tools.
@@ -32,10 +30,9 @@ impl Tools {
             cfg!(all(target_os = "linux", target_arch = "x86_64")),
             "releases are built on x86-64 Linux: use `cargo build --profile dist` here"
         );
-        let rust = install("rust", micromamba(), RUST)?;
+        let rust = install_rust()?;
         let zig = install("zig", pip(), ZIG)?;
         let programs = vec![
-            rust.join("bin"),
             rust.join("lib/rustlib/x86_64-unknown-linux-gnu/bin"),
             zig.join("bin"),
             zig.join("ziglang"),
@@ -69,13 +66,22 @@ impl Tools {
             .env("PATH", env::join_paths(folders)?)
             .env("CARGO_ZIGBUILD_ZIG_PATH", self.zig.join("ziglang/zig"))
             // cargo-zigbuild would prefer a Zig that the machine's Python has installed.
-            .env("CARGO_ZIGBUILD_PYTHON_PATH", "/bin/false")
-            // `cargo run` points these three to the toolchain that has built this program.
-            .env_remove("CARGO")
-            .env_remove("LD_LIBRARY_PATH")
-            .env_remove("RUSTUP_TOOLCHAIN");
+            .env("CARGO_ZIGBUILD_PYTHON_PATH", "/bin/false");
         Ok(command)
     }
+}
+
+/// Adds LLVM's tools and the standard library for arm64 to the toolchain in use, which is that of
+/// `rust-toolchain.toml`. Returns its folder.
+fn install_rust() -> Result<PathBuf> {
+    let in_workspace = |program: &str, args: &[&str]| {
+        run(Command::new(program)
+            .args(args)
+            .current_dir(paths::workspace()))
+    };
+    in_workspace("rustup", &["--quiet", "component", "add", "llvm-tools"])?;
+    in_workspace("rustup", &["--quiet", "target", "add", ARM64])?;
+    Ok(in_workspace("rustc", &["--print", "sysroot"])?.into())
 }
 
 /// Installs packages into a folder of this name. An outdated or unfinished folder is replaced.

@@ -7,7 +7,7 @@ mod pruning;
 use std::io::Seek;
 
 use quorate_proto::mvccpb::{Event, KeyValue};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use crate::{
     catalog::{Catalog, RestorePoint, StretchKind},

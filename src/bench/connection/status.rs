@@ -58,8 +58,7 @@ pub(crate) fn check_status(headers: &HeaderMap) -> Result<(), Failure> {
     };
     let message = headers
         .get("grpc-message")
-        .map(header::HeaderValue::as_bytes)
-        .unwrap_or_default();
+        .map_or_default(header::HeaderValue::as_bytes);
     Err(Failure::Status {
         code,
         message: percent_encoding::percent_decode(message)

@@ -1,7 +1,7 @@
 //! Random numbers and values that a seed determines.
 
 use bytes::Bytes;
-use rand::{Rng, SeedableRng, rngs::SmallRng};
+use rand::{RngExt, SeedableRng, rngs::SmallRng};
 
 /// Returns random number `step` of the series that belongs to `seed`.
 pub(crate) fn draw(seed: u64, step: u64) -> u64 {
@@ -25,7 +25,7 @@ pub(crate) fn random_value(value_bytes: usize, seed: u64) -> Bytes {
 /// next even power of two. It is applied repeatedly until the result is below `count`, at most four
 /// times on average.
 pub(crate) fn shuffle(number: u64, count: u64, seed: u64) -> u64 {
-    let half_bits = (u64::BITS - (count - 1).leading_zeros()).div_ceil(2).max(1);
+    let half_bits = (count - 1).bit_width().div_ceil(2).max(1);
     let mask = (1u64 << half_bits) - 1;
     let mut walk = number;
     loop {

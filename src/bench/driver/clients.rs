@@ -5,7 +5,7 @@
 //! what a connection has received, lets its clients count responses and write the next requests,
 //! and sends those requests together.
 
-use std::{cell::RefCell, convert::Infallible};
+use std::cell::RefCell;
 
 use anyhow::{bail, ensure};
 use bytes::Bytes;
@@ -152,7 +152,7 @@ async fn drive_clients<C>(
     let stop_at_interrupt = async {
         interrupt.await;
         schedule.stop();
-        std::future::pending::<Infallible>().await
+        std::future::pending::<!>().await
     };
     tokio::select! {
         biased;

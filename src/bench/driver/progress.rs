@@ -2,7 +2,6 @@
 
 use std::{
     cell::RefCell,
-    convert::Infallible,
     fmt,
     io::{IsTerminal, Write, stderr},
     time::Duration,
@@ -39,9 +38,9 @@ impl Progress {
     }
 
     /// Updates the bar with the number of responses for as long as it is polled.
-    pub(crate) async fn follow(&self, tally: &RefCell<Tally>) -> Infallible {
+    pub(crate) async fn follow(&self, tally: &RefCell<Tally>) -> ! {
         let Some(bar) = &self.bar else {
-            return std::future::pending().await;
+            std::future::pending::<!>().await;
         };
         loop {
             tokio::time::sleep(REDRAW).await;

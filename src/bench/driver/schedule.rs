@@ -190,7 +190,7 @@ impl Schedule {
     ///
     /// # Errors
     /// The timer cannot be read.
-    pub(crate) async fn wake_sleepers(&self) -> io::Result<std::convert::Infallible> {
+    pub(crate) async fn wake_sleepers(&self) -> io::Result<!> {
         loop {
             self.timer.fired().await?;
             let now = Instant::now();

@@ -1,6 +1,6 @@
 //! Compacts the server's history at intervals while a benchmark writes.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 use quorate_client::rpc_error::REQUIRED_COMPACTED;
@@ -40,7 +40,7 @@ impl Compaction {
     }
 
     /// Compacts after each interval, and adds errors to `failures`. Never returns.
-    async fn repeat(&self, pool: &Pool, failures: &mut Tally) -> Infallible {
+    async fn repeat(&self, pool: &Pool, failures: &mut Tally) -> ! {
         loop {
             tokio::time::sleep(self.interval).await;
             match self.compact(pool).await {

@@ -109,10 +109,7 @@ impl Side {
                 .sum(),
         };
         Side {
-            endpoints: runs
-                .first()
-                .map(|run| run.endpoints.clone())
-                .unwrap_or_default(),
+            endpoints: runs.first().map_or_default(|run| run.endpoints.clone()),
             median,
             runs,
         }

@@ -75,8 +75,7 @@ impl Client {
         let reason = state
             .last_error
             .as_ref()
-            .map(|error| format!("; last error: {error}"))
-            .unwrap_or_default();
+            .map_or_default(|error| format!("; last error: {error}"));
         if state.open.is_none() {
             return Diagnosis {
                 problem: format!(

@@ -1,6 +1,6 @@
 //! `backup run`: follows a cluster, and uploads its changes.
 
-use std::{cell::Cell, convert::Infallible, sync::Arc, time::Duration};
+use std::{cell::Cell, sync::Arc, time::Duration};
 
 use bytesize::ByteSize;
 use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
@@ -132,7 +132,7 @@ async fn serve_metrics(address: Option<&str>, metrics: Arc<Metrics>) -> Result<(
 fn serve_connection(metrics: Arc<Metrics>, socket: Socket) -> Serving {
     let service = service_fn(move |request| {
         let response = respond(&metrics, request.uri().path());
-        std::future::ready(Ok::<_, Infallible>(response))
+        std::future::ready(Ok::<_, !>(response))
     });
     // With a timer, a connection ends after 30 s without a request.
     Box::pin(async {

@@ -49,8 +49,7 @@ pub(crate) fn closing_text(command: &Command) -> String {
     command
         .get_after_long_help()
         .or(command.get_after_help())
-        .map(ToString::to_string)
-        .unwrap_or_default()
+        .map_or_default(ToString::to_string)
 }
 
 fn examples_of(command: &Command) -> Vec<String> {

@@ -88,8 +88,7 @@ fn arguments(command: &Command) -> String {
 fn argument(arg: &Arg) -> String {
     let short = arg
         .get_short()
-        .map(|short| format!("-{short}, "))
-        .unwrap_or_default();
+        .map_or_default(|short| format!("-{short}, "));
     let mut text = escape(
         &arg.get_long_help()
             .or(arg.get_help())

@@ -389,8 +389,7 @@ impl GuidedChange {
         let name = self
             .goal
             .new_member()
-            .map(|new| new.name.clone())
-            .unwrap_or_default();
+            .map_or_default(|new| new.name.clone());
         let reply = MemberAddResponse {
             header,
             member,

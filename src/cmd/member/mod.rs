@@ -84,8 +84,7 @@ pub(crate) fn move_leader_plan(view: &View, to: u64) -> Result<PlanStep, CliErro
     };
     let state = view
         .problem(member)
-        .map(|problem| format!(", which is not healthy ({problem})"))
-        .unwrap_or_default();
+        .map_or_default(|problem| format!(", which is not healthy ({problem})"));
     let text = format!("move leadership from {from} to {}{state}", member.title());
     let votes = view.tally();
     Ok(PlanStep {

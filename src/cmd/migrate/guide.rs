@@ -97,10 +97,7 @@ fn next_step(view: &View, findings: &[Finding]) -> String {
         member, verdict, ..
     }) = worst.filter(|finding| finding.verdict.severity > Severity::Note)
     {
-        let member = member
-            .as_ref()
-            .map(|name| format!("{name}: "))
-            .unwrap_or_default();
+        let member = member.as_ref().map_or_default(|name| format!("{name}: "));
         return format!(
             "stop no member now ({member}{}). {}",
             verdict.evidence,

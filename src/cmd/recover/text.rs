@@ -359,8 +359,7 @@ fn path_flags(place: &DataPaths, data_flag: &str, wal_flag: &str) -> String {
     let wal = place
         .wal_dir
         .as_ref()
-        .map(|log| format!(" {wal_flag} {}", quoted(log)))
-        .unwrap_or_default();
+        .map_or_default(|log| format!(" {wal_flag} {}", quoted(log)));
     format!("{data_flag} {}{wal}", quoted(&place.data_dir))
 }
 

@@ -217,8 +217,7 @@ fn events(number: u64, output: &Output, reply: &WatchResponse) -> Result<String,
         let previous = event
             .prev_kv
             .as_ref()
-            .map(|kv| format!(", was {}", decode.display(&kv.value)))
-            .unwrap_or_default();
+            .map_or_default(|kv| format!(", was {}", decode.display(&kv.value)));
         text += &format!(
             "[{number}] {change} (revision {}{previous})\n",
             kv.mod_revision

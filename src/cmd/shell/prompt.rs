@@ -106,7 +106,7 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
             // The terminal has echoed ^C on this line.
             Err(error) if error.kind() == Kind::Signal => {
                 note("");
-                error.report();
+                _ = error.report();
             }
             Err(error) => _ = error.report(),
             Ok(()) => {}

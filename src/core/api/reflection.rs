@@ -1,13 +1,13 @@
 //! gRPC reflection: describes the services and messages to tools such as grpcurl.
 
-use std::{convert::Infallible, sync::LazyLock};
+use std::sync::LazyLock;
 
 use futures_util::future::BoxFuture;
 use http::{Request, Response};
 use tonic::{body::Body, codegen::Service};
 use tonic_reflection::server::Builder;
 
-type ResponseFuture = BoxFuture<'static, Result<Response<Body>, Infallible>>;
+type ResponseFuture = BoxFuture<'static, Result<Response<Body>, !>>;
 type Serve = Box<dyn Fn(Request<Body>) -> ResponseFuture + Send + Sync>;
 
 /// Serves a call of version `v1` or `v1alpha`. The first one loads the descriptors, which most

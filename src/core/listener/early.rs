@@ -1,6 +1,6 @@
 //! Answers HTTP requests with a status alone, on ports whose member does not run yet.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -40,7 +40,7 @@ pub async fn answer(
     listeners: &[&Listener],
     versions: Versions,
     status: impl Fn(&Request<Incoming>) -> StatusCode + Send + Sync + 'static,
-) -> Infallible {
+) -> ! {
     let handshakes = Handshakes::new(CONNECTIONS_MAX, HANDSHAKE_TIMEOUT);
     let status: StatusOf = Arc::new(status);
     let task_for = |accepted| {

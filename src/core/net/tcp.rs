@@ -47,7 +47,7 @@ static PROXY: LazyLock<Matcher> = LazyLock::new(|| {
     Matcher::builder()
         .all(variable("HTTPS_PROXY"))
         .no(variable("NO_PROXY"))
-        .build()
+        .build_lossy()
 });
 
 /// How TCP connections are made.

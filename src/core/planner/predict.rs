@@ -25,7 +25,7 @@ pub fn view_after(view: &View, goal: &Goal, step: Step) -> View {
         }
         Step::AwaitStart(id) | Step::AwaitAnswer(id) | Step::AwaitCatchUp { id, .. } => {
             if let Some(member) = member_mut(&mut view, id) {
-                member.name = new.map(|new| new.name.clone()).unwrap_or_default();
+                member.name = new.map_or_default(|new| new.name.clone());
                 member.answer = Answer::Status(MemberStatus {
                     leader,
                     committed,

@@ -213,7 +213,7 @@ impl Inbound for PeerHandler {
 
     fn cluster(&self, member: u64) -> wire::ClusterAnswer {
         // A log that cannot be read is of no use for a recovery.
-        let last = self.log.state().map(|it| it.last).unwrap_or_default();
+        let last = self.log.state().map_or_default(|it| it.last);
         let revision = self.server.state.store.current_revision();
         let known = self.server.state.members.read();
         let members = known.iter().map(|member| wire::ClusterMember {

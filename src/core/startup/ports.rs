@@ -1,6 +1,6 @@
 //! Ports of a member: for clients (gRPC and HTTP), for metrics, and for other members.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
 use http::{Request, StatusCode};
@@ -186,7 +186,7 @@ impl BoundPorts {
     }
 
     /// Answers `/livez` with success and all else with an error, until the future is dropped.
-    pub(crate) async fn answer_probes(&self) -> Infallible {
+    pub(crate) async fn answer_probes(&self) -> ! {
         answer_probes(&self.all()).await
     }
 
@@ -351,7 +351,7 @@ fn pages(config: &ServerConfig, facts: Arc<dyn HealthFacts>, metrics: &Arc<Metri
     }
 }
 
-async fn answer_probes(listeners: &[&Listener]) -> Infallible {
+async fn answer_probes(listeners: &[&Listener]) -> ! {
     tokio::time::sleep(PROBES_AFTER).await;
     let is_live = |path: &str| path == "/livez" || path.starts_with("/livez/");
     let status = move |request: &Request<_>| {

@@ -134,9 +134,7 @@ impl Transport for LateOutbox {
     }
 
     fn detours(&self) -> Vec<Detour> {
-        self.outbox()
-            .map(|outbox| outbox.detours())
-            .unwrap_or_default()
+        self.outbox().map_or_default(|outbox| outbox.detours())
     }
 
     fn send(&self, messages: Vec<wire::Message>) {

@@ -363,8 +363,7 @@ pub fn show(event: &Event) -> String {
     let previous = event
         .prev_kv
         .as_ref()
-        .map(|kv| format!(" ({})", text(&kv.value)))
-        .unwrap_or_default();
+        .map_or_default(|kv| format!(" ({})", text(&kv.value)));
     match event.r#type {
         0 => format!(
             "{}={}@{}{previous}",

@@ -1,9 +1,6 @@
 //! A port of the proxy: TLS, HTTP, and the split between gRPC calls and pages.
 
-use std::{
-    convert::Infallible,
-    sync::{Arc, atomic::Ordering},
-};
+use std::sync::{Arc, atomic::Ordering};
 
 use futures_util::future::BoxFuture;
 use http::{Request, Response, Version, header::CONTENT_TYPE};
@@ -158,10 +155,7 @@ impl Port {
         Ok(timeout(HANDSHAKE_TIMEOUT, ClientStream::open(stream)).await??)
     }
 
-    fn answer(
-        &self,
-        request: Request<Incoming>,
-    ) -> BoxFuture<'static, Result<Response<Body>, Infallible>> {
+    fn answer(&self, request: Request<Incoming>) -> BoxFuture<'static, Result<Response<Body>, !>> {
         let proxy = Arc::clone(&self.proxy);
         let has_grpc_type = request
             .headers()

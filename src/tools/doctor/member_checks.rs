@@ -102,9 +102,7 @@ fn space(member: &Facts) -> Option<Verdict> {
         .or_else(|| metrics.value("quorate_disk_available_bytes"));
     let free = free.filter(|free| *free >= 0.0);
     let usable = metrics.value("quorate_disk_usable_bytes");
-    let disk = free
-        .map(|free| format!("; the disk has {} free", bytes(free)))
-        .unwrap_or_default();
+    let disk = free.map_or_default(|free| format!("; the disk has {} free", bytes(free)));
     let verdict = Verdict::ok(format!(
         "{} {limit}; the file has {}, with {} in use{disk}",
         bytes(counted),

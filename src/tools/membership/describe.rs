@@ -56,8 +56,7 @@ pub fn step(view: &View, goal: &Goal, step: Step) -> String {
     let because = |id| {
         view.get(id)
             .and_then(|member| view.problem(member))
-            .map(|why| format!(": {why}"))
-            .unwrap_or_default()
+            .map_or_default(|why| format!(": {why}"))
     };
     match step {
         Step::AddLearner | Step::AddWitness => {

@@ -7,7 +7,6 @@ mod destination;
 
 use std::{
     collections::{HashMap, HashSet},
-    convert::Infallible,
     num::NonZeroUsize,
     sync::atomic::{AtomicBool, AtomicUsize, Ordering},
     time::Duration,
@@ -74,7 +73,7 @@ impl Mirror {
     /// [`Error::Deadline`] if the destination is unreachable at the start, or the error of a failed
     /// request. [`Error::MirrorStopped`] if a revision cannot be copied. [`Error::Other`] if the
     /// source cancels the watch, for example after a compaction.
-    pub async fn run(&self, start_revision: Option<i64>) -> Result<Infallible, Error> {
+    pub async fn run(&self, start_revision: Option<i64>) -> Result<!, Error> {
         // A wrong destination is an error at the start. Later, the mirror waits for it.
         let destination = &self.destination.client;
         destination.connection(destination.deadline()).await?;
@@ -117,7 +116,7 @@ impl Mirror {
     }
 
     /// Copies changes until an error occurs.
-    async fn follow(&self, start_revision: i64) -> Result<Infallible, Error> {
+    async fn follow(&self, start_revision: i64) -> Result<!, Error> {
         let mut watcher = Watcher::new(&self.source);
         watcher.add(Watch {
             start_revision,

@@ -1,7 +1,7 @@
 //! A write whose response is lost may have taken effect. So no command sends it again,
 //! except for the harmless ones in [`retries`](super::retries).
 
-use std::{convert::Infallible, future::pending, process::Stdio, sync::Arc};
+use std::{future::pending, process::Stdio, sync::Arc};
 
 use http_body_util::BodyExt;
 use hyper::{body::Incoming, server::conn::http2, service::service_fn};
@@ -126,7 +126,7 @@ async fn serve(listener: TcpListener, writes: Writes) {
                     request.into_body().collect().await.unwrap();
                     writes.lock().push(method);
                     written.notify_one();
-                    pending::<Result<http::Response<String>, Infallible>>().await
+                    pending::<Result<http::Response<String>, !>>().await
                 }
             });
             let serving = http2::Builder::new(TokioExecutor::new())

@@ -2,7 +2,6 @@
 //! `retry_interceptor.go` and `lease.go`.
 
 use std::{
-    convert::Infallible,
     process::Stdio,
     sync::atomic::{AtomicBool, Ordering},
 };
@@ -144,7 +143,7 @@ async fn serve(
     method: &'static str,
     error: (Code, &'static str),
     failures: watch::Sender<u32>,
-) -> Infallible {
+) -> ! {
     let mut has_listed_alarms = false;
     let mut connections = tokio::task::JoinSet::new();
     loop {
@@ -171,7 +170,7 @@ async fn serve(
             };
             let response = http::Response::builder().header("content-type", "application/grpc");
             std::future::ready(response.body(StreamBody::new(stream::iter(
-                frames(reply).into_iter().map(Ok::<_, Infallible>),
+                frames(reply).into_iter().map(Ok::<_, !>),
             ))))
         });
         connections.spawn(

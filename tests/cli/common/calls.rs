@@ -54,9 +54,7 @@ pub async fn log_in(clients: &mut Clients, name: &str) -> String {
         password: PASSWORD.into(),
     };
     let answer = clients.auth.authenticate(request).await;
-    answer
-        .map(|answer| answer.into_inner().token)
-        .unwrap_or_default()
+    answer.map_or_default(|answer| answer.into_inner().token)
 }
 
 async fn change_users(

@@ -1,7 +1,5 @@
 //! Requests over HTTP/1.1.
 
-use std::convert::Infallible;
-
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body_util::{BodyExt, Full};
@@ -19,7 +17,7 @@ use super::DEADLINE;
 /// Sends a request on a new connection, and waits for the head of the response.
 pub async fn send<B>(endpoint: &str, request: Request<B>) -> Response<Incoming>
 where
-    B: hyper::body::Body<Data = Bytes, Error = Infallible> + Send + 'static,
+    B: hyper::body::Body<Data = Bytes, Error = !> + Send + 'static,
 {
     send_over(
         TcpStream::connect(endpoint)
@@ -33,7 +31,7 @@ where
 pub async fn send_over<S, B>(stream: S, request: Request<B>) -> Response<Incoming>
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
-    B: hyper::body::Body<Data = Bytes, Error = Infallible> + Send + 'static,
+    B: hyper::body::Body<Data = Bytes, Error = !> + Send + 'static,
 {
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
         .await

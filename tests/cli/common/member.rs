@@ -364,9 +364,7 @@ impl Member {
 
     /// The log of all runs of this member.
     pub fn log_text(&self) -> String {
-        fs::read(&self.log)
-            .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
-            .unwrap_or_default()
+        fs::read(&self.log).map_or_default(|bytes| String::from_utf8_lossy(&bytes).into_owned())
     }
 
     /// Resident anonymous memory in bytes (`RssAnon` in `/proc`), without file pages.

@@ -12,7 +12,7 @@ use quorate_proto::{
     },
     mvccpb::KeyValue,
 };
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::{
     Clients,

@@ -125,7 +125,7 @@ fn constants() -> Vec<u64> {
 fn power_of_x(exponent: u64) -> Vec<u64> {
     let mut power = vec![0u64; LENGTH];
     power[0] = 1;
-    for bit in (0..u64::BITS - exponent.leading_zeros()).rev() {
+    for bit in (0..exponent.bit_width()).rev() {
         let mut square = vec![0u64; 2 * LENGTH];
         for (i, &a) in power.iter().enumerate().filter(|(_, a)| **a != 0) {
             for (j, &b) in power.iter().enumerate() {

@@ -18,7 +18,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use history::{Change, read_history};
 use quorate_proto::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tokio::time::{Instant, sleep};
 use workload::{Observed, Workload};
 

@@ -19,7 +19,7 @@ mod lease_cases;
 mod load_client;
 mod other_client;
 
-use std::{convert::Infallible, env, fs, time::Duration};
+use std::{env, fs, time::Duration};
 
 use quorate_proto::authpb::permission::Type;
 use tokio::time::{sleep, timeout};
@@ -54,7 +54,7 @@ impl Usage {
         self.file_bytes = self.file_bytes.max(bytes);
     }
 
-    async fn measure_repeatedly(&mut self, member: &Member) -> Infallible {
+    async fn measure_repeatedly(&mut self, member: &Member) -> ! {
         loop {
             self.measure(member);
             sleep(Duration::from_millis(10)).await;

@@ -1,8 +1,6 @@
 //! Malformed requests get an error that says what is wrong. Endless and unfinished ones cost
 //! little.
 
-use std::convert::Infallible;
-
 use bytes::Bytes;
 use http::Request;
 use http_body_util::StreamBody;
@@ -89,7 +87,7 @@ async fn endless_and_unfinished_requests_do_not_disturb_others() {
     let blocks =
         std::iter::once(Bytes::from_static(b"{\"key\":\"")).chain(std::iter::repeat_n(block, 1000));
     let body = StreamBody::new(tokio_stream::iter(
-        blocks.map(|block| Ok::<_, Infallible>(Frame::data(block))),
+        blocks.map(|block| Ok::<_, !>(Frame::data(block))),
     ));
     let endless = Request::post("/v3/kv/put")
         .header("host", "a")

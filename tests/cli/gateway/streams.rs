@@ -1,7 +1,5 @@
 //! Streams: each response arrives at once, as one HTTP chunk or one WebSocket message.
 
-use std::convert::Infallible;
-
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
@@ -119,7 +117,7 @@ async fn watch_response_may_exceed_the_share_of_its_connection() {
 async fn a_stream_takes_several_requests() {
     let cluster = Cluster::single().await;
     let endpoint = cluster.members[0].endpoint();
-    let (requests, body) = mpsc::channel::<Result<Frame<Bytes>, Infallible>>(1);
+    let (requests, body) = mpsc::channel::<Result<Frame<Bytes>, !>>(1);
     let send_json = async |json: &'static str| {
         requests
             .send(Ok(Frame::data(Bytes::from_static(json.as_bytes()))))

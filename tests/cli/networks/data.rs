@@ -4,7 +4,7 @@
 
 use std::fs;
 
-use rand::{Rng, seq::SliceRandom};
+use rand::{RngExt, seq::SliceRandom};
 
 use crate::common::{
     Clients, Cluster, Member, ServerCommand, env_number,
@@ -132,8 +132,7 @@ async fn members_of_two_clusters_with_equal_flags_never_join() {
 async fn cluster_with_new_token_replaces_old_cluster() {
     let mut cluster = Cluster::start(3, &[]).await;
     wait_until_writable(&cluster.members[0].endpoint()).await;
-    for i in 0..3 {
-        let member = &mut cluster.members[i];
+    for member in &mut cluster.members {
         member.kill();
         fs::remove_dir_all(&member.data_dir).unwrap();
         member.add_flags(&["--initial-cluster-token=another"]);

@@ -159,7 +159,7 @@ impl Run {
             // The API may refuse writes that overlap. Which ones it refuses is etcd's choice.
             return assert!(count_writes(txn) > 1, "{context}: {call:?}");
         }
-        let author = self.users.by(Some(user).filter(|_| !token.is_empty()));
+        let author = self.users.by((!token.is_empty()).then_some(user));
         let attached = |lease| {
             if lease == 0 {
                 Vec::new()

@@ -3,7 +3,7 @@
 use std::{fs, net::TcpStream, path::Path};
 
 use quorate_proto::etcdserverpb::{MemberAddRequest, MemberListRequest, MemberRemoveRequest};
-use rand::RngCore;
+use rand::Rng;
 use rustix::fs::{CWD, Mode, mkfifoat};
 
 use super::{keys, offered_recovery, wait_for_metric, write};

@@ -10,7 +10,7 @@ use prost::Message;
 use quorate_core::offline::{DataPaths, salvage};
 use quorate_proto::{etcdserverpb::PutRequest, mvccpb::KeyValue};
 use quorate_storage::{backend::Table, data_dir::notes};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::written::{LEASE, Written};
 use crate::common::{Cluster, put, put_all, storage::compact_all, wait_for};

@@ -36,7 +36,7 @@ use quorate_storage::{
     revision::Revision,
 };
 use quorate_testing::log_files::create_log;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tempfile::TempDir;
 
 /// The last 50 of the entries are only in the log.

@@ -621,9 +621,9 @@ async fn three_members_replace_tls_files_without_failed_requests() {
     );
 
     // Members must also find each other after a restart, with the final files.
-    for at in 0..3 {
-        assert!(world.cluster.members[at].terminate().await.success());
-        world.cluster.members[at].restart().await;
+    for member in &mut world.cluster.members {
+        assert!(member.terminate().await.success());
+        member.restart().await;
     }
     let tls = world.clients.client();
     let mut all = Vec::new();

@@ -18,7 +18,7 @@ use quorate_core::offline::etcd_files::hash_kv;
 use quorate_proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest,
 };
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IteratorRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IteratorRandom};
 use serde_json::Value;
 use servers::ObjectServer;
 use tokio::{
@@ -167,7 +167,7 @@ async fn restores_have_the_hashes_of_the_cluster(
     .await;
     let last = header_revision(&last.into_inner().header);
     let mut hashes = BTreeMap::new();
-    for revision in (first..=last).choose_multiple(&mut rand::rng(), 100) {
+    for revision in (first..=last).sample(&mut rand::rng(), 100) {
         hashes.insert(revision, clients.hash_kv(revision).await.unwrap().hash);
     }
     // A write that the load has given up may have been applied after the last one.

@@ -378,7 +378,7 @@ async fn state(clients: &mut Clients) -> State {
         .await);
     add("compact revision", &hash.compact_revision);
     // Without keys, etcd's hash depends on how far its compaction has come.
-    add("history", &Some(hash.hash).filter(|_| all.count > 0));
+    add("history", &(all.count > 0).then_some(hash.hash));
     let mut leases = ok(clients
         .lease
         .lease_leases(with_token(token, LeaseLeasesRequest {}))

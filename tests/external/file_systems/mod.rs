@@ -5,7 +5,7 @@ mod power_cuts;
 mod unreadable_page;
 mod unset_fields;
 
-use rand::{RngCore, SeedableRng, rngs::StdRng};
+use rand::{Rng, SeedableRng, rngs::StdRng};
 
 /// Returns bytes that do not compress. They are the same for the same seed.
 fn noise(seed: u64, length: usize) -> Vec<u8> {

@@ -14,7 +14,7 @@ use quorate_proto::{
     },
     mvccpb::KeyValue,
 };
-use rand::{RngCore, SeedableRng, rngs::StdRng};
+use rand::{Rng, SeedableRng, rngs::StdRng};
 use tonic::{Status, Streaming};
 
 use super::plan::{Step, Write};

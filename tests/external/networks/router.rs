@@ -19,7 +19,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 
 use super::lab::PEER_PORT;
 

@@ -7,7 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_proto::etcdserverpb::{MoveLeaderRequest, PutRequest};
-use rand::Rng;
+use rand::RngExt;
 use tokio::{
     sync::mpsc,
     task::JoinSet,

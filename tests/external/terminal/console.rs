@@ -1,5 +1,7 @@
 //! `quorate ui` in a terminal, whose screen is emulated.
 
+use std::num::NonZero;
+
 use tokio::{
     io::AsyncReadExt,
     time::{Instant, timeout_at},
@@ -23,6 +25,11 @@ const ENTER: &str = "\r";
 /// Backspace goes back like Esc, which could be read together with the next key.
 const BACK: &str = "\x7f";
 
+/// Returns a number of rows or columns in the type of the terminal emulator.
+fn cells(count: u16) -> NonZero<u16> {
+    NonZero::new(count).unwrap()
+}
+
 struct Console {
     terminal: Terminal,
     screen: vt100::Parser,
@@ -35,7 +42,7 @@ impl Console {
         let line = format!("tty >tty; {console}; echo code=$?; stty -a; echo ended; read");
         let mut console = Self {
             terminal: Terminal::start(cluster, 80, &line),
-            screen: vt100::Parser::new(ROWS, 80, 0),
+            screen: vt100::Parser::new(cells(ROWS), cells(80), 0),
         };
         console.expect("Healthy").await;
         console
@@ -185,7 +192,10 @@ async fn console_outlasts_hostile_keys_a_resize_and_its_own_member() {
     }
 
     for (rows, columns, wanted) in [(5, 12, "1 2 Keys"), (ROWS, 200, "1 Home   2 Keys")] {
-        console.screen.screen_mut().set_size(rows, columns);
+        console
+            .screen
+            .screen_mut()
+            .set_size(cells(rows), cells(columns));
         console.screen.process(b"\x1b[2J");
         run(
             &cluster,

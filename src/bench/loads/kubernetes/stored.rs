@@ -401,7 +401,8 @@ impl StoredObjects {
             return random_value(self.object_size, seed);
         }
         let mut value = shared_value(n % DEPLOYMENTS, self.object_size).to_vec();
-        for (part, number) in value.chunks_exact_mut(BYTES_PER_ID).zip(0..) {
+        let (parts, _rest) = value.as_chunks_mut::<BYTES_PER_ID>();
+        for (part, number) in parts.iter_mut().zip(0..) {
             let id = digest(draw(seed, number));
             part[..id.len()].copy_from_slice(id.as_bytes());
         }

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeSet,
-    convert::Infallible,
     net::SocketAddr,
     pin::Pin,
     sync::{
@@ -85,7 +84,7 @@ impl Fake {
     pub(super) async fn route(
         self,
         request: http::Request<Incoming>,
-    ) -> Result<http::Response<Body>, Infallible> {
+    ) -> Result<http::Response<Body>, !> {
         let path = request.uri().path().to_owned();
         match path.split('/').nth(1).unwrap() {
             "etcdserverpb.KV" => KvServer::new(self).call(request).await,

@@ -1,6 +1,6 @@
 //! The flags of every client command, and the `ETCDCTL_` variables that replace flags not given.
 
-use std::{convert::Infallible, ffi::OsString, path::PathBuf, time::Duration};
+use std::{ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{Arg, ArgAction, Args, Command};
 use quorate_client::gotext::{flag_int, parse_bool, parse_duration};
@@ -25,7 +25,7 @@ const RESPONSE_BYTES_MAX: usize = i32::MAX as usize;
 /// Removes the spaces, line breaks and quotes that templates and files of variables leave around an
 /// endpoint. etcd's programs work in spite of them, and also read only the first line.
 #[expect(clippy::unnecessary_wraps, reason = "clap needs a result")]
-pub(crate) fn bare_endpoint(text: &str) -> Result<String, Infallible> {
+pub(crate) fn bare_endpoint(text: &str) -> Result<String, !> {
     let first_line = text.trim().lines().next().unwrap_or_default();
     Ok(first_line.trim_matches('"').to_owned())
 }

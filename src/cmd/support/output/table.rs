@@ -171,7 +171,7 @@ fn draw(out: &mut dyn Write, rows: &[Vec<Text>], widths: &[usize]) -> io::Result
                 .map(|(text, width)| text.to_cell(*width)),
         );
     }
-    table.load_preset(presets::NOTHING);
+    table.load_style(presets::NOTHING);
     if console::colors_enabled() {
         table.enforce_styling().style_text_only();
     } else {

@@ -9,7 +9,7 @@ use crate::cmd::support::output::{Cell, Row, row};
 
 /// Describes a request for a reader.
 pub(crate) fn short_row(member: &str, request: &SlowRequest, zone: TimeZone) -> Row<'static> {
-    let local_time = end_of(request).to_zoned(zone);
+    let local_time = end_of(request).to_zoned_datetime(zone);
     let method = request.method.rsplit('/').next().unwrap_or_default();
     let slowest_stage = slowest_stage(request);
     let who = if request.user.is_empty() {

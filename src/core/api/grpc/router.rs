@@ -3,7 +3,6 @@
 use quorate_listener::grpc::handler::GrpcHandler;
 use quorate_listener::grpc::{handler::GrpcFuture, response_body::GrpcBody};
 use std::{
-    convert::Infallible,
     future::{Future, ready},
     time::Duration,
 };
@@ -281,7 +280,7 @@ fn refuse(status: Status) -> GrpcFuture {
 
 /// Converts the response of a service that has one of tonic's bodies.
 fn by_tonic(
-    answer: impl Future<Output = Result<Response<Body>, Infallible>> + Send + 'static,
+    answer: impl Future<Output = Result<Response<Body>, !>> + Send + 'static,
 ) -> GrpcFuture {
     Box::pin(answer.map_ok(|response| response.map(GrpcBody::Tonic)))
 }

@@ -153,7 +153,6 @@ where
 
 #[cfg(test)]
 mod tests {
-    use std::convert::Infallible;
 
     use http_body::Frame;
     use http_body_util::{BodyExt, Full, StreamBody};
@@ -218,7 +217,7 @@ mod tests {
         for size in [1, 4, 5, 6, 1000] {
             let frames: Vec<_> = bytes
                 .chunks(size)
-                .map(|part| Ok::<_, Infallible>(Frame::data(Bytes::copy_from_slice(part))))
+                .map(|part| Ok::<_, !>(Frame::data(Bytes::copy_from_slice(part))))
                 .collect();
             let body = StreamBody::new(tokio_stream::iter(frames));
             let headers = HeaderMap::new();

@@ -2,7 +2,6 @@
 
 use std::{
     collections::VecDeque,
-    convert::Infallible,
     task::{Poll, ready},
     time::Duration,
 };
@@ -140,10 +139,10 @@ impl RequestQueue {
         &mut self,
         service: &LeaseService,
         credentials: &RequestCredentials,
-    ) -> Infallible {
+    ) -> ! {
         self.read_requests(RENEWALS_AT_ONCE).await;
         if self.ids.is_empty() {
-            return std::future::pending().await;
+            std::future::pending::<!>().await;
         }
         let clock = &service.server.clock;
         loop {

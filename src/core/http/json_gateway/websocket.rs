@@ -9,7 +9,6 @@
 //! copy each frame that it writes to a buffer that never shrinks.
 
 use std::{
-    convert::Infallible,
     future::poll_fn,
     io, mem,
     sync::{
@@ -163,7 +162,7 @@ impl JsonGateway {
         let unfinished = Arc::clone(&self.inner.limits.unfinished);
         let mut messages = Messages::new(reader, self.inner.json_bytes_max, unfinished).await;
         let (requests, body) = mpsc::channel(1);
-        let frames = ReceiverStream::new(body).map(|data| Ok::<_, Infallible>(Frame::data(data)));
+        let frames = ReceiverStream::new(body).map(|data| Ok::<_, !>(Frame::data(data)));
 
         // Each side writes the last frame itself, because the other one may be within a frame.
         let read = async {

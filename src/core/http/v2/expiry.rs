@@ -27,7 +27,7 @@ const GRACE_MILLIS: u64 = 250;
 const BATCH_MAX: usize = 256;
 
 /// Expires nodes while this member leads. It never returns.
-pub(crate) async fn run(server: &ServerHandle, stats: &Stats) -> std::convert::Infallible {
+pub(crate) async fn run(server: &ServerHandle, stats: &Stats) -> ! {
     let warnings = LogLimiter::for_peers();
     loop {
         let due = if may_expire(server) {

@@ -84,11 +84,7 @@ pub(crate) fn redirect_to_clean(head: &Parts, decoded: &[u8]) -> Option<Response
     if clean == decoded {
         return None;
     }
-    let query = head
-        .uri
-        .query()
-        .map(|query| format!("?{query}"))
-        .unwrap_or_default();
+    let query = head.uri.query().map_or_default(|query| format!("?{query}"));
     let Ok(location) = HeaderValue::try_from(format!("{}{query}", percent_encode(&clean, ESCAPED)))
     else {
         return Some(not_found());

@@ -116,8 +116,7 @@ impl ConnectionServer {
         } = self;
         let source = accepted
             .remote
-            .map(|remote| Source::from(remote.ip()))
-            .unwrap_or_default();
+            .map_or_default(|remote| Source::from(remote.ip()));
         let remote = remote_name(accepted.remote);
         let accepted = match accepted.prepare() {
             Ok(accepted) => accepted,

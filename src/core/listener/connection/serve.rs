@@ -1,7 +1,6 @@
 //! Runs HTTP/1 or HTTP/2 on an open connection, and reports how it ended.
 
 use std::{
-    convert::Infallible,
     future::Future,
     pin::{Pin, pin},
     sync::Arc,
@@ -134,7 +133,7 @@ async fn serve_http1(
         (None, Some(work)) => work,
         (None, None) => return,
     };
-    let rest = pin!(rest.map(Ok::<_, Infallible>));
+    let rest = pin!(rest.map(Ok::<_, !>));
     let ended = run_until_closed(rest, &info, stop, close, |_| {}).await;
     report(ended, &info);
 }

@@ -3,15 +3,13 @@
 //! The listener calls them through a trait object. So HTTP/2 is compiled once, in this crate, while
 //! the services are compiled on another core.
 
-use std::convert::Infallible;
-
 use futures_util::future::BoxFuture;
 use http::{Request, Response};
 
 use super::{request_body::RequestBody, response_body::GrpcBody};
 
 /// The response to a call. A failed call has its status in the header fields.
-pub type GrpcFuture = BoxFuture<'static, Result<Response<GrpcBody>, Infallible>>;
+pub type GrpcFuture = BoxFuture<'static, Result<Response<GrpcBody>, !>>;
 
 /// Answers the gRPC calls of a listener. It must always be ready for a call.
 pub trait GrpcHandler: Send + Sync {
@@ -46,7 +44,7 @@ where
     S: tower_service::Service<
             Request<RequestBody>,
             Response = Response<tonic::body::Body>,
-            Error = Infallible,
+            Error = !,
             Future: Send + 'static,
         > + Clone
         + Send

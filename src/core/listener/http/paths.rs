@@ -15,10 +15,7 @@ pub fn redirect_to_clean<B>(uri: &Uri, empty: B) -> Option<Response<B>> {
     if clean == uri.path() {
         return None;
     }
-    let query = uri
-        .query()
-        .map(|query| format!("?{query}"))
-        .unwrap_or_default();
+    let query = uri.query().map_or_default(|query| format!("?{query}"));
     // Browsers would read `/\name` as the address of another host.
     let location = HeaderValue::try_from(clean.replace('\\', "%5C") + &query).ok()?;
     let mut response = Response::new(empty);

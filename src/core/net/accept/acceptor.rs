@@ -1,7 +1,6 @@
 //! The accept loop.
 
 use std::{
-    convert::Infallible,
     future::{pending, poll_fn},
     io,
     pin::Pin,
@@ -68,7 +67,7 @@ impl Acceptor {
         slots: &Slots,
         tasks: &mut JoinSet<()>,
         mut task_for: impl FnMut(Accepted) -> ConnectionTask,
-    ) -> Infallible {
+    ) -> ! {
         loop {
             let accept_with_slot = async {
                 let slot = slots.acquire().await;
@@ -125,7 +124,7 @@ impl Acceptor {
 }
 
 /// Frees the memory of each task as it ends.
-async fn free_ended_tasks(tasks: &mut JoinSet<()>) -> Infallible {
+async fn free_ended_tasks(tasks: &mut JoinSet<()>) -> ! {
     while let Some(ended) = tasks.join_next().await {
         if let Err(error) = ended {
             tracing::error!(%error, "a task ended in a panic");

@@ -7,7 +7,7 @@
 //! While this member cannot connect to the peer, [`send_without_link`] takes the messages of the
 //! queue.
 
-use std::{convert::Infallible, pin::Pin, sync::Arc, time::Duration};
+use std::{pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::{TryStreamExt, stream};
 use http::{Method, StatusCode, header::CONTENT_TYPE, request};
@@ -129,7 +129,7 @@ impl EtcdLink<'_> {
     }
 
     /// Delivers the messages of the peer's stream for this route, until that fails.
-    async fn receive(&self, route: Route) -> Result<Infallible, String> {
+    async fn receive(&self, route: Route) -> Result<!, String> {
         let own = self.peer.dialer.ids.member_id;
         let id = self.peer.id;
         let kind = if route == Route::Control {
@@ -245,7 +245,7 @@ async fn send(
     inbound: &dyn Inbound,
     mut outgoing: Outgoing,
     link: Option<&EtcdLink<'_>>,
-) -> Result<Infallible, String> {
+) -> Result<!, String> {
     while let Some(batch) = outgoing.next().await {
         if let Err(reason) = send_batch(peer, batch, link).await {
             debug!(peer = %format_args!("{:x}", peer.id), reason, "messages to a peer were lost");

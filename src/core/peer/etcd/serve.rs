@@ -4,7 +4,7 @@
 //! etcd takes the statuses 403 and 410 for its removal from the cluster, and 404 on a lease for its
 //! end.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
@@ -201,7 +201,7 @@ impl EtcdService {
         );
         let frames = stream::iter([kind.keep_alive()]).chain(frames);
         Ok(Body::new(StreamBody::new(
-            frames.map(|bytes| Ok::<_, Infallible>(Frame::data(bytes))),
+            frames.map(|bytes| Ok::<_, !>(Frame::data(bytes))),
         )))
     }
 

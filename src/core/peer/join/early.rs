@@ -1,6 +1,6 @@
 //! The peer port of a newcomer. It checks connections like that of a member.
 
-use std::{convert::Infallible, io, sync::Arc};
+use std::{io, sync::Arc};
 
 use futures_util::StreamExt;
 use http::{Request, StatusCode};
@@ -25,7 +25,7 @@ pub async fn serve_newcomer(
     listeners: Vec<Listener>,
     page: JoinPage,
     on_call: impl Fn() + Clone + Send + Sync + 'static,
-) -> io::Result<Infallible> {
+) -> io::Result<!> {
     let page = Arc::new(page);
     let service = service_fn(move |request: Request<hyper::body::Incoming>| {
         if is_call_of_member(request.headers()) {
@@ -33,7 +33,7 @@ pub async fn serve_newcomer(
         }
         let page = Arc::clone(&page);
         async move {
-            Ok::<_, Infallible>(if request.uri().path() == PATH {
+            Ok::<_, !>(if request.uri().path() == PATH {
                 page.answer(request.map(Body::new)).await
             } else {
                 status_only(StatusCode::SERVICE_UNAVAILABLE)

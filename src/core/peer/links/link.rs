@@ -7,7 +7,7 @@
 //! dropped and reported. Raft sends them again, and a forwarded proposal must not arrive long after
 //! its client has given up.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use quorate_proto::peer as wire;
 use quorate_runtime::clock;
@@ -230,7 +230,7 @@ async fn measure_round_trips<T, E, F: Future<Output = Result<T, E>>>(
     peer: u64,
     inbound: &dyn Inbound,
     ask: impl Fn() -> F,
-) -> Infallible {
+) -> ! {
     let mut smoothed = Duration::ZERO;
     loop {
         let sent = clock::now();

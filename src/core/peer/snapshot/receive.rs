@@ -49,7 +49,7 @@ impl ProgressReports {
     }
 
     /// Repeats the last report, so that the sender knows that this member is still storing.
-    async fn repeat_forever(&self) -> std::convert::Infallible {
+    async fn repeat_forever(&self) -> ! {
         loop {
             tokio::time::sleep(REPEAT_INTERVAL).await;
             let last = *self.last.lock();

@@ -235,7 +235,7 @@ impl Manager {
     /// Every leader was added by a committed entry. So after a linearizable read, this member must
     /// know its own leader and the [leaders of its peers](followed_leaders).
     async fn is_old_copy(&self, survey: Option<&Survey>) -> bool {
-        let mut leaders = survey.map(followed_leaders).unwrap_or_default();
+        let mut leaders = survey.map_or_default(followed_leaders);
         leaders.extend(Some(self.server.node.status().leader).filter(|id| *id != 0));
         let lacks_one = || {
             let members = self.server.state.members.read();
@@ -388,7 +388,7 @@ impl Manager {
             is_connected: self.server.is_connected_to(member.id),
         };
         // A member whose log has failed is about to stop. It must not rank as a survivor.
-        let last = self.log.state().map(|log| log.last).unwrap_or_default();
+        let last = self.log.state().map_or_default(|log| log.last);
         let state = self.state.lock();
         let report = MemberReport {
             cluster_id: server.identity.cluster_id,

@@ -191,7 +191,7 @@ impl Draw {
             target: target.into(),
             key: self.key(),
             range_end: self.few_end(),
-            target_union: Some(union).filter(|_| !self.0.is_multiple_of(10)),
+            target_union: (!self.0.is_multiple_of(10)).then_some(union),
         }
     }
 

@@ -79,11 +79,7 @@ impl World {
         );
         let applied = member.answer(&entry);
         let is_done = applied.outcome.is_ok();
-        let events = applied
-            .changes
-            .as_ref()
-            .map(wire::events)
-            .unwrap_or_default();
+        let events = applied.changes.as_ref().map_or_default(wire::events);
         let before = self.model.revision();
         self.compare(&command, applied);
         let expected = if self.model.revision() > before {

@@ -3,8 +3,6 @@
 //! A witness applies no entries, so it asks its leader. The list decides only which members it
 //! connects to, and asks about a recovery. Its votes do not depend on it.
 
-use std::convert::Infallible;
-
 use quorate_config::ServerConfig;
 use quorate_peer::{Outbox, Transport, message_type::PROPOSE};
 use quorate_proto::peer as wire;
@@ -22,7 +20,7 @@ pub(super) async fn follow(
     handler: &WitnessHandler,
     outbox: &Outbox,
     ready: impl FnOnce(),
-) -> Infallible {
+) -> ! {
     let mut ready = Some(ready);
     let mut file = LastRunFile::new(config.data_dir.clone(), Some(handler.last_run()));
     loop {

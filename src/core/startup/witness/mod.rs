@@ -170,12 +170,7 @@ fn manager(
     };
     // The handler owns the page, so a strong reference would keep both for ever.
     let described = Arc::downgrade(handler);
-    let describe = move || {
-        described
-            .upgrade()
-            .map(|it| it.report())
-            .unwrap_or_default()
-    };
+    let describe = move || described.upgrade().map_or_default(|it| it.report());
     let participant = participant(config, join, tls)?;
     let manager = Arc::new(WitnessManager::new(
         participant,

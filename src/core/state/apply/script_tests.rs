@@ -56,7 +56,7 @@ impl World {
     fn flush(&mut self) {
         let backend = self.state.store.backend();
         let compact = self.state.store.compact_revision();
-        for sweep in [None, Some(compact).filter(|_| compact >= 0)] {
+        for sweep in [None, (compact >= 0).then_some(compact)] {
             let ClosedGeneration {
                 generation, state, ..
             } = self.applier.close_generation().unwrap();

@@ -226,8 +226,7 @@ impl Membership {
         let name = self
             .members
             .remove(&id)
-            .map(|member| member.name)
-            .unwrap_or_default();
+            .map_or_default(|member| member.name);
         let row = Member {
             name: name.clone(),
             ..Member::default()

@@ -126,7 +126,8 @@ impl KvList {
     pub fn into_frames(mut self, field: u32) -> Vec<u8> {
         let mut rest = self.frames.as_mut_slice();
         while field != KVS_FIELD && !rest.is_empty() {
-            encode_key(field, WireType::LengthDelimited, &mut &mut rest[..1]);
+            let mut tag = &mut rest[..1];
+            encode_key(field, WireType::LengthDelimited, &mut tag);
             let length = decode_varint(&mut &rest[1..]).expect("each frame has a length");
             rest = &mut rest[frame_len(length as usize)..];
         }

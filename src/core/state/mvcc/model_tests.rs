@@ -12,7 +12,7 @@ use quorate_storage::backend::{
     table::meta,
 };
 use quorate_testing::MemoryStore;
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use super::*;
 use crate::{

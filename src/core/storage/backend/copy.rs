@@ -208,7 +208,7 @@ impl Batch for RecordingBatch<'_> {
 
 #[cfg(test)]
 mod tests {
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     use super::*;
     use crate::memory_store::MemoryStore;

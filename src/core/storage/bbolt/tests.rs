@@ -125,7 +125,8 @@ fn branch_pages_have_several_children() {
         let contents = of(&[("key", rows(2 * count, 1200, 100))]);
         let file = written(&contents);
         assert!(read(&file).unwrap() == contents, "{count} leaves");
-        for (id, page) in file.chunks_exact(PAGE_BYTES).enumerate() {
+        let (pages, _rest) = file.as_chunks::<PAGE_BYTES>();
+        for (id, page) in pages.iter().enumerate() {
             let header = PageHeader::decode(page);
             assert!(
                 (header.id, header.flags) != (id as u64, BRANCH) || header.count > 1,

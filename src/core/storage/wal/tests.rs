@@ -10,7 +10,7 @@ use std::{
 
 use quorate_raft::{HardState, LogEntry, LogFault, LogKind, LogPoint, LogStore, LogWrite};
 use quorate_testing::MemoryLog;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tempfile::TempDir;
 
 use super::{

@@ -207,8 +207,7 @@ fn access_error(path: &str, answer: Result<&Option<Bytes>, &Status>) -> Option<(
                 response
                     .cancel_reason
                     .rsplit_once(" desc = ")
-                    .map(|(_, text)| text.to_owned())
-                    .unwrap_or_default(),
+                    .map_or_default(|(_, text)| text.to_owned()),
             )
         }
         Ok(_) => return None,

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_proto::etcdserverpb as wire;
 use quorate_verify::history::{Answer, Call, Operation, Outcome};
-use rand::{Rng, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng};
 use tokio::time::{sleep, timeout};
 
 use super::{context::RunContext, recorder::failure};

@@ -7,7 +7,7 @@ use quorate_verify::{
     check::Quiet,
     history::{Answer, Call, History, LedgerRevision, Moment, Operation, Outcome},
 };
-use rand::Rng;
+use rand::RngExt;
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, timeout},

@@ -9,7 +9,7 @@ use quorate_proto::etcdserverpb::{
     watch_create_request::FilterType, watch_request::RequestUnion,
 };
 use quorate_verify::history::WatchStream;
-use rand::Rng;
+use rand::RngExt;
 use tokio::{
     sync::mpsc,
     task::JoinHandle,

@@ -9,7 +9,7 @@ use quorate_proto::{
         request_op::Request,
     },
 };
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::{etcd, hashes, migrate, one_beside_two, quorate};
 use crate::etcd::runbooks::as_root;

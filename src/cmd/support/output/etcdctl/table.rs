@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use comfy_table::{CellAlignment, TableComponent};
+use comfy_table::{CellAlignment, ContentLineStyle, LineStyle, TableStyle};
 use console::{Alignment, pad_str};
 
 use super::{
@@ -12,8 +12,14 @@ use super::{
 };
 use crate::cmd::support::{error::CliError, output::table::title};
 
-/// The lines of the box, in the order of [`TableComponent`]. No line stands between two rows.
-const BOX: &str = "││──├─┼┤│    ┬┴┌┐└┘";
+/// The lines of the box. No line stands between two rows.
+const BOX: TableStyle = TableStyle::new()
+    .top_border(LineStyle::new('┌', '─', '┬', '┐'))
+    .header_lines(ContentLineStyle::new('│', '│', '│'))
+    .content_lines(ContentLineStyle::new('│', '│', '│'))
+    .bottom_border(LineStyle::new('└', '─', '┴', '┘'));
+/// The line between the titles and the first row.
+const BELOW_TITLES: LineStyle = LineStyle::new('├', '─', '┼', '┤');
 
 /// The printer of etcdctl's format `table`.
 pub(crate) struct Table;
@@ -37,17 +43,10 @@ impl Printer for Table {
 fn write_box<const N: usize>(out: &mut dyn Write, list: Rows<N>) -> io::Result<()> {
     let titles = list.titles.map(title);
     let mut table = comfy_table::Table::new();
-    table.load_preset(BOX).set_header(titles.clone());
+    table.load_style(BOX).set_header(titles.clone());
     table.add_rows(list.rows);
-    if table.is_empty() {
-        for line in [
-            TableComponent::LeftHeaderIntersection,
-            TableComponent::HeaderLines,
-            TableComponent::MiddleHeaderIntersections,
-            TableComponent::RightHeaderIntersection,
-        ] {
-            table.remove_style(line);
-        }
+    if !table.is_empty() {
+        table.load_style(BOX.header_separator(BELOW_TITLES));
     }
     // etcdctl puts an odd space behind a title, and the library would put it in front.
     let widths = table.column_max_content_widths();

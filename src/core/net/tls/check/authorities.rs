@@ -151,9 +151,7 @@ fn report_rejection(
 /// Explains why no authority of the bundle counts as the issuer of the chain's last certificate.
 fn why_issuer_is_unknown(chain: &Chain, bundle: &Bundle) -> String {
     let last = chain.certificates.last().and_then(parse);
-    let issuer = last
-        .map(|last| last.issuer().to_string())
-        .unwrap_or_default();
+    let issuer = last.map_or_default(|last| last.issuer().to_string());
     let authorities = bundle.trust.certificates.iter().filter_map(parse);
     let with_name: Vec<_> = authorities
         .filter(|authority| authority.subject().to_string() == issuer)

@@ -233,8 +233,8 @@ fn link_is_not_one_way_when_its_latency_rises() {
         };
         let mut in_flight = Vec::new();
         for now in 0..50 {
-            for from in 0..3 {
-                let ping = network.0[from].tick().unwrap();
+            for (from, routes) in network.0.iter_mut().enumerate() {
+                let ping = routes.tick().unwrap();
                 for to in (0..3).filter(|to| *to != from) {
                     in_flight.push((now + delay(from, to), from, to, Packet::Ping(ping.clone())));
                 }

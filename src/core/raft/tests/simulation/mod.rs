@@ -10,7 +10,7 @@ use std::{
 
 use bytes::Bytes;
 use quorate_proto::peer as wire;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use crate::{memory_log::MemoryLog, *};
 

@@ -474,7 +474,7 @@ impl Metrics {
         self.measure_disks();
         let mut families = self.registry.gather();
         families.extend(self.process.collect());
-        families.sort_by(|a, b| a.get_name().cmp(b.get_name()));
+        families.sort_by(|a, b| a.name().cmp(b.name()));
         let mut text = Vec::new();
         TextEncoder::new()
             .encode(&families, &mut text)
@@ -485,11 +485,7 @@ impl Metrics {
     /// Sets the free space of the data's disk, and the least free space of all disks.
     fn measure_disks(&self) {
         const UNKNOWN: i64 = -1;
-        let directories = self
-            .directories
-            .get()
-            .map(Vec::as_slice)
-            .unwrap_or_default();
+        let directories = self.directories.get().map_or_default(Vec::as_slice);
         let free_bytes = |path: &PathBuf| Some(DiskSpace::of(path)?.free as i64);
         let of_data = directories.first().and_then(free_bytes);
         let least = directories.iter().filter_map(free_bytes).min();

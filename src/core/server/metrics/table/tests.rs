@@ -1,7 +1,5 @@
 //! Tests of the names and values in the text for Prometheus.
 
-#![expect(clippy::float_cmp, reason = "whole numbers are exact")]
-
 use super::*;
 use crate::metrics::CallKind;
 

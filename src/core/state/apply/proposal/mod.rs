@@ -85,11 +85,8 @@ impl Proposal {
         move |id| {
             header.id = id;
             let unused = header_max - framed(TAG_HEADER, Message::encoded_len(&header));
-            prost::encoding::message::encode(
-                TAG_HEADER,
-                &header,
-                &mut &mut out[unused..header_max],
-            );
+            let mut place = &mut out[unused..header_max];
+            prost::encoding::message::encode(TAG_HEADER, &header, &mut place);
             let mut out = Bytes::from(out);
             out.advance(unused);
             out

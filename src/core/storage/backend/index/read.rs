@@ -17,9 +17,7 @@ use crate::revision::Revision;
 /// # Errors
 /// If the header of the index cannot be read, or is damaged or lost.
 pub fn newest_revision(disk: &dyn DurableRead) -> Result<Revision> {
-    Ok(header(disk)?
-        .map(|header| header.newest)
-        .unwrap_or_default())
+    Ok(header(disk)?.map_or_default(|header| header.newest))
 }
 
 /// Returns the entry of `key` in [`IndexTree::Current`].

@@ -60,14 +60,24 @@ impl Environment {
             return Ok(*bytes);
         }
         let bytes = self
-            .env
-            .non_free_pages_size()
+            .bytes_of_trees()
             .map_err(fault(&self.file.place, "size"))?;
         // No check covers LMDB's counts of pages. A damaged one must not prevent the
         // defragmentation that replaces it.
         Ok(*commit
             .in_use
             .get_or_init(|| bytes.min(allocated(&self.env))))
+    }
+
+    fn bytes_of_trees(&self) -> heed::Result<u64> {
+        let txn = self.env.read_txn()?;
+        let file = &self.file;
+        let trees = file.trees.iter().chain(&file.further_records);
+        let mut bytes = 0_u64;
+        for tree in trees.chain([&file.etcd_size, &file.tree_records]) {
+            bytes = bytes.saturating_add(tree.stat(&txn)?.non_free_page_size() as u64);
+        }
+        Ok(bytes)
     }
 
     /// Replaces the error of a failed write if the disk is full. LMDB reports a short write as
@@ -260,7 +270,11 @@ pub(super) fn commit(env: &Env<WithoutTls>, txn: RwTxn<'_>) -> heed::Result<()> 
 
 /// The file size according to LMDB.
 pub(super) fn allocated(env: &Env<WithoutTls>) -> u64 {
-    (env.info().last_page_number as u64 + 1) * u64::from(env.stat().page_size)
+    (env.info().last_page_number as u64 + 1) * page_bytes(env) as u64
+}
+
+pub(super) fn page_bytes(env: &Env<WithoutTls>) -> usize {
+    env.unnamed_database_stat().page_size as usize
 }
 
 /// Returns a function that adds the file and the operation to an error of LMDB.

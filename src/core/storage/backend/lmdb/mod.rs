@@ -27,6 +27,7 @@ pub(super) mod rows;
 mod scan;
 #[cfg(test)]
 mod sound_tests;
+mod trees;
 mod write;
 
 use std::{fs::File, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
@@ -42,9 +43,9 @@ use self::{
     lock_file::{LockFile, READERS_MAX},
     packing::Packing,
     packing_batch::PackingBatch,
-    raw::LmdbTree,
     read::LmdbRead,
     removal::GradualRemoval,
+    trees::{TreeName, Trees},
     write::LmdbBatch,
 };
 pub use self::{estimate::SizeEstimate, etcd_size::etcd_record_bytes, preload::Preload};
@@ -133,47 +134,30 @@ impl Lmdb {
         )?;
         drop(lock_file);
         extend_file(&env, path)?;
+        let trees = Trees::open_or_create(&env).map_err(fault(&place, "open"))?;
+        let lmdb = Self::new(env.clone(), &place, &trees)?;
         let mut txn = env.write_txn().map_err(fault(&place, "open"))?;
-        let records: Option<LmdbTree> = env
-            .open_database(&txn, Some(Table::Record.name()))
-            .map_err(fault(&place, "open"))?;
-        let lmdb = Self::new(env.clone(), &place, &mut |name| {
-            // An existing file is not upgraded. That commit would replace the older one, which a
-            // repair needs if the newest turns out to be damaged.
-            let tree = if records.is_some() && name == Some(THIRD_RECORD_TREE) {
-                env.open_database(&txn, name)
-            } else {
-                env.create_database(&mut txn, name).map(Some)
-            };
-            tree.map_err(fault(&place, "open"))
-        })?;
         // This counts the records if their sum is missing or damaged.
         lmdb.environment.file.change_etcd_size(&mut txn, 0)?;
         environment::commit(&env, txn).map_err(fault(&place, "open"))?;
         Ok(lmdb)
     }
 
-    /// Opens all trees of the file with `find_tree`, which gets their names. The main tree has none.
-    fn new(
-        env: Env<WithoutTls>,
-        place: &str,
-        find_tree: &mut dyn FnMut(Option<&str>) -> Result<Option<LmdbTree>>,
-    ) -> Result<Self> {
-        let third_records = find_tree(Some(THIRD_RECORD_TREE))?;
-        let mut open_tree = |name: Option<&str>| {
-            find_tree(name)?.ok_or_else(|| BackendError::DamagedFile {
+    fn new(env: Env<WithoutTls>, place: &str, found: &Trees<'static>) -> Result<Self> {
+        let open_tree = |name: TreeName| {
+            found.get(name).ok_or_else(|| BackendError::DamagedFile {
                 path: place.to_owned(),
                 detail: format!("it has no table {}", name.unwrap_or_default()),
             })
         };
         let mut further_records = vec![open_tree(Some(SECOND_RECORD_TREE))?];
-        further_records.extend(third_records);
+        further_records.extend(found.get(Some(THIRD_RECORD_TREE)));
         let trees = Table::ALL
             .into_iter()
             .map(|table| open_tree(Some(table.name())))
             .collect::<Result<_>>()?;
         let handle = GradualRemoval::new(env.try_clone_inner_file().map_err(fault(place, "open"))?);
-        let page_bytes = env.stat().page_size as usize;
+        let page_bytes = environment::page_bytes(&env);
         let file = OpenFile {
             trees,
             further_records,
@@ -218,13 +202,8 @@ impl Lmdb {
             | EnvFlags::READ_ONLY
             | EnvFlags::NO_LOCK;
         let env = open_env(path, &place, flags)?;
-        let txn = env.read_txn().map_err(fault(&place, "open"))?;
-        let lmdb = Self::new(env.clone(), &place, &mut |name| {
-            env.open_database(&txn, name).map_err(fault(&place, "open"))
-        })?;
-        // The tables stay open only if the transaction is committed.
-        txn.commit().map_err(fault(&place, "open"))?;
-        Ok(lmdb)
+        let trees = Trees::open(&env).map_err(fault(&place, "open"))?;
+        Self::new(env, &place, &trees)
     }
 }
 
@@ -465,9 +444,12 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("db");
         let env = open_env(&path, "db", EnvFlags::NO_SUB_DIR).unwrap();
-        let mut txn = env.write_txn().unwrap();
-        let _: LmdbTree = env.create_database(&mut txn, Some("index")).unwrap();
-        txn.commit().unwrap();
+        env.create_databases_and_commit(env.write_txn().unwrap(), |opener, txn| {
+            let tree = opener.create_database::<(), ()>(txn, Some("index"));
+            tree.map(heed::CommitOrAbort::<_, ()>::Commit)
+        })
+        .unwrap()
+        .unwrap_commit();
         drop(env);
         let before = std::fs::read(&path).unwrap();
 

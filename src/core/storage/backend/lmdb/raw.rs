@@ -11,10 +11,10 @@ use std::{
 
 use heed::{Database, Env, RoRange, RoTxn, WithoutTls, types::Bytes};
 
-use super::super::pages::PAGE_HEAD;
+use super::{super::pages::PAGE_HEAD, environment::page_bytes};
 
 /// A B-tree in the file. Each table has one, and the records have two.
-pub(super) type LmdbTree = Database<Bytes, Bytes>;
+pub(super) type LmdbTree = Database<'static, Bytes, Bytes>;
 
 /// A value of any transaction, with its checksum. Its length is not checked yet.
 #[derive(Clone, Copy)]
@@ -74,7 +74,7 @@ impl ReadTxn {
     pub(super) fn begin(env: &Env<WithoutTls>) -> heed::Result<Self> {
         Ok(Self {
             txn: env.clone().static_read_txn()?,
-            page_bytes: env.stat().page_size as usize,
+            page_bytes: page_bytes(env),
         })
     }
 

@@ -2,7 +2,7 @@
 
 use std::{env, path::Path, sync::Arc};
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::{
     super::{Batch, Durable, Result, StoreCopy, Table, salvage_rows},

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{RangeRequest, TxnRequest};
-use rand::Rng;
+use rand::RngExt;
 
 use super::requests::{delete, end_of, get, list, put, then_delete, then_get, then_put, unchanged};
 use crate::common::faults::client::Client;

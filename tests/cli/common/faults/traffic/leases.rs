@@ -5,7 +5,7 @@ use quorate_proto::etcdserverpb::{
     PutRequest,
 };
 use quorate_verify::history::{Answer, Call};
-use rand::Rng;
+use rand::RngExt;
 
 use super::requests::{get, put};
 use crate::common::faults::client::Client;

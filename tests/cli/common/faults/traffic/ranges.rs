@@ -9,7 +9,7 @@ use quorate_proto::etcdserverpb::{
     range_request::{SortOrder, SortTarget},
 };
 use quorate_verify::history::Call;
-use rand::Rng;
+use rand::RngExt;
 
 use super::requests::{
     compare, delete, get, list, put, then_delete, then_get, then_put, then_txn, txn,

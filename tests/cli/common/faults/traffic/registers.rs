@@ -6,7 +6,7 @@ use quorate_proto::etcdserverpb::{
     compare::{CompareResult::Equal, TargetUnion},
 };
 use quorate_verify::history::Call;
-use rand::Rng;
+use rand::RngExt;
 
 use super::requests::{compare, delete, get, put, then_get, then_put, txn, unchanged};
 use crate::common::faults::client::Client;

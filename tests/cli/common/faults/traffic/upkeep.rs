@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_proto::etcdserverpb::CompactionRequest;
 use quorate_verify::history::{Answer, Call, ObservedHash};
-use rand::Rng;
+use rand::RngExt;
 use tokio::time::timeout;
 
 use crate::common::{Clients, faults::client::Client};
