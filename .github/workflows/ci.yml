@@ -27,10 +27,9 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      # The Python clients are pinned for this version.
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       # In a user namespace, root has no special rights to the files of the runner's user.
       - name: Let the tests in namespaces reach the checkout
         run: chmod o+x "$HOME"

@@ -22,7 +22,7 @@ pub const ETCD_RELEASES: [&str; 3] = ["3.5.37", "3.6.18", "3.7.5"];
 /// Enough for a download and build on a slow machine.
 const INSTALL_WITHIN: Duration = Duration::from_secs(900);
 /// The protobuf compiler that the Rust client's build needs.
-const PROTOX: [&str; 3] = ["protox", "--version", "=0.9.1"];
+const PROTOX: [&str; 3] = ["protox", "--version", "=0.10.0"];
 /// Unpacks Debian's packages into the current directory. With its own package lists, apt needs no
 /// root.
 const UNPACK_PACKAGES: &str = r#"
@@ -230,7 +230,7 @@ async fn java_class_path() -> String {
     let packages = packages.join("*");
     let mut compiler = Command::new("javac");
     compiler
-        .arg("-Werror")
+        .args(["-Werror", "--release", "25"])
         .arg("-cp")
         .arg(&packages)
         .arg("-d")
@@ -367,7 +367,7 @@ pub async fn rclone() -> PathBuf {
     conda_program("rclone", "rclone=1.73.3").await
 }
 
-/// The blob service of Azurite, Microsoft's emulator of Azure Storage. Later versions need Node 22.
+/// The blob service of Azurite, Microsoft's emulator of Azure Storage.
 pub async fn azurite() -> PathBuf {
     static LOCK: Mutex<()> = Mutex::const_new(());
     let _guard = LOCK.lock().await;
@@ -381,7 +381,7 @@ pub async fn azurite() -> PathBuf {
             "--no-audit",
             "--no-fund",
             "--ignore-scripts",
-            "azurite@3.35.0",
+            "azurite@3.38.0",
             "--prefix",
         ])
         .arg(&home);
