@@ -28,7 +28,7 @@ func main() {
 	must(client.KeepAliveOnce(ctx, lease.ID))
 	events := client.Watch(ctx, "key", clientv3.WithRev(must(client.Get(ctx, "key")).Header.Revision+1))
 	// The calls go to all endpoints in turn. The last values need many frames.
-	for round := 0; round < 100; round++ {
+	for round := range 100 {
 		value := fmt.Sprint(round, strings.Repeat("v", round*round*20))
 		must(client.Put(ctx, "key", value, clientv3.WithLease(lease.ID)))
 		read, watched := must(client.Get(ctx, "key")).Kvs, (<-events).Events

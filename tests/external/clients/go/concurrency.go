@@ -18,9 +18,7 @@ func mutex(ctx context.Context, c *clientv3.Client) {
 	var holders, turns atomic.Int32
 	var wait sync.WaitGroup
 	for range 4 {
-		wait.Add(1)
-		go func() {
-			defer wait.Done()
+		wait.Go(func() {
 			session := got(concurrency.NewSession(c, concurrency.WithTTL(10)))
 			defer session.Close()
 			lock := concurrency.NewMutex(session, "lock/")
@@ -33,7 +31,7 @@ func mutex(ctx context.Context, c *clientv3.Client) {
 				holders.Add(-1)
 				must(lock.Unlock(ctx))
 			}
-		}()
+		})
 	}
 	wait.Wait()
 	equal("turns", turns.Load(), 20)
@@ -81,9 +79,7 @@ func stm(ctx context.Context, c *clientv3.Client) {
 	}
 	var wait sync.WaitGroup
 	for worker := range 4 {
-		wait.Add(1)
-		go func() {
-			defer wait.Done()
+		wait.Go(func() {
 			for turn := range 15 {
 				from, to := fmt.Sprintf("stm/%d", worker), fmt.Sprintf("stm/%d", (worker+1+turn%3)%accounts)
 				move := func(s concurrency.STM) error {
@@ -94,7 +90,7 @@ func stm(ctx context.Context, c *clientv3.Client) {
 				}
 				got(concurrency.NewSTM(c, move, concurrency.WithAbortContext(ctx), concurrency.WithIsolation(concurrency.SerializableSnapshot)))
 			}
-		}()
+		})
 	}
 	wait.Wait()
 	sum := 0

@@ -66,11 +66,9 @@ func main() {
 	}
 	var all sync.WaitGroup
 	for number := range workers {
-		all.Add(1)
-		go func() {
-			defer all.Done()
+		all.Go(func() {
 			l.work(ctx, number, endpoints, rand.New(rand.NewSource(seed+int64(number))))
-		}()
+		})
 	}
 	all.Wait()
 	l.judge()
