@@ -74,7 +74,8 @@ fn record_profile(tools: &Tools) -> Result<PathBuf> {
 /// The compiler silently ignores counts with other names. The names differ, for example, between
 /// `cargo build` and `cargo zigbuild`.
 fn check_profile_applies(tools: &Tools, profile: &Path) -> Result<()> {
-    const ROOT_CRATE: &str = "7quorate";
+    // In a symbol, the name of a crate follows its hash, an underscore and its length.
+    const ROOT_CRATE: &str = "_7quorate";
     let counted = run(tools
         .command("llvm-profdata")?
         .args(["show", "--function", ROOT_CRATE])
@@ -82,9 +83,8 @@ fn check_profile_applies(tools: &Tools, profile: &Path) -> Result<()> {
     let symbols = run(tools.command("llvm-nm")?.arg(built_binary(X86_64)?))?;
     // Link-time optimisation appends a dot and a number to some names.
     let mut names = symbols.split([' ', '.', '\n']);
-    let prefix = format!("_ZN{ROOT_CRATE}");
     ensure!(
-        names.any(|name| name.starts_with(&prefix) && counted.contains(&format!("{name}:"))),
+        names.any(|name| name.contains(ROOT_CRATE) && counted.contains(&format!("{name}:"))),
         "the profile had no effect, because the two builds name their functions differently"
     );
     Ok(())
