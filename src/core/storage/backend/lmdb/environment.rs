@@ -16,7 +16,7 @@ use super::{
         BackendError, Dictionaries, NodeCache, Result, Table,
         pages::{self, LeafFinder, page_error},
     },
-    raw::{LmdbTree, RawValue, ReadTxn},
+    raw::{LmdbTree, RawValue, ReadTxn, page_bytes},
     removal::GradualRemoval,
     rows::checked,
 };
@@ -271,10 +271,6 @@ pub(super) fn commit(env: &Env<WithoutTls>, txn: RwTxn<'_>) -> heed::Result<()> 
 /// The file size according to LMDB.
 pub(super) fn allocated(env: &Env<WithoutTls>) -> u64 {
     (env.info().last_page_number as u64 + 1) * page_bytes(env) as u64
-}
-
-pub(super) fn page_bytes(env: &Env<WithoutTls>) -> usize {
-    env.unnamed_database_stat().page_size as usize
 }
 
 /// Returns a function that adds the file and the operation to an error of LMDB.

@@ -157,7 +157,7 @@ impl Lmdb {
             .map(|table| open_tree(Some(table.name())))
             .collect::<Result<_>>()?;
         let handle = GradualRemoval::new(env.try_clone_inner_file().map_err(fault(place, "open"))?);
-        let page_bytes = environment::page_bytes(&env);
+        let page_bytes = raw::page_bytes(&env);
         let file = OpenFile {
             trees,
             further_records,

@@ -11,7 +11,7 @@ use std::{
 
 use heed::{Database, Env, RoRange, RoTxn, WithoutTls, types::Bytes};
 
-use super::{super::pages::PAGE_HEAD, environment::page_bytes};
+use super::super::pages::PAGE_HEAD;
 
 /// A B-tree in the file. Each table has one, and the records have two.
 pub(super) type LmdbTree = Database<'static, Bytes, Bytes>;
@@ -62,6 +62,11 @@ impl<'txn> RawValue<'txn> {
             slice::from_raw_parts(start, PAGE_HEAD)
         }
     }
+}
+
+/// Returns the size of a page of the file.
+pub(super) fn page_bytes(env: &Env<WithoutTls>) -> usize {
+    env.unnamed_database_stat().page_size as usize
 }
 
 /// A transaction that cannot write, so all its rows are in the memory map.
