@@ -1,5 +1,7 @@
 //! Quotes and unquotes strings with Go's escapes.
 
+use unicode_properties::{GeneralCategoryGroup, UnicodeGeneralCategory};
+
 /// Formats bytes as a Go string literal. Printable text is not changed, everything else is escaped,
 /// invalid UTF-8 as `\xNN`.
 pub fn quote(bytes: &[u8]) -> String {
@@ -36,13 +38,13 @@ fn push_escaped(out: &mut String, c: char) {
     }
 }
 
-/// Whether a character outside ASCII is printable. The debug format of the standard library knows
-/// that. But it escapes combining marks at the start of a string, so the character is tested in
-/// second place.
+/// Whether a character outside ASCII is printable: a letter, a mark, a number, punctuation or a
+/// symbol. Source: Go 1.27, `strconv.IsPrint`.
 fn is_printable(c: char) -> bool {
-    let mut text = String::from("a");
-    text.push(c);
-    text.escape_debug().nth(1) == Some(c)
+    !matches!(
+        c.general_category_group(),
+        GeneralCategoryGroup::Separator | GeneralCategoryGroup::Other
+    )
 }
 
 /// Parses a quoted string at the start of `text`: `"…"` with escapes, or `` `…` `` without. Returns
