@@ -79,6 +79,8 @@ fn params(leaf: &Leaf<'_>, now: OffsetDateTime) -> CertificateParams {
     params.not_before = now + Duration::days(leaf.from_days);
     params.not_after = now + Duration::days(leaf.until_days);
     params.extended_key_usages = leaf.usages.to_vec();
+    // Python 3.13 and later refuse a certificate without it.
+    params.use_authority_key_identifier_extension = true;
     if leaf.is_authority {
         params.is_ca = IsCa::Ca(leaf.intermediates_max.map_or(
             BasicConstraints::Unconstrained,
