@@ -15,13 +15,13 @@ use crate::{
 /// The loads, each with its instructions and allocations per request. If a change needs more for a
 /// good reason, or needs fewer, commit the new values.
 const COSTS: [(&str, [f64; 2]); 4] = [
-    ("range --key-space-size 1000", [77_700.0, 15.4]),
-    ("put --val-size 256", [112_500.0, 31.3]),
+    ("range --key-space-size 1000", [71_800.0, 15.4]),
+    ("put --val-size 256", [104_000.0, 31.3]),
     (
         "txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys",
-        [255_700.0, 76.5],
+        [228_900.0, 76.4],
     ),
-    ("lease --ttl 3600", [72_300.0, 21.1]),
+    ("lease --ttl 3600", [65_500.0, 21.1]),
 ];
 /// The variables that `.ci/run` sets for cargo. With others, less is inlined.
 const BUILD_SETTINGS: [(&str, &str); 2] = [
@@ -29,19 +29,18 @@ const BUILD_SETTINGS: [(&str, &str); 2] = [
     ("CARGO_PROFILE_DEV_CODEGEN_UNITS", "1"),
 ];
 const TOLERANCE: f64 = 0.05;
-/// The functions that allocate, each with its own instructions. Valgrind would also count their
-/// calls outside of the measured functions.
-const ALLOCATING: [(&str, f64); 3] = [
-    ("::__rust_alloc", 4.0),
-    ("::__rust_alloc_zeroed", 4.0),
-    ("::__rust_realloc", 6.0),
+/// The functions that allocate.
+const ALLOCATING: [&str; 3] = [
+    "::__rust_alloc",
+    "::__rust_alloc_zeroed",
+    "::__rust_realloc",
 ];
 const REQUESTS: u32 = 400;
 /// None of them may call another: Valgrind would stop counting there.
 const MEASURED_FUNCTIONS: [&str; 3] = [
-    "*::WithCalls<*>::run_turn",
-    "*::NodeLoop::turn",
-    "*::ApplyLoop::do_task",
+    "*::WithCalls<*>>::run_turn",
+    "*::NodeLoop>::turn",
+    "*::ApplyLoop>::do_task",
 ];
 
 #[tokio::test]
@@ -82,7 +81,10 @@ async fn requests_cost_what_is_committed() {
         [
             "--tool=callgrind",
             "--compress-strings=no",
-            "--dump-before=*::Metrics::render",
+            "--compress-pos=no",
+            "--dump-instr=yes",
+            "--dump-line=no",
+            "--dump-before=*::Metrics>::render",
         ]
         .map(String::from),
     );
@@ -123,22 +125,15 @@ async fn requests_cost_what_is_committed() {
     );
 }
 
-/// Counts the allocations in a file of callgrind. The line after `calls=` has the instructions of
-/// another function.
+/// Counts the allocations in a file of callgrind: how often the first instruction of each allocating
+/// function has run. The numbers of calls would include those outside of the measured functions.
 fn allocations(dump: &str) -> f64 {
     let of_function = |block: &str| {
-        let (_, each) = ALLOCATING
-            .iter()
-            .find(|(name, _)| block.lines().next().unwrap().ends_with(name))?;
-        let own = block
-            .lines()
-            .zip(block.lines().skip(1))
-            .filter(|(before, _)| !before.starts_with("calls="));
-        Some(
-            own.filter_map(|(_, line)| line.strip_prefix("0 ")?.parse::<f64>().ok())
-                .sum::<f64>()
-                / each,
-        )
+        let name = block.lines().next()?;
+        ALLOCATING.iter().find(|end| name.ends_with(*end))?;
+        // Each instruction has a line with its address and its count, in the order of the addresses.
+        let first = block.lines().find(|line| line.starts_with("0x"))?;
+        first.split_once(' ')?.1.parse::<f64>().ok()
     };
     dump.split("\nfn=").filter_map(of_function).sum()
 }
