@@ -286,13 +286,11 @@ fn parse_time_at(text: &str, now: Timestamp) -> Result<Millis, String> {
         let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
         now.checked_add(duration).ok()
     };
-    // A local time that a change of the clocks repeats or skips is refused.
-    let local = || {
-        TimeZone::system()
-            .to_ambiguous_timestamp(text.parse::<DateTime>()?)
-            .unambiguous()
+    let time = match (text.parse::<Timestamp>(), text.parse::<DateTime>()) {
+        (Ok(time), _) => Some(time),
+        (_, Ok(local)) => Some(in_local_zone(local)?),
+        _ => None,
     };
-    let time = text.parse::<Timestamp>().or_else(|_| local()).ok();
     let time = time
         .or_else(relative)
         .map(Timestamp::as_millisecond)
@@ -302,6 +300,19 @@ fn parse_time_at(text: &str, now: Timestamp) -> Result<Millis, String> {
          \"20m ago\""
             .into()
     })
+}
+
+/// Converts a local time. A system without any setting of its zone uses UTC.
+fn in_local_zone(local: DateTime) -> Result<Timestamp, String> {
+    const REMEDY: &str = "add an offset, as in 2026-03-01T15:02:59+01:00";
+    let zone = match TimeZone::try_system() {
+        Ok(zone) => zone,
+        Err(_) if std::env::var_os("TZ").is_none() => TimeZone::UTC,
+        Err(_) => return Err(format!("the time zone in TZ is unknown; {REMEDY}")),
+    };
+    zone.to_ambiguous_timestamp(local)
+        .unambiguous()
+        .map_err(|_| format!("a change of the clocks repeats or skips this time; {REMEDY}"))
 }
 
 #[cfg(test)]

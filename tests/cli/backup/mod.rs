@@ -2,6 +2,7 @@
 
 mod failures;
 mod kubernetes;
+mod local_time;
 mod new_cluster;
 mod timelines;
 mod undo;
