@@ -16,14 +16,20 @@ pub(crate) static SHELL_EDITOR: OnceLock<PasswordReader> = OnceLock::new();
 /// characters such as Tab are not part of the password.
 ///
 /// # Errors
-/// There is no terminal, or it cannot be read.
+/// There is no terminal, it cannot be read, or the password is not UTF-8.
 pub(crate) fn ask_password(prompt: &str) -> io::Result<String> {
     if let Some(read) = SHELL_EDITOR.get().and_then(|read| read(prompt)) {
         return read;
     }
     if io::stdin().is_terminal() {
         // On Ctrl-C, rpassword turns the echo on again and then raises SIGINT.
-        return rpassword::prompt_password(prompt);
+        let password = rpassword::prompt_password(prompt)?;
+        // It puts this character in the place of invalid bytes, and may drop those behind them.
+        if password.contains(char::REPLACEMENT_CHARACTER) {
+            let text = "the password is not UTF-8; set the terminal to that encoding";
+            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+        }
+        return Ok(password);
     }
     let mut out = io::stdout();
     out.write_all(prompt.as_bytes())?;

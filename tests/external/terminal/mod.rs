@@ -50,12 +50,12 @@ impl Terminal {
         }
     }
 
-    pub async fn press(&mut self, keys: &str) {
+    pub async fn press(&mut self, keys: impl AsRef<[u8]>) {
         self.child
             .stdin
             .as_mut()
             .unwrap()
-            .write_all(keys.as_bytes())
+            .write_all(keys.as_ref())
             .await
             .unwrap();
     }
@@ -186,6 +186,18 @@ async fn password_prompt_leaves_the_echo_on() {
         terminal.expect(&format!("code={code}")).await;
         terminal.expect(" echo ").await;
     }
+}
+
+/// Regression test: the user got a password in which some characters were replaced or missing.
+#[tokio::test]
+async fn typed_password_that_is_not_utf8_is_refused() {
+    let cluster = Cluster::single().await;
+    let mut terminal = Terminal::start(&cluster, 200, "quorate user add ann; echo code=$?");
+    terminal.expect("Password of ann: ").await;
+    terminal.press(b"a\xe9bc\ra\xe9bc\r").await;
+    let output = terminal.expect("code=").await;
+    assert!(output.contains("not UTF-8"), "{output}");
+    assert_eq!(run(&cluster, "quorate user list").await, "");
 }
 
 #[tokio::test]
