@@ -39,7 +39,8 @@ fn push_escaped(out: &mut String, c: char) {
 }
 
 /// Whether a character outside ASCII is printable: a letter, a mark, a number, punctuation or a
-/// symbol. Source: Go 1.27, `strconv.IsPrint`.
+/// symbol. Source: Go 1.27, `strconv.IsPrint`. Go has the tables of Unicode 17, and escapes newer
+/// characters too. It reads both forms.
 fn is_printable(c: char) -> bool {
     !matches!(
         c.general_category_group(),
