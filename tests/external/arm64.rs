@@ -19,9 +19,9 @@ use crate::{
 
 /// The first bytes of an ELF file end with its processor. This is `EM_AARCH64`.
 const ELF_MACHINE: [u8; 2] = [183, 0];
-/// qemu before version 8 needs memory for each page of the terabyte that the server reserves for
-/// its state file. Under a limit of the address space, the server reserves less.
-const UNDER_QEMU: &str = r#"ulimit -v 16000000; exec qemu-aarch64 -L /usr/aarch64-linux-gnu "$@""#;
+/// qemu before version 8 needs memory for each page that the server has ever reserved for a state
+/// file. In a small address space, the server reserves less, and the same pages are used again.
+const UNDER_QEMU: &str = "qemu-aarch64 -R 32G -L /usr/aarch64-linux-gnu";
 /// The number of keys that a stopped member misses.
 const KEYS: i64 = 300;
 
@@ -96,5 +96,5 @@ fn server() -> ServerCommand {
         .and_then(|mut file| file.read_exact(&mut header))
         .unwrap_or_else(|error| panic!("cannot read {path}: {error}"));
     assert!(header.ends_with(&ELF_MACHINE), "{path} is not for arm64");
-    ServerCommand::from_line("sh -ec").and(&[UNDER_QEMU, "sh", &path, "serve"])
+    ServerCommand::from_line(UNDER_QEMU).and(&[&path, "serve"])
 }
