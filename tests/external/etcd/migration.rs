@@ -16,6 +16,7 @@ use quorate_proto::{
 use quorate_state::etcd::{RecordExport, copy};
 use quorate_storage::bbolt::{Database, digest::DigestWriter, write_with_large_leaves};
 
+use super::old_etcd;
 use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand,
@@ -67,9 +68,8 @@ async fn check(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn real_etcd_gets_back_the_data_that_it_gave() {
-    let programs: PathBuf = programs::etcd().await;
-    let etcd = ServerCommand::from_line(text(&programs.join("etcd")));
-    let etcdutl = programs.join("etcdutl");
+    let etcd = old_etcd().await;
+    let etcdutl = programs::etcd().await.join("etcdutl");
     let mut source = Cluster::start_with(&etcd, 1, &["--bcrypt-cost=4"]).await;
     fill(&mut source.clients().await, 1).await;
     let mut expected = facts(&source.members[0].endpoint()).await;
@@ -159,7 +159,7 @@ async fn real_etcd_gets_back_the_data_that_it_gave() {
 
 #[tokio::test]
 async fn real_etcd_grows_after_an_export_and_its_killed_leader_is_imported() {
-    let etcd = ServerCommand::from_line(text(&programs::etcd().await.join("etcd")));
+    let etcd = old_etcd().await;
     let source = Cluster::single().await;
     put(&mut source.clients().await, "exported", "v").await;
     let mut cluster = Cluster::unjoined(&etcd, 2, &["--strict-reconfig-check=false"]);
@@ -261,7 +261,8 @@ async fn rewrite(mut cluster: Cluster) {
     }
     let before = facts(&cluster.members[0].endpoint()).await;
     assert_eq!(before.pairs.len(), 100);
-    cluster.members[0].kill();
+    // The stop commits the puts, so the next start reads them from the file.
+    cluster.members[0].terminate().await;
     cluster.members[0].restart().await;
     assert_eq!(before, facts(&cluster.members[0].endpoint()).await);
 }

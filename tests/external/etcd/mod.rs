@@ -20,15 +20,19 @@ mod ttls;
 mod way_back;
 
 use crate::{
-    common::{Cluster, ServerCommand},
+    common::{Cluster, ServerCommand, migration::text},
     programs,
 };
 
+/// Returns the server of etcd 3.5.1, without its periodic commits.
+///
+/// Such a commit can record an entry as applied before it is. After a kill, etcd then skips that
+/// entry, and a confirmed write is lost. Source: etcd's issue 13766, which 3.5.3 has fixed.
+async fn old_etcd() -> ServerCommand {
+    ServerCommand::from_line(text(&programs::etcd().await.join("etcd")))
+        .and(&["--backend-batch-interval=1h"])
+}
+
 async fn real_etcd() -> Cluster {
-    Cluster::start_with(
-        &ServerCommand::from_line(programs::etcd().await.join("etcd").to_str().unwrap()),
-        1,
-        &[],
-    )
-    .await
+    Cluster::start_with(&old_etcd().await, 1, &[]).await
 }

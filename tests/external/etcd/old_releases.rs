@@ -3,7 +3,10 @@
 
 use quorate_proto::{authpb::permission::Type, etcdserverpb::MemberAddRequest};
 
-use super::runbooks::{FLAGS, as_root, change, start, state};
+use super::{
+    old_etcd,
+    runbooks::{FLAGS, as_root, change, start, state},
+};
 use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand,
@@ -17,10 +20,6 @@ use crate::{
 };
 
 const ADVICE: &str = "Upgrade all members of etcd to 3.5.36 or later. Or stop the clients, stop all members with SIGTERM";
-
-async fn old_etcd() -> ServerCommand {
-    ServerCommand::from_line(text(&programs::etcd().await.join("etcd")))
-}
 
 /// Starts three old members with users, and checks that the first cannot be replaced alone.
 async fn refused_cluster() -> Cluster {
