@@ -177,6 +177,15 @@ fn lost_and_found_does_not_make_a_log_directory_non_empty() {
     assert!(log.path().join("lost+found").exists());
 }
 
+/// Regression: after a crash of a first start, a restore called the directory not empty.
+#[test]
+fn directory_with_only_the_mark_of_a_crash_can_be_filled() {
+    let root = tempfile::tempdir().unwrap();
+    drop(DataDir::open(root.path(), None).unwrap());
+    fs::write(paths::crash_mark(root.path()), "").unwrap();
+    DataDir::begin_filling(root.path(), None).unwrap();
+}
+
 #[test]
 fn used_directory_without_its_state_is_refused() {
     let root = tempfile::tempdir().unwrap();

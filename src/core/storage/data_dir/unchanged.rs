@@ -18,7 +18,7 @@ use super::{
     identity::{StoredIdentity, check_layout, is_unfinished, read_identity},
     locked::lock_if_present,
     moves::Mark,
-    paths::{IDENTITY, LOCK, member_dir, state_dir, stored_state_file},
+    paths::{CRASHED, IDENTITY, LOCK, member_dir, state_dir, stored_state_file},
 };
 
 /// A used data directory that is only read. No other process can use it until this is dropped.
@@ -135,13 +135,15 @@ pub fn lock_unchanged(root: &Path) -> Result<Option<DirectoryLock>, DataDirError
 }
 
 /// Returns whether a new member may use `folder`: it has no files at any depth, except those that
-/// are created before the first write.
+/// may be created before the first write.
 ///
 /// # Errors
 /// [`DataDirError::Io`] if a folder cannot be listed. A missing folder is vacant.
 pub fn is_vacant(folder: &Path) -> Result<bool, DataDirError> {
     for path in files_in(folder)? {
-        let precedes_writes = path.ends_with(LOCK) || path.ends_with("unfinished.tmp");
+        let precedes_writes = [LOCK, CRASHED, "unfinished.tmp"]
+            .iter()
+            .any(|name| path.ends_with(name));
         let is_unused = precedes_writes || (path.is_dir() && is_vacant(&path)?);
         if !is_unused {
             return Ok(false);
