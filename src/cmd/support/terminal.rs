@@ -1,6 +1,7 @@
 //! Reads passwords and confirmations from the terminal or from standard input.
 
 use std::{
+    fs::File,
     io::{self, BufRead, IsTerminal, Write},
     sync::OnceLock,
 };
@@ -12,24 +13,16 @@ type PasswordReader = Box<dyn Fn(&str) -> Option<io::Result<String>> + Send + Sy
 pub(crate) static SHELL_EDITOR: OnceLock<PasswordReader> = OnceLock::new();
 
 /// Shows `prompt` and reads a line without echo. If standard input is no terminal, the line is read
-/// from there and the prompt goes to standard output, as in etcdctl. At a terminal, control
-/// characters such as Tab are not part of the password.
+/// from there and the prompt goes to standard output, as in etcdctl.
 ///
 /// # Errors
-/// There is no terminal, it cannot be read, or the password is not UTF-8.
+/// The input cannot be read or is interrupted, or the password is not UTF-8.
 pub(crate) fn ask_password(prompt: &str) -> io::Result<String> {
     if let Some(read) = SHELL_EDITOR.get().and_then(|read| read(prompt)) {
         return read;
     }
     if io::stdin().is_terminal() {
-        // On Ctrl-C, rpassword turns the echo on again and then raises SIGINT.
-        let password = rpassword::prompt_password(prompt)?;
-        // It puts this character in the place of invalid bytes, and may drop those behind them.
-        if password.contains(char::REPLACEMENT_CHARACTER) {
-            let text = "the password is not UTF-8; set the terminal to that encoding";
-            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
-        }
-        return Ok(password);
+        return ask_at_terminal(prompt);
     }
     let mut out = io::stdout();
     out.write_all(prompt.as_bytes())?;
@@ -37,6 +30,21 @@ pub(crate) fn ask_password(prompt: &str) -> io::Result<String> {
     let line = line_from_input()?;
     out.write_all(b"\n")?;
     Ok(line)
+}
+
+/// Shows `prompt` at the terminal, even if the output is redirected, and reads a password there.
+fn ask_at_terminal(prompt: &str) -> io::Result<String> {
+    let line = quorate_platform::read_hidden_line(|| {
+        match File::options().write(true).open("/dev/tty") {
+            Ok(mut terminal) => terminal.write_all(prompt.as_bytes()),
+            // A process has no controlling terminal after `setsid` or `su -c`.
+            Err(_) => io::stderr().write_all(prompt.as_bytes()),
+        }
+    })?;
+    String::from_utf8(line).map_err(|_| {
+        let text = "the password is not UTF-8; set the terminal to that encoding";
+        io::Error::new(io::ErrorKind::InvalidData, text)
+    })
 }
 
 /// Reads a line of standard input, and returns it without its end.

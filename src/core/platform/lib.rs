@@ -1,5 +1,5 @@
 //! The system calls that differ between Linux and macOS. All other crates are the same on both.
-//! The handling of signals is here too.
+//! The handling of signals is here too, and the input of passwords, which needs it.
 //!
 //! `linux/` and `macos/` have the same items, and `tests.rs` runs on both.
 //!
@@ -11,6 +11,7 @@
 
 mod crash;
 mod faults;
+mod hidden_input;
 #[cfg(target_os = "linux")]
 mod linux;
 #[cfg(target_os = "macos")]
@@ -23,6 +24,7 @@ use std::time::Duration;
 
 pub use crash::report_crashes;
 pub use faults::major_page_faults;
+pub use hidden_input::read_hidden_line;
 #[cfg(target_os = "linux")]
 pub use linux::*;
 #[cfg(target_os = "macos")]

@@ -173,19 +173,61 @@ async fn export_resumes_at_its_revision() {
     assert_eq!(resumed, "Exported 300 keys at revision 6\nout\n");
 }
 
+/// Starts a command that asks for a password, and waits for its prompt. The terminal then shows
+/// the exit code and its own settings.
+async fn password_prompt(cluster: &Cluster) -> Terminal {
+    // Tests that a script has started in the background inherit an ignored SIGINT and SIGQUIT.
+    let line = "trap : INT QUIT; ulimit -c 0; \
+                sh -c 'echo $$ >pid; exec env --default-signal quorate --user root put k v'; \
+                echo code=$?; stty -a";
+    let mut terminal = Terminal::start(cluster, 80, line);
+    terminal.expect("Password: ").await;
+    terminal
+}
+
 #[tokio::test]
 async fn password_prompt_leaves_the_echo_on() {
     let cluster = Cluster::single().await;
-    for (keys, code) in [("secret\n", 0), ("sec\x03", 130)] {
-        // Tests that a script has started in the background inherit an ignored SIGINT.
-        let line = "trap : INT; env --default-signal=INT quorate --user root put k v; \
-                    echo code=$?; stty -a";
-        let mut terminal = Terminal::start(&cluster, 80, line);
-        terminal.expect("Password: ").await;
+    let inputs = [
+        ("secret\n", 0),
+        ("\x1asecret\n", 0),
+        ("sec\x03", 130),
+        ("sec\x1c", 131),
+    ];
+    for (keys, code) in inputs {
+        let mut terminal = password_prompt(&cluster).await;
         terminal.press(keys).await;
+        let shown = terminal.expect(&format!("code={code}")).await;
+        assert!(!shown.contains("sec"), "{shown}");
+        terminal.expect(" echo ").await;
+    }
+}
+
+/// Regression test: the terminal stayed without echo, line editing and Ctrl-C.
+#[tokio::test]
+async fn signal_at_a_password_prompt_leaves_the_echo_on() {
+    let cluster = Cluster::single().await;
+    for (signal, code) in [("HUP", 129), ("INT", 130), ("QUIT", 131), ("TERM", 143)] {
+        let mut terminal = password_prompt(&cluster).await;
+        run(&cluster, &format!("kill -{signal} $(cat pid)")).await;
         terminal.expect(&format!("code={code}")).await;
         terminal.expect(" echo ").await;
     }
+}
+
+/// Regression test: a Tab was dropped, so a password that etcdctl had set could not be typed. Without
+/// a controlling terminal, there was no prompt.
+#[tokio::test]
+async fn typed_password_is_the_line_that_the_terminal_delivers() {
+    let cluster = Cluster::single().await;
+    let line = "setsid --wait quorate user add root; echo code=$?";
+    let mut terminal = Terminal::start(&cluster, 200, line);
+    terminal.expect("Password of root: ").await;
+    terminal.press("wrong\x15a\tbx\x7f\ra\tb\r").await;
+    terminal.expect("code=0").await;
+    let log_in = r"quorate user grant-role root root; quorate auth enable;
+                   quorate --user $'root:a\tb' put k v";
+    assert!(run(&cluster, log_in).await.ends_with("OK\n"));
 }
 
 /// Regression test: the user got a password in which some characters were replaced or missing.
