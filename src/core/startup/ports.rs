@@ -19,7 +19,7 @@ use quorate_listener::{
     early::{self, Versions},
     grpc::handler::NoServices,
     http::origins::AllowedOrigins,
-    limits::{connection_limits::ConnectionLimits, connections::Connections},
+    limits::connection_limits::ConnectionLimits,
     requests::Serves,
     traces::Traces,
 };
@@ -67,7 +67,7 @@ pub(crate) struct ServingPorts {
     /// Lets the stopping listeners for clients close the connections that are still open.
     pub requests_ended: CancellationToken,
     /// The connections of clients. `None` in a witness.
-    pub connections: Option<Arc<Connections>>,
+    pub connections: Option<ConnectionLimits>,
 }
 
 impl ServingPorts {
@@ -247,7 +247,7 @@ impl BoundPorts {
                 .with_traces(config, monitoring.traces.clone())
                 .with_threads(&runtimes.clients);
         connections.requests_ended = Some(serving.requests_ended.clone());
-        serving.connections = Some(Arc::clone(&connections.connections));
+        serving.connections = Some(connections.clone());
         jobs.spawn(connections.enforce_limits().boxed());
         let mut http = pages(config, facts, metrics);
         let serve = |listener, serves, http: &HttpRouter| {

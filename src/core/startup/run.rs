@@ -6,8 +6,9 @@ use futures_util::FutureExt;
 use parking_lot::Mutex;
 use quorate_config::{ListenUrl, MemberKind, ServerConfig};
 use quorate_http::log_level::SetLogLevel;
-use quorate_listener::limits::connections::Connections;
-use quorate_listener::{grpc::call_metrics, traces::Traces};
+use quorate_listener::{
+    grpc::call_metrics, limits::connection_limits::ConnectionLimits, traces::Traces,
+};
 use quorate_peer::{Outbox, Transport};
 use quorate_runtime::{background::return_free_memory, clock::now};
 use quorate_server::{
@@ -311,7 +312,7 @@ fn shut_down(
 ) -> Result<(), ServeError> {
     tracing::info!("stopping");
     let began = now();
-    // Watch streams end at once, so that open connections do not wait for them. Meanwhile
+    // Watch streams get no further events, so that open connections do not wait for them. Meanwhile
     // leadership is handed over.
     member.begin_stop();
     if !member.is_healthy() {
@@ -323,7 +324,7 @@ fn shut_down(
     let has_open_work = jobs.block_on(async {
         tokio::select! {
             () = serving.clients_ended() => false,
-            waited = timeout(WORK_GRACE, grace_period(&member, connections.as_deref())) => waited.is_err(),
+            waited = timeout(WORK_GRACE, grace_period(&member, connections.as_ref())) => waited.is_err(),
         }
     });
     if has_open_work {
@@ -349,9 +350,12 @@ fn shut_down(
 
 /// Waits for [`REQUESTS_GRACE`], and then until no work is in progress and its responses are
 /// delivered. A fault ends the second wait, because the work may depend on the thread that has failed.
-async fn grace_period(member: &RunningMember, connections: Option<&Connections>) {
-    let is_busy =
-        || has_work(member.server()) || connections.is_some_and(Connections::are_delivering);
+async fn grace_period(member: &RunningMember, connections: Option<&ConnectionLimits>) {
+    let is_busy = || {
+        has_work(member.server())
+            || member.watch().queued_responses() > 0
+            || connections.is_some_and(ConnectionLimits::has_transfers)
+    };
     tokio::time::sleep(REQUESTS_GRACE).await;
     while member.is_healthy() && is_busy() {
         tokio::time::sleep(WORK_CHECK_INTERVAL).await;
@@ -361,14 +365,15 @@ async fn grace_period(member: &RunningMember, connections: Option<&Connections>)
 /// Whether a call is open that will end by itself, unlike a watch or a wait for a lock. A member that
 /// is cut off cannot finish reads and writes, but it can finish a backup or a defragmentation.
 fn has_work(server: &ServerHandle) -> bool {
-    let has_calls_of = |service: &str| {
-        let mut methods = server.metrics.grpc.methods.iter();
-        methods.any(|method| method.name.starts_with(service) && method.has_open_calls())
-    };
-    let reads_or_writes =
-        !server.admission.pending_requests.is_empty() || has_calls_of("etcdserverpb.KV/");
-    (reads_or_writes && !server.node.status().is_cut_off)
-        || has_calls_of("etcdserverpb.Maintenance/")
+    let is_cut_off = server.node.status().is_cut_off;
+    let has_proposals = !is_cut_off && !server.admission.pending_requests.is_empty();
+    let mut methods = server.metrics.grpc.methods.iter();
+    let has_calls = methods.any(|method| {
+        let is_maintenance = method.name.starts_with("etcdserverpb.Maintenance/");
+        let is_finite = method.responds_promptly() || method.name.starts_with("etcdserverpb.KV/");
+        method.has_open_calls() && (is_maintenance || (is_finite && !is_cut_off))
+    });
+    has_proposals || has_calls
 }
 
 /// Finds the URLs of the other members after a restart.

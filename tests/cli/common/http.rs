@@ -103,7 +103,7 @@ pub async fn enable_users(endpoint: &str) -> String {
     login["token"].as_str().expect("a token").to_owned()
 }
 
-/// Returns the value of a metric without labels.
+/// Returns the value of a metric. Its name includes its labels, if it has any.
 pub async fn metric(endpoint: &str, name: &str) -> f64 {
     let (_, page) = get(endpoint, "/metrics").await;
     let mut lines = page.as_str().unwrap().lines();

@@ -8,8 +8,9 @@ use std::{
 };
 
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest, RangeRequest, SnapshotRequest,
-    SnapshotResponse, WatchCreateRequest, WatchRequest, watch_request::RequestUnion,
+    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest, LeaseTimeToLiveRequest,
+    PutRequest, RangeRequest, SnapshotRequest, SnapshotResponse, WatchCreateRequest, WatchRequest,
+    watch_request::RequestUnion,
 };
 use rustix::process::Signal;
 use tokio::{
@@ -23,7 +24,8 @@ use tonic::{Code, Streaming};
 
 use super::frames::{PREFACE, call_headers, frame, last_message};
 use crate::common::{
-    Clients, Cluster, DEADLINE, ServerCommand, put, range_all, wait_for, wait_until,
+    Clients, Cluster, DEADLINE, Member, ServerCommand, http::metric, put, range_all, wait_for,
+    wait_until,
 };
 
 const ENDING_REQUESTS: &str = "the time for open requests has run out";
@@ -116,7 +118,7 @@ async fn port_in_use_is_reported() {
 
 /// Streams that clients leave open.
 struct OpenStreams {
-    _watch: Streaming<quorate_proto::etcdserverpb::WatchResponse>,
+    watch: Streaming<quorate_proto::etcdserverpb::WatchResponse>,
     _lease: Streaming<quorate_proto::etcdserverpb::LeaseKeepAliveResponse>,
     _senders: (
         mpsc::Sender<WatchRequest>,
@@ -163,7 +165,7 @@ async fn open_streams(c: &mut Clients) -> OpenStreams {
         .into_inner();
     assert_eq!(lease.message().await.unwrap().unwrap().ttl, 600);
     OpenStreams {
-        _watch: watch,
+        watch,
         _lease: lease,
         _senders: (watch_sender, lease_sender),
     }
@@ -363,6 +365,117 @@ async fn stopping_member_waits_for_a_client_behind_a_slow_link() {
         let status = wait_for("the member exits", async || member.exited()).await;
         assert!(stopped_by_signal(status), "{status}");
     }
+}
+
+/// Sends SIGTERM, and waits for longer than a member without work in progress keeps its connections.
+async fn begin_stop_and_wait(member: &Member) {
+    member.signal(Signal::TERM);
+    sleep(Duration::from_millis(2500)).await;
+}
+
+/// Regression: small responses that waited for the client's window were dropped, also those of
+/// applied writes.
+#[tokio::test]
+async fn stopping_member_waits_for_the_window_of_a_client() {
+    let cluster = Cluster::single().await;
+    let mut c = cluster.clients().await;
+    let request = PutRequest {
+        key: "k".into(),
+        ..PutRequest::default()
+    };
+    let closed_windows = frame(SlowClient::SETTINGS, 0, 0, &[0, 4, 0, 0, 0, 0]);
+    let call = [
+        closed_windows,
+        call_headers(1, "Put", "localhost"),
+        last_message(1, &request),
+    ];
+    let mut client = SlowClient::connect(&cluster.members[0].endpoint(), &call.concat()).await;
+    wait_until("the put is applied", async || {
+        range_all(&mut c).await.unwrap().count == 1
+    })
+    .await;
+
+    begin_stop_and_wait(&cluster.members[0]).await;
+    let window = frame(SlowClient::WINDOW_UPDATE, 0, 1, &1000_u32.to_be_bytes());
+    client.0.write_all(&window).await.unwrap();
+    assert_ne!(client.read_to_end().await, 0);
+}
+
+/// Regression: only calls of the services KV and Maintenance counted as work, so logins and calls
+/// for leases were cut off.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stopping_member_waits_for_a_call_of_any_service() {
+    let mut cluster = Cluster::stable(3, &[]).await;
+    let leader = cluster.leader().await;
+    let follower = (leader + 1) % 3;
+    let endpoint = cluster.members[follower].endpoint();
+    let mut c = Clients::to(&endpoint).await;
+    let grant = LeaseGrantRequest { id: 1, ttl: 600 };
+    c.lease.lease_grant(grant).await.unwrap();
+
+    let request = LeaseTimeToLiveRequest { id: 1, keys: false };
+    // The follower must ask the leader.
+    cluster.members[leader].pause();
+    let call = tokio::spawn(async move { c.lease.lease_time_to_live(request).await });
+    let begun = concat!(
+        r#"grpc_server_started_total{grpc_method="LeaseTimeToLive","#,
+        r#"grpc_service="etcdserverpb.Lease",grpc_type="unary"}"#
+    );
+    wait_until("the call has begun", async || {
+        metric(&endpoint, begun).await > 0.0
+    })
+    .await;
+    begin_stop_and_wait(&cluster.members[follower]).await;
+    cluster.members[leader].resume();
+    assert_eq!(call.await.unwrap().unwrap().into_inner().granted_ttl, 600);
+}
+
+/// Regression: a request in HTTP counted as work only when its body was complete.
+#[tokio::test]
+async fn stopping_member_waits_for_the_rest_of_a_request() {
+    let cluster = Cluster::single().await;
+    let member = &cluster.members[0];
+    let (first, rest) = (r#"{"key":"#, r#""aw=="}"#);
+    let head = format!(
+        "POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\n\
+         Content-Length: {}\r\n\r\n",
+        first.len() + rest.len()
+    );
+    let mut connection = TcpStream::connect(member.endpoint()).await.unwrap();
+    connection.write_all(head.as_bytes()).await.unwrap();
+    // The member has begun to read the body when it asks for it.
+    connection.peek(&mut [0]).await.unwrap();
+    connection.write_all(first.as_bytes()).await.unwrap();
+
+    begin_stop_and_wait(member).await;
+    connection.write_all(rest.as_bytes()).await.unwrap();
+    let mut response = String::new();
+    connection.read_to_string(&mut response).await.unwrap();
+    assert!(response.contains("HTTP/1.1 200 OK"), "{response}");
+}
+
+/// Regression: the stop dropped the queued events of confirmed writes.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stopping_member_delivers_the_queued_events() {
+    // These writes exceed the client's window, and fit into the queue of a stream.
+    const WRITES: usize = 7;
+    let cluster = Cluster::single().await;
+    let mut open = open_streams(&mut cluster.clients().await).await;
+    let mut writer = cluster.clients().await;
+    for _ in 0..WRITES {
+        put(&mut writer, "a", vec![b'x'; 1 << 20]).await;
+    }
+
+    begin_stop_and_wait(&cluster.members[0]).await;
+    let mut events = 0;
+    let end = loop {
+        match open.watch.message().await {
+            Ok(response) => events += response.unwrap().events.len(),
+            Err(status) => break status,
+        }
+    };
+    assert_eq!(events, WRITES);
+    assert_eq!(end.message(), "etcdserver: server stopped");
 }
 
 /// Regression: a stopping follower ignored renewals for 500 ms before it closed their connection.

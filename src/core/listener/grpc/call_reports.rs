@@ -19,9 +19,6 @@ use crate::{
     traces::{CallSpan, Traces},
 };
 
-/// Methods that wait for other clients. They are never slow.
-const WAITING_METHODS: [&str; 2] = ["v3lockpb.Lock/Lock", "v3electionpb.Election/Campaign"];
-
 /// Where calls are reported.
 pub struct CallReports {
     /// A unary call that takes longer is logged (`--warning-unary-request-duration`).
@@ -73,7 +70,7 @@ impl CallReports {
     /// Whether a call has taken too long. Streams and calls that wait for other clients are never
     /// slow.
     pub(crate) fn is_slow(&self, method: &MethodMetrics, took: Duration) -> bool {
-        took > self.slow_after && is_timed(method)
+        took > self.slow_after && method.responds_promptly()
     }
 
     /// Reports the end of a call, and returns how long it took.
@@ -175,11 +172,6 @@ impl CallReports {
     }
 }
 
-/// Whether the duration of a call says something about this member.
-fn is_timed(method: &MethodMetrics) -> bool {
-    method.kind == CallKind::Unary && !WAITING_METHODS.contains(&method.name.as_str())
-}
-
 /// Counts a call for `quorate top`. Streams of requests count each request instead.
 fn count(
     report: &CallReport,
@@ -194,7 +186,7 @@ fn count(
     }
     let subject = &report.stages.subject;
     let name = method.name.rsplit_once('/').map_or("", |(_, name)| name);
-    let micros = if is_timed(method) {
+    let micros = if method.responds_promptly() {
         took.as_micros().max(1) as u64
     } else {
         0

@@ -83,6 +83,11 @@ impl ConnectionLimits {
         Self::with_slots(config, budget, connections)
     }
 
+    /// Whether a request is still arriving, or a response is still on its way to its client.
+    pub fn has_transfers(&self) -> bool {
+        !self.unfinished.is_empty() || self.connections.are_delivering()
+    }
+
     pub fn with_slots(config: &ServerConfig, budget: Arc<MemoryBudget>, slots: usize) -> Self {
         let unfinished = Arc::new(UnfinishedRequests::within(Arc::clone(&budget)));
         let decompression = DecompressionBudget::new(budget.shares.gzip_growth);

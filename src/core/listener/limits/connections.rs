@@ -99,6 +99,16 @@ impl OpenConnection {
         self.slow_checks = if is_slow { self.slow_checks + 1 } else { 0 };
     }
 
+    /// Whether a response waits for the client. In HTTP/2 that includes a large one which the system
+    /// holds. Such a client sends while it receives, and a frame that meets a closed socket makes the
+    /// system discard the rest.
+    fn is_delivering(&self) -> bool {
+        // An error means that the connection has ended just now.
+        let is_in_flight =
+            |socket| undelivered_bytes(socket).is_ok_and(|bytes| bytes > IN_FLIGHT_BYTES);
+        self.usage.unread_bytes() > 0 || self.http2_socket.is_some_and(is_in_flight)
+    }
+
     fn close(self, reason: CloseReason) {
         // An error means that the connection has ended already.
         let _ = self.close.send(reason);
@@ -115,7 +125,7 @@ impl Connections {
     }
 
     /// Adds a connection. It has ended when the receiver is dropped, and must be closed when the
-    /// receiver gets a reason. In HTTP/2, its socket is needed for [`Self::are_delivering`].
+    /// receiver gets a reason. In HTTP/2, its socket shows what the system has not delivered yet.
     pub fn add(
         &self,
         client: Client,
@@ -148,15 +158,12 @@ impl Connections {
             .collect()
     }
 
-    /// Whether the system still holds a large response for a client of HTTP/2. Such a client sends
-    /// while it receives, and a frame that meets a closed socket makes the system discard the rest.
-    pub fn are_delivering(&self) -> bool {
+    /// Whether closing the connections would lose a response.
+    pub(super) fn are_delivering(&self) -> bool {
         let open = self.open.lock();
         open.iter()
             .filter(|connection| !connection.close.is_closed())
-            .filter_map(|connection| connection.http2_socket)
-            // An error means that the connection has ended just now.
-            .any(|socket| undelivered_bytes(socket).is_ok_and(|bytes| bytes > IN_FLIGHT_BYTES))
+            .any(OpenConnection::is_delivering)
     }
 
     /// Closes the selected connections, which ends their calls at once. Returns their number.

@@ -103,6 +103,11 @@ impl UnfinishedRequests {
         self.bytes_max + lender.map_or(0, |budget| budget.free(Phase::Request) / 2)
     }
 
+    /// Whether no request waits for the rest of a message.
+    pub(super) fn is_empty(&self) -> bool {
+        self.table.lock().open.is_empty()
+    }
+
     /// Registers a request until the result is dropped.
     pub fn add(self: &Arc<Self>) -> UnfinishedRequest {
         let (keep, cancelled) = oneshot::channel();

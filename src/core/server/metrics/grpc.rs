@@ -27,6 +27,9 @@ pub(crate) const GRPC_CODES: [&str; 17] = [
     "Unauthenticated",
 ];
 
+/// The unary methods that wait for other clients.
+const WAITING_METHODS: [&str; 2] = ["v3lockpb.Lock/Lock", "v3electionpb.Election/Campaign"];
+
 /// Which sides of a call are streams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallKind {
@@ -77,6 +80,12 @@ impl MethodMetrics {
     pub fn handled(&self, code: usize) -> &IntCounter {
         const UNKNOWN: usize = 2;
         self.handled.get(code).unwrap_or(&self.handled[UNKNOWN])
+    }
+
+    /// Whether the method has one response, and waits for no other client. Only then does the duration
+    /// of a call say something about this member.
+    pub fn responds_promptly(&self) -> bool {
+        self.kind == CallKind::Unary && !WAITING_METHODS.contains(&self.name.as_str())
     }
 
     /// Whether a call has begun and not ended.

@@ -178,7 +178,7 @@ impl WatchHandle {
         *self.shared.facts.lock()
     }
 
-    /// Ends all streams and the thread, and waits for it. This takes at most one slice of history.
+    /// Ends all streams and the thread, and waits for it. This takes at most two slices of history.
     /// The thread never ends without this call. Further calls are allowed; a call from `on_fault`
     /// does not wait.
     pub fn stop(&self) {

@@ -90,7 +90,8 @@ impl Shared {
         self.filled.notify_one();
     }
 
-    /// Drops all queued work, and ends every stream with the status "server stopped".
+    /// Drops all queued work. Each stream ends with the status "server stopped" when its client has
+    /// taken the responses that wait for it.
     pub(super) fn end_streams(&self) {
         let mut mailbox = self.mailbox.lock();
         mailbox.stop = true;
@@ -100,7 +101,7 @@ impl Shared {
         let streams = std::mem::take(&mut mailbox.streams);
         drop(mailbox);
         for queue in streams.into_values() {
-            queue.end(stopped());
+            queue.finish(stopped());
         }
     }
 }

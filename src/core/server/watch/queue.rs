@@ -84,7 +84,7 @@ struct State {
     has_refused: bool,
     /// The waker of the receiving task, if it waits.
     waker: Option<Waker>,
-    /// The status that ends the stream, before queued responses.
+    /// The status that ends the stream when the queue is empty.
     end: Option<Status>,
     /// The receiver is gone.
     closed: bool,
@@ -142,7 +142,9 @@ impl WatchQueue {
     /// Takes the next response, or returns the status that ended the stream.
     pub(crate) fn poll_take(&self, cx: &mut Context<'_>) -> Poll<Result<Taken, Status>> {
         let mut state = self.state.lock();
-        if let Some(status) = &state.end {
+        if let Some(status) = &state.end
+            && state.queue.is_empty()
+        {
             return Poll::Ready(Err(status.clone()));
         }
         let was_full = state.is_full();
@@ -190,6 +192,13 @@ impl WatchQueue {
     pub fn end(&self, status: Status) {
         let mut state = self.state.lock();
         state.clear(&self.total);
+        state.end.get_or_insert(status);
+        state.wake();
+    }
+
+    /// Ends the stream after its queued responses. The first status counts.
+    pub(super) fn finish(&self, status: Status) {
+        let mut state = self.state.lock();
         state.end.get_or_insert(status);
         state.wake();
     }

@@ -43,7 +43,7 @@ impl WatchLoop {
         Ok(())
     }
 
-    /// Runs turns until stopped.
+    /// Runs turns until stopped. The last one passes on the revisions that were published before.
     fn run(&mut self) -> Result<(), WatchFault> {
         loop {
             let mut mailbox = self.shared.mailbox.lock();
@@ -53,11 +53,12 @@ impl WatchLoop {
                 |mailbox| mailbox.is_empty() && !self.hub.has_work(),
                 RETURN_INTERVAL,
             );
-            if mailbox.stop {
-                return Ok(());
-            }
+            let is_last = mailbox.stop;
             drop(mailbox);
             self.turn()?;
+            if is_last {
+                return Ok(());
+            }
             return_free_memory();
         }
     }
