@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use jiff::{Span, SpanRelativeTo, Timestamp, civil::DateTime, tz::TimeZone};
+use jiff::{Span, SpanRelativeTo, Timestamp, civil::DateTime, fmt::temporal::Pieces, tz::TimeZone};
 use quorate_backup::{
     Backup, Millis, Rebuilt, RestorePoint, format_time,
     undo::{Namespace, Selection, Undo, parse_name, parse_root},
@@ -288,7 +288,7 @@ fn parse_time_at(text: &str, now: Timestamp) -> Result<Millis, String> {
     };
     let time = match (text.parse::<Timestamp>(), text.parse::<DateTime>()) {
         (Ok(time), _) => Some(time),
-        (_, Ok(local)) => Some(in_local_zone(local)?),
+        (_, Ok(local)) => Some(in_zone(local, text)?),
         _ => None,
     };
     let time = time
@@ -302,10 +302,14 @@ fn parse_time_at(text: &str, now: Timestamp) -> Result<Millis, String> {
     })
 }
 
-/// Converts a local time. A system without any setting of its zone uses UTC.
-fn in_local_zone(local: DateTime) -> Result<Timestamp, String> {
+/// Converts a local time. Its `text` may name the zone in brackets (RFC 9557). Otherwise it is that
+/// of the system, or UTC if the system has no such setting.
+fn in_zone(local: DateTime, text: &str) -> Result<Timestamp, String> {
     const REMEDY: &str = "add an offset, as in 2026-03-01T15:02:59+01:00";
-    let zone = match TimeZone::try_system() {
+    let named = Pieces::parse(text)
+        .and_then(|pieces| pieces.to_time_zone())
+        .map_err(|_| format!("the time zone in brackets is unknown; {REMEDY}"))?;
+    let zone = match named.map_or_else(TimeZone::try_system, Ok) {
         Ok(zone) => zone,
         Err(_) if std::env::var_os("TZ").is_none() => TimeZone::UTC,
         Err(_) => return Err(format!("the time zone in TZ is unknown; {REMEDY}")),

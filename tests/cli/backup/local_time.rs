@@ -1,4 +1,4 @@
-//! `backup restore --at` with a time that has no zone.
+//! `backup restore --at` with a time that has no offset.
 
 use std::fs;
 
@@ -34,19 +34,24 @@ async fn named_zone_is_used_and_an_unknown_one_is_refused() {
     fs::create_dir(&zones).unwrap();
     fs::write(zones.join("East"), zone_file()).unwrap();
 
-    for (setting, wanted) in [
-        ("TZ=East", "2020-03-01T03:00:00.000Z is not in the backup"),
-        ("TZ=UTC", "2020-03-01T12:00:00.000Z is not in the backup"),
-        ("TZ=", "2020-03-01T12:00:00.000Z is not in the backup"),
-        ("TZ=Nowhere", "the time zone in TZ is unknown"),
+    let in_the_east = "2020-03-01T03:00:00.000Z is not in the backup";
+    let in_utc = "2020-03-01T12:00:00.000Z is not in the backup";
+    for (setting, suffix, wanted) in [
+        ("TZ=East", "", in_the_east),
+        ("TZ=UTC", "", in_utc),
+        ("TZ=", "", in_utc),
+        ("TZ=Nowhere", "", "the time zone in TZ is unknown"),
+        ("TZ=UTC", "[East]", in_the_east),
+        ("TZ=East", "[UTC]", in_utc),
+        ("TZ=UTC", "[Nowhere]", "add an offset"),
     ] {
         let line = format!(
-            "! TZDIR={} {setting} quorate backup restore {} --at '2020-03-01 12:00' \
+            "! TZDIR={} {setting} quorate backup restore {} --at '2020-03-01 12:00{suffix}' \
              --snapshot-file out.db 2>&1",
             zones.display(),
             backup.url,
         );
         let error = shell::run(&cluster, &line).await;
-        assert!(error.contains(wanted), "{setting}: {error}");
+        assert!(error.contains(wanted), "{setting} {suffix}: {error}");
     }
 }
