@@ -181,7 +181,12 @@ impl Completer for Helper {
         _: &rustyline::Context<'_>,
     ) -> rustyline::Result<(usize, Vec<Pair>)> {
         if self.is_secret {
-            return Ok((cursor, Vec::new()));
+            // Tab is a character of the password.
+            let tab = Pair {
+                display: String::new(),
+                replacement: "\t".into(),
+            };
+            return Ok((cursor, vec![tab]));
         }
         let mut before = lexer::tokens(&line[..cursor]);
         let word = before.pop_if(|token| token.end() == cursor && !matches!(token.text, "(" | ";"));

@@ -117,19 +117,19 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
 
 /// Lets commands ask for passwords through the editor. Returns the printer for background jobs.
 fn share_terminal(editor: &Arc<Mutex<Editor>>) -> JobPrinter {
-    let Ok(mut printer) = editor.lock().create_external_printer() else {
-        // The output is not a terminal that can redraw the prompt.
-        return Box::new(super::jobs::print);
-    };
-    let editor = Arc::downgrade(editor);
+    let shared = Arc::downgrade(editor);
     SHELL_EDITOR.get_or_init(|| {
         Box::new(move |prompt| {
-            let editor = editor.upgrade()?;
+            let editor = shared.upgrade()?;
             let mut editor = editor.try_lock()?;
             Some(read_password(&mut editor, prompt))
         })
     });
-    Box::new(move |text| printer.print(text).map_err(io::Error::other))
+    match editor.lock().create_external_printer() {
+        Ok(mut printer) => Box::new(move |text| printer.print(text).map_err(io::Error::other)),
+        // The output is not a terminal that can redraw the prompt.
+        Err(_) => Box::new(super::jobs::print),
+    }
 }
 
 /// Reads a line without showing it. Ctrl-C raises SIGINT, as it does outside the editor.
@@ -154,9 +154,7 @@ fn read_password(editor: &mut Editor, prompt: &str) -> io::Result<String> {
         return Err(io::ErrorKind::Interrupted.into());
     }
     // Pasted text may end with a line break.
-    Ok(line
-        .map_err(io::Error::other)?
-        .replace(char::is_control, ""))
+    Ok(line.map_err(io::Error::other)?.replace(['\r', '\n'], ""))
 }
 
 async fn run_lines(shell: &mut Interpreter, text: &str) -> Result<(), CliError> {
@@ -170,10 +168,11 @@ async fn run_lines(shell: &mut Interpreter, text: &str) -> Result<(), CliError> 
     Ok(())
 }
 
-/// Whether a line may hold a secret: in a flag, or as `user add NAME:PASSWORD`, even abbreviated.
+/// Whether a text may hold a secret: in a flag, as `user add NAME:PASSWORD`, or in a line that was
+/// pasted behind such a command. The command may be abbreviated.
 fn has_credentials(text: &str) -> bool {
     let adds_user =
-        text.contains(':') && text.split_whitespace().any(|word| "user".starts_with(word));
+        text.contains([':', '\n']) && text.split_whitespace().any(|word| "user".starts_with(word));
     adds_user || SECRET.iter().any(|secret| text.contains(secret))
 }
 

@@ -13,7 +13,9 @@ use std::{
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
     io::Errno,
-    termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr},
+    termios::{
+        InputModes, LocalModes, OptionalActions, QueueSelector, tcflush, tcgetattr, tcsetattr,
+    },
 };
 
 /// The signals that end the input. Source: the library `speakeasy`, which etcdctl 3.7 uses.
@@ -60,15 +62,25 @@ extern "C" fn note_signal(signal: c_int) {
     NOTED_SIGNAL.store(signal, Ordering::Relaxed);
 }
 
+fn has_signal() -> bool {
+    NOTED_SIGNAL.load(Ordering::Relaxed) != 0
+}
+
 /// Runs `work` while the terminal shows nothing of a typed line but its end.
 fn without_echo<T>(work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     let terminal = io::stdin();
     let earlier = tcgetattr(&terminal)?;
     let mut hidden = earlier.clone();
     hidden.local_modes -= LocalModes::ECHO;
-    hidden.local_modes |= LocalModes::ECHONL;
+    // A shell's line editor may have turned ICANON off. Without NOFLSH, Ctrl-Z would erase the line.
+    hidden.local_modes |= LocalModes::ECHONL | LocalModes::ICANON | LocalModes::NOFLSH;
+    hidden.input_modes |= InputModes::ICRNL;
     tcsetattr(&terminal, OptionalActions::Now, &hidden)?;
     let result = work();
+    if has_signal() {
+        // The next program would show the part that was typed.
+        tcflush(&terminal, QueueSelector::IFlush)?;
+    }
     tcsetattr(&terminal, OptionalActions::Now, &earlier)?;
     result
 }
@@ -78,7 +90,7 @@ fn without_echo<T>(work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
 fn read_line() -> io::Result<Vec<u8>> {
     let terminal = io::stdin();
     let mut line = Vec::new();
-    while NOTED_SIGNAL.load(Ordering::Relaxed) == 0 {
+    while !has_signal() {
         let mut input = [PollFd::new(&terminal, PollFlags::IN)];
         match poll(&mut input, Some(&SIGNAL_CHECK_INTERVAL)) {
             Ok(0) | Err(Errno::INTR) => continue,

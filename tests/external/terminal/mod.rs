@@ -174,12 +174,12 @@ async fn export_resumes_at_its_revision() {
 }
 
 /// Starts a command that asks for a password, and waits for its prompt. The terminal then shows
-/// the exit code and its own settings.
+/// the exit code, its own settings, and the next line of its input.
 async fn password_prompt(cluster: &Cluster) -> Terminal {
     // Tests that a script has started in the background inherit an ignored SIGINT and SIGQUIT.
     let line = "trap : INT QUIT; ulimit -c 0; \
                 sh -c 'echo $$ >pid; exec env --default-signal quorate --user root put k v'; \
-                echo code=$?; stty -a";
+                echo code=$?; stty -a; read -r next; echo next=$next.";
     let mut terminal = Terminal::start(cluster, 80, line);
     terminal.expect("Password: ").await;
     terminal
@@ -200,6 +200,9 @@ async fn password_prompt_leaves_the_echo_on() {
         let shown = terminal.expect(&format!("code={code}")).await;
         assert!(!shown.contains("sec"), "{shown}");
         terminal.expect(" echo ").await;
+        // The next program gets no part of the password.
+        terminal.press("\n").await;
+        terminal.expect("next=.").await;
     }
 }
 
@@ -220,14 +223,21 @@ async fn signal_at_a_password_prompt_leaves_the_echo_on() {
 #[tokio::test]
 async fn typed_password_is_the_line_that_the_terminal_delivers() {
     let cluster = Cluster::single().await;
-    let line = "setsid --wait quorate user add root; echo code=$?";
+    let line = "stty -icanon; setsid --wait quorate user add root; echo code=$?";
     let mut terminal = Terminal::start(&cluster, 200, line);
     terminal.expect("Password of root: ").await;
-    terminal.press("wrong\x15a\tbx\x7f\ra\tb\r").await;
+    terminal.press("wrong\x15a\t\x1abx\x7f\ra\tb\r").await;
     terminal.expect("code=0").await;
-    let log_in = r"quorate user grant-role root root; quorate auth enable;
-                   quorate --user $'root:a\tb' put k v";
-    assert!(run(&cluster, log_in).await.ends_with("OK\n"));
+    assert_root_has_password(&cluster, "a\tb").await;
+}
+
+/// Turns authentication on, and logs in.
+async fn assert_root_has_password(cluster: &Cluster, password: &str) {
+    let log_in = format!(
+        "quorate user grant-role root root; quorate auth enable; \
+         quorate --user 'root:{password}' put k v"
+    );
+    assert!(run(cluster, &log_in).await.ends_with("OK\n"));
 }
 
 /// Regression test: the user got a password in which some characters were replaced or missing.

@@ -1,6 +1,6 @@
 //! The interactive shell, in a pseudo-terminal.
 
-use super::Terminal;
+use super::{Terminal, assert_root_has_password};
 use crate::common::{Cluster, shell::run};
 
 async fn shell(cluster: &Cluster) -> Terminal {
@@ -151,4 +151,35 @@ async fn password_that_is_typed_ahead_is_neither_shown_nor_run() {
             .await
             .contains("hunter2")
     );
+}
+
+/// Regression test: the passwords were written to the history. With a pipe, they also ran as commands.
+#[tokio::test]
+async fn password_behind_its_command_stays_out_of_the_history() {
+    let cluster = Cluster::single().await;
+    let mut piped = Terminal::start(&cluster, 200, "quorate shell | cat");
+    piped.expect("quorate> ").await;
+    piped.press("user add ann\rhunter2\rhunter2\r").await;
+    piped.expect("User ann created").await;
+    assert!(!piped.has_shown("hunter2"));
+
+    let pasted = &mut shell(&cluster).await;
+    pasted
+        .press("\x1b[200~user add bob\nhunter2\nhunter2\n\x1b[201~\r")
+        .await;
+    pasted.expect("Password of bob: ").await;
+    let history = run(&cluster, "cat .local/state/quorate/history").await;
+    assert!(!history.contains("hunter2"), "{history}");
+}
+
+/// Regression test: the Tab was dropped, so the user got another password.
+#[tokio::test]
+async fn password_keeps_a_tab() {
+    let cluster = Cluster::single().await;
+    let terminal = &mut shell(&cluster).await;
+    terminal
+        .press("user add root\ra\tb\r\x1b[200~a\tb\x1b[201~\r")
+        .await;
+    terminal.expect("User root created").await;
+    assert_root_has_password(&cluster, "a\tb").await;
 }
