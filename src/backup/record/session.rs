@@ -122,19 +122,23 @@ impl<'a> Session<'a> {
         let metrics = self.destination.uploads.metrics.clone();
         let hash_pause = Rc::clone(&self.destination.hash_pause);
         let mut hashes = pin!(hashes(&connection, &hash_pause, &metrics).fuse());
-        // etcd applies no write while it answers `HashKV`, so it is never asked.
-        let may_hash = self.source.changes.is_quorate;
+        let mut hashed_revision = 0;
         let mut downloading = pin!(Fuse::terminated());
         let mut ticks = interval(TICK);
         loop {
             let may_poll = self.recorder.waiting_polls() < WAITING_POLLS_MAX;
+            // etcd applies no write while it answers `HashKV`, so it is never asked.
+            let may_hash = self.source.changes.is_quorate && hashed_revision < self.known_revision;
             // The watch comes first. So a snapshot or a hash counts only while the watch has not
             // ended.
             tokio::select! {
                 biased;
                 change = self.source.changes.next() => self.on_change(change?)?,
                 polled = polls.select_next_some(), if may_poll => self.on_poll(polled?)?,
-                hash = hashes.select_next_some(), if may_hash => self.recorder.hash(hash)?,
+                hash = hashes.select_next_some(), if may_hash => {
+                    hashed_revision = hash.revision;
+                    self.recorder.hash(hash)?;
+                }
                 downloaded = &mut downloading => self.on_download(downloaded)?,
                 _ = ticks.tick() => {
                     self.check_watch()?;

@@ -111,6 +111,13 @@ pub async fn metric(endpoint: &str, name: &str) -> f64 {
     value.unwrap().parse().unwrap()
 }
 
+/// Returns how many calls of a unary method have begun. `service` is in the package `etcdserverpb`.
+pub async fn begun_calls(endpoint: &str, service: &str, method: &str) -> u64 {
+    let labels = format!(r#"grpc_method="{method}",grpc_service="etcdserverpb.{service}""#);
+    let name = format!(r#"grpc_server_started_total{{{labels},grpc_type="unary"}}"#);
+    metric(endpoint, &name).await as u64
+}
+
 pub async fn get(endpoint: &str, path: &str) -> (u16, Value) {
     read(
         send(

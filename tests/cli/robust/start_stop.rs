@@ -24,7 +24,7 @@ use tonic::{Code, Streaming};
 
 use super::frames::{PREFACE, call_headers, frame, last_message};
 use crate::common::{
-    Clients, Cluster, DEADLINE, Member, ServerCommand, http::metric, put, range_all, wait_for,
+    Clients, Cluster, DEADLINE, Member, ServerCommand, http::begun_calls, put, range_all, wait_for,
     wait_until,
 };
 
@@ -417,12 +417,8 @@ async fn stopping_member_waits_for_a_call_of_any_service() {
     // The follower must ask the leader.
     cluster.members[leader].pause();
     let call = tokio::spawn(async move { c.lease.lease_time_to_live(request).await });
-    let begun = concat!(
-        r#"grpc_server_started_total{grpc_method="LeaseTimeToLive","#,
-        r#"grpc_service="etcdserverpb.Lease",grpc_type="unary"}"#
-    );
     wait_until("the call has begun", async || {
-        metric(&endpoint, begun).await > 0.0
+        begun_calls(&endpoint, "Lease", "LeaseTimeToLive").await > 0
     })
     .await;
     begin_stop_and_wait(&cluster.members[follower]).await;
