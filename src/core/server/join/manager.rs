@@ -158,7 +158,7 @@ impl Manager {
             {
                 return Displacement::ByRival(stronger.urls);
             }
-            self.server.clock.sleep(SURVEY_PAUSE).await;
+            self.pause().await;
         }
     }
 
@@ -166,7 +166,7 @@ impl Manager {
     /// has long been without a leader returns the cause.
     pub async fn next_round(&self) -> Option<Diagnosis> {
         let clock = &self.server.clock;
-        clock.sleep(SURVEY_PAUSE).await;
+        self.pause().await;
         if self.server.is_leader() && self.has_work() {
             self.lead().await;
         } else {
@@ -206,6 +206,11 @@ impl Manager {
         };
         let test = |query| ask_leader(&self.server, query);
         stop_delay::wait_until_dispensable(&self.participant, test, announce, hand_over).await;
+    }
+
+    /// Waits for up to [`SURVEY_PAUSE`]. All periodic work of the member then shares its wakeups.
+    async fn pause(&self) {
+        self.server.clock.sleep_to_multiple(SURVEY_PAUSE).await;
     }
 
     /// Asks only the URLs at which another cluster can be: those without a link, and callers.
