@@ -122,6 +122,7 @@ impl<'a> Session<'a> {
         let metrics = self.destination.uploads.metrics.clone();
         let hash_pause = Rc::clone(&self.destination.hash_pause);
         let mut hashes = pin!(hashes(&connection, &hash_pause, &metrics).fuse());
+        // A prune may remove the hashes from before a snapshot, so each snapshot resets this.
         let mut hashed_revision = 0;
         let mut downloading = pin!(Fuse::terminated());
         let mut ticks = interval(TICK);
@@ -139,7 +140,10 @@ impl<'a> Session<'a> {
                     hashed_revision = hash.revision;
                     self.recorder.hash(hash)?;
                 }
-                downloaded = &mut downloading => self.on_download(downloaded)?,
+                downloaded = &mut downloading => {
+                    hashed_revision = 0;
+                    self.on_download(downloaded)?;
+                }
                 _ = ticks.tick() => {
                     self.check_watch()?;
                     if downloading.is_terminated() {

@@ -690,3 +690,18 @@ async fn unchanged_store_is_hashed_once() {
     wait_until("the change is hashed", async || hashes().await > 1).await;
     recorder.stop(&backup).await;
 }
+
+/// A prune may remove the hash from before a snapshot.
+#[tokio::test]
+async fn unchanged_store_is_hashed_again_after_a_snapshot() {
+    let cluster = Cluster::single().await;
+    let endpoint = cluster.members[0].endpoint();
+    let backup = Backup::local();
+    let flags = ["--snapshot-every=1s"];
+    let recorder = backup.follow(&cluster.endpoints(), &flags).await;
+    wait_until("the store is hashed twice", async || {
+        http::begun_calls(&endpoint, "Maintenance", "HashKV").await > 1
+    })
+    .await;
+    recorder.stop(&backup).await;
+}
