@@ -29,7 +29,7 @@ use quorate_peer::{
 };
 use quorate_runtime::background::all_ended;
 use quorate_server::{MemoryBudget, metrics::Metrics};
-use tokio::{sync::watch, task::JoinSet};
+use tokio::{sync::watch, task::JoinSet, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -100,6 +100,13 @@ impl ServingPorts {
     /// Waits until all client connections are closed. May be cancelled.
     pub(crate) async fn clients_ended(&mut self) {
         all_ended(&mut self.clients).await;
+    }
+
+    /// Waits for [`Self::clients_ended`], and closes the connections that are still open after `limit`.
+    pub(crate) async fn end_clients_within(&mut self, limit: Duration) {
+        if timeout(limit, self.clients_ended()).await.is_err() {
+            self.clients.shutdown().await;
+        }
     }
 
     /// Begins to close the connections of other members.

@@ -76,6 +76,8 @@ const PEERS_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const REQUESTS_GRACE: Duration = Duration::from_millis(400);
 /// That time while work is in progress. It is etcd's default request timeout.
 const WORK_GRACE: Duration = Duration::from_secs(7);
+/// When that has run out, the errors of the remaining requests have this long to leave.
+const ERRORS_GRACE: Duration = Duration::from_millis(100);
 const WORK_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 /// How long writing the rest of the audit log may take at the end.
 const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
@@ -332,7 +334,11 @@ fn shut_down(
     }
     member.end_requests();
     serving.requests_ended.cancel();
-    jobs.block_on(serving.clients_ended());
+    if has_open_work {
+        jobs.block_on(serving.end_clients_within(ERRORS_GRACE));
+    } else {
+        jobs.block_on(serving.clients_ended());
+    }
     // A leader needs the answers of its successor, which arrive on the peer ports.
     jobs.block_on(member.server().node.wait_for_hand_over());
     jobs.block_on(serving.end_peers());

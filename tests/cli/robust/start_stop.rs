@@ -450,6 +450,24 @@ async fn stopping_member_waits_for_the_rest_of_a_request() {
     assert!(response.contains("HTTP/1.1 200 OK"), "{response}");
 }
 
+/// Source: etcd 3.7.5, which stops at once.
+#[tokio::test]
+async fn websocket_without_a_request_does_not_prolong_a_stop() {
+    let mut cluster = Cluster::single().await;
+    let member = &mut cluster.members[0];
+    let upgrade = "GET /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\n\
+                   Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\n\
+                   Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
+    let mut connection = TcpStream::connect(member.endpoint()).await.unwrap();
+    connection.write_all(upgrade.as_bytes()).await.unwrap();
+    let mut status = [0; 12];
+    connection.read_exact(&mut status).await.unwrap();
+    assert_eq!(&status, b"HTTP/1.1 101");
+
+    member.terminate().await;
+    assert!(!member.log_text().contains(ENDING_REQUESTS));
+}
+
 /// Regression: the stop dropped the queued events of confirmed writes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stopping_member_delivers_the_queued_events() {

@@ -85,7 +85,7 @@ impl ConnectionLimits {
 
     /// Whether a request is still arriving, or a response is still on its way to its client.
     pub fn has_transfers(&self) -> bool {
-        !self.unfinished.is_empty() || self.connections.are_delivering()
+        self.unfinished.has_partial_message() || self.connections.are_delivering()
     }
 
     pub fn with_slots(config: &ServerConfig, budget: Arc<MemoryBudget>, slots: usize) -> Self {

@@ -103,9 +103,10 @@ impl UnfinishedRequests {
         self.bytes_max + lender.map_or(0, |budget| budget.free(Phase::Request) / 2)
     }
 
-    /// Whether no request waits for the rest of a message.
-    pub(super) fn is_empty(&self) -> bool {
-        self.table.lock().open.is_empty()
+    /// Whether a part of any message has arrived. An idle WebSocket is registered without one.
+    pub(super) fn has_partial_message(&self) -> bool {
+        let table = self.table.lock();
+        table.open.values().any(|entry| entry.bytes > CALL_BYTES)
     }
 
     /// Registers a request until the result is dropped.
