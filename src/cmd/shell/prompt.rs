@@ -1,7 +1,8 @@
 //! The interactive shell: prompt, line editor and history.
 
 use std::{
-    env, fs, io,
+    env, fs,
+    io::{self, IsTerminal},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -12,8 +13,8 @@ use rustix::{
     termios::{OptionalActions, tcgetattr, tcsetattr},
 };
 use rustyline::{
-    ColorMode, CompletionType, Config, ExternalPrinter, config::Configurer, error::ReadlineError,
-    history::FileHistory,
+    Behavior, ColorMode, CompletionType, Config, ExternalPrinter, config::Configurer,
+    error::ReadlineError, history::FileHistory,
 };
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -46,7 +47,14 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
     let config = Config::builder()
         .max_history_size(HISTORY_LINES_MAX)
         .map_err(failure)?;
+    // Prompts stay at the terminal if the output is redirected.
+    let behavior = if io::stdout().is_terminal() {
+        Behavior::Stdio
+    } else {
+        Behavior::PreferTerm
+    };
     let config = config
+        .behavior(behavior)
         .history_ignore_space(true)
         .completion_type(CompletionType::List)
         .build();
@@ -117,18 +125,22 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
 
 /// Lets commands ask for passwords through the editor. Returns the printer for background jobs.
 fn share_terminal(editor: &Arc<Mutex<Editor>>) -> JobPrinter {
-    let shared = Arc::downgrade(editor);
+    let Ok(mut printer) = editor.lock().create_external_printer() else {
+        // The terminal cannot redraw the prompt, so the editor cannot hide a password either.
+        return Box::new(super::jobs::print);
+    };
+    let editor = Arc::downgrade(editor);
     SHELL_EDITOR.get_or_init(|| {
         Box::new(move |prompt| {
-            let editor = shared.upgrade()?;
+            let editor = editor.upgrade()?;
             let mut editor = editor.try_lock()?;
             Some(read_password(&mut editor, prompt))
         })
     });
-    match editor.lock().create_external_printer() {
-        Ok(mut printer) => Box::new(move |text| printer.print(text).map_err(io::Error::other)),
-        // The output is not a terminal that can redraw the prompt.
-        Err(_) => Box::new(super::jobs::print),
+    if io::stdout().is_terminal() {
+        Box::new(move |text| printer.print(text).map_err(io::Error::other))
+    } else {
+        Box::new(super::jobs::print)
     }
 }
 

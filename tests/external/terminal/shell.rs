@@ -183,3 +183,23 @@ async fn password_keeps_a_tab() {
     terminal.expect("User root created").await;
     assert_root_has_password(&cluster, "a\tb").await;
 }
+
+#[tokio::test]
+async fn password_is_asked_for_and_hidden_whatever_the_output_is() {
+    let cluster = Cluster::single().await;
+    for (user, line) in [
+        ("ann", "TERM=dumb quorate shell"),
+        ("bob", "quorate shell >out"),
+    ] {
+        let mut terminal = Terminal::start(&cluster, 200, line);
+        terminal.expect("Ctrl-D to leave.").await;
+        terminal.press(format!("user add {user}\r")).await;
+        for prompt in ["Password of", "again for confirmation: "] {
+            terminal.expect(prompt).await;
+            terminal.press("hunter2\r").await;
+        }
+        terminal.expect("quorate> ").await;
+        assert!(!terminal.has_shown("hunter2"), "{line}");
+    }
+    assert_eq!(run(&cluster, "cat out").await, "User bob created\n");
+}
