@@ -1,6 +1,7 @@
 //! `quorate backup` with a local folder. `tests/external/backup/` uses S3 servers and etcd.
 
 mod failures;
+mod hashes;
 mod kubernetes;
 mod local_time;
 mod new_cluster;
@@ -667,41 +668,4 @@ async fn fresh_backup_is_verified_without_a_warning() {
     process.stop(&backup).await;
     let printed = backup.run("verify", &[]).await.unwrap();
     assert!(!printed.contains("Warning"), "{printed}");
-}
-
-/// Regression: an idle member hashed its store again and again, with 1 % of a core.
-#[tokio::test]
-async fn unchanged_store_is_hashed_once() {
-    /// The polls come once a second. The hashes of a small store would come every two seconds.
-    const POLLS: u64 = 6;
-    let cluster = Cluster::single().await;
-    let endpoint = cluster.members[0].endpoint();
-    let hashes = async || http::begun_calls(&endpoint, "Maintenance", "HashKV").await;
-    let polls = async || http::begun_calls(&endpoint, "Auth", "AuthStatus").await;
-    let backup = Backup::local();
-    let recorder = backup.follow(&cluster.endpoints(), &[]).await;
-
-    wait_until("the store is hashed", async || hashes().await > 0).await;
-    let before = polls().await;
-    wait_until("time has passed", async || polls().await >= before + POLLS).await;
-    assert_eq!(hashes().await, 1);
-
-    put(&mut cluster.clients().await, "a", "1").await;
-    wait_until("the change is hashed", async || hashes().await > 1).await;
-    recorder.stop(&backup).await;
-}
-
-/// A prune may remove the hash from before a snapshot.
-#[tokio::test]
-async fn unchanged_store_is_hashed_again_after_a_snapshot() {
-    let cluster = Cluster::single().await;
-    let endpoint = cluster.members[0].endpoint();
-    let backup = Backup::local();
-    let flags = ["--snapshot-every=1s"];
-    let recorder = backup.follow(&cluster.endpoints(), &flags).await;
-    wait_until("the store is hashed twice", async || {
-        http::begun_calls(&endpoint, "Maintenance", "HashKV").await > 1
-    })
-    .await;
-    recorder.stop(&backup).await;
 }
