@@ -8,7 +8,7 @@ use prost::encoding::{encode_varint, encoded_len_varint};
 use quorate_proto::put_payload;
 use quorate_state::mvcc::{Change, ChangeKind, RevisionChanges};
 
-use super::{Events, History, HistoryError, WatchFault, delivery::EVENT_TAG, watcher::EventFormat};
+use super::{Events, History, WatchFault, delivery::EVENT_TAG, watcher::EventFormat};
 
 // Tags of mvccpb.Event and mvccpb.KeyValue: the field number, then three bits for the wire type.
 const EVENT_TYPE: u8 = 1 << 3;
@@ -108,15 +108,15 @@ impl<'a> RevisionEvents<'a> {
     }
 }
 
-/// Appends the event of `change` in this format.
+/// Appends the event of `change`. With `prev_kv`, it has the previous value if that is still stored.
 pub(super) fn append_event(
     out: &mut BytesMut,
     history: &dyn History,
     change: &Change,
     revision: i64,
-    format: EventFormat,
+    prev_kv: bool,
 ) -> Result<(), WatchFault> {
-    let previous = previous(history, change, revision, format.prev_kv)?;
+    let previous = previous(history, change, revision, prev_kv)?;
     write_event(out, change, revision, previous.as_ref());
     Ok(())
 }
@@ -136,7 +136,7 @@ pub(super) fn expect_previous<C: Borrow<Change>>(
     history.expect_previous(&mut keys, bytes_max.min(AT_ONCE_BYTES))
 }
 
-/// The previous record, if it is requested, exists and is not compacted.
+/// The previous record, if it is requested, exists and is still stored.
 fn previous(
     history: &dyn History,
     change: &Change,
@@ -146,11 +146,7 @@ fn previous(
     if !prev_kv || change.creates {
         return Ok(None);
     }
-    match history.previous(&change.key, revision) {
-        Ok(record) => Ok(record),
-        Err(HistoryError::Compacted { .. }) => Ok(None),
-        Err(HistoryError::Fault(what)) => Err(WatchFault(what)),
-    }
+    history.previous(&change.key, revision)
 }
 
 /// Appends one event as protobuf. Its length comes first, so that is computed in advance.

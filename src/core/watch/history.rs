@@ -60,12 +60,12 @@ pub trait History: Send + Sync + 'static {
     /// # Errors
     /// If the state file cannot be read or is damaged.
     fn read_keys_of_deletes(&self, written: &RevisionChanges) -> Result<(), WatchFault>;
-    /// Returns the record that `key` had before main revision `before`. `None` if it had none, or
-    /// it is compacted.
+    /// Returns the record that `key` had before main revision `before`, even if it is compacted.
+    /// `None` if it had none, or a sweep has deleted it.
     ///
     /// # Errors
-    /// [`HistoryError::Fault`] if the state file cannot be read or is damaged.
-    fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError>;
+    /// If the state file cannot be read or is damaged.
+    fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, WatchFault>;
     /// Announces calls of [`Self::previous`] with these keys and revisions, so that a disk can read
     /// their records together, up to about `bytes_max`. It need not use all `changes`.
     ///

@@ -275,9 +275,14 @@ impl History for MemoryHistory {
         Ok(())
     }
 
-    fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError> {
+    fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, WatchFault> {
         let inner = self.0.lock();
-        inner.check(before - 1)?;
+        match inner.check(before - 1) {
+            Ok(()) => {}
+            // This history sweeps as soon as it is compacted.
+            Err(HistoryError::Compacted { .. }) => return Ok(None),
+            Err(HistoryError::Fault(what)) => return Err(WatchFault(what)),
+        }
         Ok(inner
             .latest(key, before)
             .map(|record| record.encode_to_vec().into()))

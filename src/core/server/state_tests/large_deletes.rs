@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use quorate_proto::etcdserverpb::{DeleteRangeRequest, LeaseGrantRequest, PutRequest};
+use quorate_proto::etcdserverpb::{
+    CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, PutRequest,
+};
 use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
     apply::{Command, Proposal},
@@ -68,18 +70,52 @@ fn delete_all(member: &mut TestMember) -> Arc<RevisionChanges> {
 
 /// Returns a hub with one watcher of all keys from `start` on.
 fn watch_from(member: &TestMember, start: &'static str) -> (WatchHub, Arc<MemoryOutlet>) {
-    let history = Arc::new(StoreHistory(Arc::clone(&member.state.store)));
-    let mut hub = WatchHub::new(history, Arc::default(), usize::MAX);
-    let outlet = MemoryOutlet::new(100);
-    hub.open_stream(1, outlet.clone());
-    let spec = WatchSpec {
+    watch(member, keys_from(start), usize::MAX)
+}
+
+fn keys_from(start: &'static str) -> WatchSpec {
+    WatchSpec {
         key: start.into(),
         range_end: "z".into(),
+        prev_kv: true,
         ..WatchSpec::default()
-    };
+    }
+}
+
+/// Returns a hub with one watcher.
+fn watch(
+    member: &TestMember,
+    spec: WatchSpec,
+    response_bytes_max: usize,
+) -> (WatchHub, Arc<MemoryOutlet>) {
+    let history = Arc::new(StoreHistory(Arc::clone(&member.state.store)));
+    let mut hub = WatchHub::new(history, Arc::default(), response_bytes_max);
+    let outlet = MemoryOutlet::new(100);
+    hub.open_stream(1, outlet.clone());
     hub.create(1, spec);
     outlet.queue.lock().clear();
     (hub, outlet)
+}
+
+fn catch_up(hub: &mut WatchHub) {
+    while hub.has_work() {
+        hub.catch_up().unwrap();
+    }
+}
+
+fn compact(member: &mut TestMember, revision: i64) {
+    let request = CompactionRequest {
+        revision,
+        physical: false,
+    };
+    apply(member, Command::Compact(request));
+}
+
+/// Returns the number of events, and of those that have a previous value.
+fn count_previous(outlet: &MemoryOutlet) -> (usize, usize) {
+    let events: Vec<_> = outlet.queue.lock().iter().flat_map(decode).collect();
+    let with_previous = events.iter().filter(|event| event.prev_kv.is_some());
+    (events.len(), with_previous.count())
 }
 
 fn keys_of_events(outlet: &MemoryOutlet) -> Vec<String> {
@@ -135,9 +171,65 @@ fn watcher_gets_a_large_delete_from_the_snapshot_that_has_replaced_it() {
 
     hub.on_changes(&[deleted]).unwrap();
     hub.fall_behind();
-    while hub.has_work() {
-        hub.catch_up().unwrap();
-    }
+    catch_up(&mut hub);
     let expected: Vec<_> = keys().chain(["d".to_owned()]).collect();
     assert_eq!(keys_of_events(&outlet), expected);
+}
+
+/// Regression: operators compact right after a large delete. That overtook the watch thread, and the
+/// events lacked their previous values. An API server then ends its watch, and lists again.
+#[test]
+fn synced_watcher_gets_previous_values_that_are_compacted_and_not_swept() {
+    // With the lower limit, the events are too many to be encoded at once.
+    for response_bytes_max in [usize::MAX, 100 * KEYS] {
+        let mut member = filled();
+        let (mut hub, outlet) = watch(&member, keys_from("a"), response_bytes_max);
+        let revisions = [delete_all(&mut member), put(&mut member, "b".into(), 0)];
+        compact(&mut member, revisions[1].revision);
+
+        hub.on_changes(&revisions).unwrap();
+        assert_eq!(hub.has_work(), response_bytes_max < usize::MAX);
+        catch_up(&mut hub);
+        assert_eq!(count_previous(&outlet), (KEYS + 1, KEYS + 1));
+    }
+}
+
+/// A sweep deletes the records first, and then their entries in the index.
+#[test]
+fn synced_watcher_gets_its_events_at_each_step_of_a_sweep() {
+    let mut counts = Vec::new();
+    while counts.last() != Some(&0) {
+        let mut member = filled();
+        let (mut hub, outlet) = watch_from(&member, "a");
+        let deleted = delete_all(&mut member);
+        compact(&mut member, deleted.revision);
+        member.allow_sweep();
+        for _ in 0..=counts.len() {
+            member.close(KEYS / 4);
+            member.finish();
+        }
+
+        hub.on_changes(&[deleted]).unwrap();
+        let (events, with_previous) = count_previous(&outlet);
+        assert_eq!(events, KEYS);
+        counts.push(with_previous);
+    }
+    assert_eq!(counts, [4, 3, 2, 1, 0].map(|parts| parts * KEYS / 4));
+}
+
+/// As in etcd, the result does not depend on the progress of the sweep.
+#[test]
+fn replay_of_the_compact_revision_has_no_previous_values() {
+    for (start, events) in [("a", KEYS), ("a/1990", 10)] {
+        let mut member = filled();
+        let start_revision = delete_all(&mut member).revision;
+        compact(&mut member, start_revision);
+        let spec = WatchSpec {
+            start_revision,
+            ..keys_from(start)
+        };
+        let (mut hub, outlet) = watch(&member, spec, 100 * KEYS);
+        catch_up(&mut hub);
+        assert_eq!(count_previous(&outlet), (events, 0));
+    }
 }

@@ -76,11 +76,9 @@ impl History for StoreHistory {
         read.map_err(|error| WatchFault(error.to_string()))
     }
 
-    fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError> {
-        match self.read_from(before - 1, |store| store.previous(key, before)) {
-            Err(HistoryError::Compacted { .. }) => Ok(None),
-            read => read,
-        }
+    fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, WatchFault> {
+        let read = self.0.previous(key, before);
+        read.map_err(|error| WatchFault(error.to_string()))
     }
 
     fn expect_previous(

@@ -149,16 +149,25 @@ impl MvccStore {
         Ok((from <= to).then(|| (found.finish(), to)))
     }
 
-    /// Returns the record that `key` had before main revision `before`. The caller must check the
-    /// compact revision before and after.
+    /// Returns the record that `key` had before main revision `before`. `None` if it had none, or a
+    /// sweep has deleted it.
+    ///
+    /// A compaction cannot make the result wrong. Each entry of the index knows until when it was
+    /// the newest version, so an older one never takes the place of a swept one.
     ///
     /// # Errors
-    /// If the state file cannot be read, its index is damaged, or a record is damaged or missing.
+    /// If the state file cannot be read, its index is damaged, or a record is damaged. Also if a
+    /// record that is not compacted is missing.
     pub fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>> {
         let view = View::new(self.backend().state(), before - 1);
-        view.get(&Bytes::copy_from_slice(key))?
-            .map(|found| view.record(&found))
-            .transpose()
+        let Some(found) = view.get(&Bytes::copy_from_slice(key))? else {
+            return Ok(None);
+        };
+        match view.record(&found) {
+            // A sweep deletes records before their entries.
+            Err(BackendError::Missing(_)) if !self.is_readable(&view) => Ok(None),
+            record => record.map(Some),
+        }
     }
 
     /// Announces calls of [`Self::previous`] with these keys and main revisions, up to about

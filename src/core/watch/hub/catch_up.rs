@@ -289,13 +289,9 @@ impl WatchHub {
             if revision != current {
                 (current, bytes_before, count_before) = (revision, encoded.len(), share.count);
             }
-            append_event(
-                &mut encoded,
-                self.history.as_ref(),
-                change,
-                revision,
-                format,
-            )?;
+            let history = self.history.as_ref();
+            let prev_kv = format.prev_kv && self.held.allows_previous(revision, history);
+            append_event(&mut encoded, history, change, revision, prev_kv)?;
             share.count += 1;
             share.encoded_bytes = encoded.len();
             // A single event is never too large, because the flags have allowed its value.

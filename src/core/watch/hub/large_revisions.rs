@@ -231,12 +231,13 @@ impl Encoding {
                 .map_err(|fault| HistoryError::Fault(fault.0))?;
         }
 
+        let prev_kv = format.prev_kv && held.allows_previous(from, history);
         let mut encoded = BytesMut::new();
         while encoded.len() < STEP_BYTES
             && let Some(change) = self.read.pop_front()
         {
             if format.wants(change.kind) {
-                append_event(&mut encoded, history, &change, from, format)
+                append_event(&mut encoded, history, &change, from, prev_kv)
                     .map_err(|fault| HistoryError::Fault(fault.0))?;
                 self.count += 1;
             }
