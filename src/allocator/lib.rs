@@ -27,6 +27,12 @@ pub fn set_purge_delay(delay: Duration) {
     mimalloc::option_set(mi_option_arena_purge_mult, 1);
 }
 
+/// Lets other threads use the calling thread's free memory. It returns to the system after the
+/// [delay](set_purge_delay), unless they do.
+pub fn share() {
+    mimalloc::collect(false);
+}
+
 /// Returns the calling thread's free memory to the system.
 ///
 /// mimalloc checks the pages of a thread only while that thread allocates. After a burst, each idle

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use quorate_core::runtime::set_memory_collector;
+use quorate_core::runtime::{MemoryCollector, set_memory_collector};
 
 const MIB: usize = 1 << 20;
 /// A member with at most this much memory has none to spare.
@@ -26,7 +26,10 @@ pub(super) fn keep_small() {
     if let Err(error) = quorate_platform::keep_memory_small() {
         tracing::debug!(%error, "huge pages stay in use");
     }
-    set_memory_collector(collect);
+    set_memory_collector(MemoryCollector {
+        share: quorate_allocator::share,
+        collect,
+    });
 }
 
 /// Returns the free memory of the calling thread, and that of the C libraries, to the system.

@@ -25,14 +25,28 @@ const NICENESS: i32 = 7;
 /// The shortest time between two returns of a thread's free memory.
 pub const RETURN_INTERVAL: Duration = Duration::from_secs(5);
 
-static MEMORY_COLLECTOR: OnceLock<fn()> = OnceLock::new();
+static MEMORY_COLLECTOR: OnceLock<MemoryCollector> = OnceLock::new();
 
-/// Names the function of the program's allocator that returns a thread's free memory to the system.
-///
-/// The threads of all members then call it every 5 to 10 seconds. A process has one allocator, so
-/// only the first call has an effect.
-pub fn set_memory_collector(collect: fn()) {
-    MEMORY_COLLECTOR.get_or_init(|| collect);
+/// The functions of the program's allocator that take the free memory of the calling thread.
+#[derive(Clone, Copy, Debug)]
+pub struct MemoryCollector {
+    /// Lets other threads use it. A blocking thread calls this after each work, so it must be quick.
+    pub share: fn(),
+    /// Returns it to the system. The other threads call this every 5 to 10 seconds.
+    pub collect: fn(),
+}
+
+/// Sets the functions for the threads of all members. A process has one allocator, so only the first
+/// call has an effect.
+pub fn set_memory_collector(collector: MemoryCollector) {
+    MEMORY_COLLECTOR.get_or_init(|| collector);
+}
+
+/// Lets other threads use this thread's free memory.
+pub(crate) fn share_free_memory() {
+    if let Some(collector) = MEMORY_COLLECTOR.get() {
+        (collector.share)();
+    }
 }
 
 /// Returns this thread's free memory to the system, unless it has just done so.
@@ -48,8 +62,8 @@ pub fn return_free_memory() {
 /// Returns this thread's free memory to the system. A thread must do that after large work, if it
 /// may then be idle.
 pub fn return_free_memory_now() {
-    if let Some(collect) = MEMORY_COLLECTOR.get() {
-        collect();
+    if let Some(collector) = MEMORY_COLLECTOR.get() {
+        (collector.collect)();
     }
 }
 

@@ -12,6 +12,8 @@ use std::{
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use crate::background::share_free_memory;
+
 /// Why work has no result.
 #[derive(Debug, thiserror::Error)]
 pub enum BlockingError {
@@ -31,7 +33,13 @@ pub fn spawn_blocking<T: Send + 'static, W: FnOnce() -> T + Send + 'static>(
 ) -> impl Future<Output = Result<T, BlockingError>> + use<T, W> {
     let (sender, result) = oneshot::channel();
     // The closure is boxed, so that tokio's code for tasks is compiled once and not for each caller.
-    let started = start(Box::new(move || drop(sender.send(work()))));
+    let started = start(Box::new(move || {
+        let result = work();
+        // A result often starts the next work before its thread is idle. So a few turns can keep a
+        // hundred threads alive, and each would hold megabytes of free memory.
+        share_free_memory();
+        drop(sender.send(result));
+    }));
     async move {
         started?;
         result.await.map_err(|_| BlockingError::Aborted)

@@ -4,4 +4,4 @@ pub mod background;
 pub mod blocking;
 pub mod clock;
 
-pub use background::set_memory_collector;
+pub use background::{MemoryCollector, set_memory_collector};
