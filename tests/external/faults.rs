@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use quorate_proto::etcdserverpb::{DeleteRangeRequest, MemberRemoveRequest};
+use quorate_proto::etcdserverpb::{DefragmentRequest, DeleteRangeRequest, MemberRemoveRequest};
 use tokio::process::{Child, Command};
 
 use crate::{
@@ -162,6 +162,33 @@ async fn small_store_is_defragmented_within_the_reserve() {
     // The reserve of this disk is 16 MiB.
     disk.fill(&data_dir, 14 << 20).unwrap();
     storage::run(&cluster, "defrag").await.unwrap();
+}
+
+/// Regression: the old file was freed and measured up to 2 s later, and puts were refused meanwhile.
+#[tokio::test]
+async fn puts_are_accepted_as_soon_as_a_defragmentation_has_made_space() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &["--compression=false"]);
+    let data_dir = cluster.members[0].data_dir.clone();
+    let disk = SmallDisks::mount(std::slice::from_ref(&data_dir), 192);
+    cluster.members[0].wrap_command(disk.command_prefix());
+    cluster.members[0].restart().await;
+    let mut clients = cluster.clients().await;
+    for batch in 0..400 {
+        assert!(put_batch(&mut clients, batch).await);
+    }
+    storage::run(&cluster, "del --prefix 0").await.unwrap();
+    // Only a compaction at a later revision deletes the tombstones.
+    put(&mut clients, "key", "").await;
+    compact_all(&mut clients).await;
+
+    // The reserve of this disk is 32 MiB.
+    disk.fill(&data_dir, 28 << 20).unwrap();
+    clients
+        .maintenance
+        .defragment(DefragmentRequest {})
+        .await
+        .unwrap();
+    assert!(put_batch(&mut clients, 0).await);
 }
 
 /// Regression: the member refused the writes of its clients, although the cluster did not need it.

@@ -1,12 +1,13 @@
 //! Free space of a file system, and the part of it that writes of clients must leave free.
 
 use std::{
+    fs::File,
     io::Write,
     path::{Path, PathBuf},
     sync::atomic::{AtomicBool, Ordering},
 };
 
-use rustix::fs::{StatVfs, statvfs};
+use rustix::fs::{StatVfs, fstatvfs, statvfs};
 
 /// The reserve is the size of the disk divided by this number, up to [`RESERVE_BYTES_MAX`].
 const RESERVE_PART: u64 = 6;
@@ -82,6 +83,11 @@ impl DiskSpace {
     /// [`Disk`] before anything is refused.
     pub fn of(path: &Path) -> Option<Self> {
         Self::from_numbers(&statvfs(path).ok()?)
+    }
+
+    /// Like [`Self::of`], for an open file, which need not have a name.
+    pub(crate) fn of_file(file: &File) -> Option<Self> {
+        Self::from_numbers(&fstatvfs(file).ok()?)
     }
 
     fn from_numbers(disk: &StatVfs) -> Option<Self> {

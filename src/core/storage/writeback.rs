@@ -12,21 +12,36 @@ use std::{
     time::Duration,
 };
 
+use crate::disk_space::DiskSpace;
+
 /// The disk gets this many bytes at a time. At 125 MB a second, a sync waits 34 ms for them.
 pub(crate) const STEP_BYTES: u64 = 4 << 20;
 /// Smaller writes are joined up to this size.
 const BUFFER_BYTES: usize = 256 << 10;
 /// The pause after each step that shortens a file.
 const FREEING_PAUSE: Duration = Duration::from_millis(4);
+/// A disk gets up to this much usable space at once. Refusing writes would be worse than delaying them.
+const FREED_AT_ONCE_BYTES: u64 = 256 << 20;
 
 /// Empties a file on a new thread. It must have no name, and must not be read any more.
+///
+/// On a nearly full disk, up to 256 MiB are freed before this returns.
 pub fn empty_in_steps(file: &File) {
     // After an error the file is closed, which frees it at once.
-    let _ = file.try_clone().and_then(|file| {
-        thread::Builder::new()
-            .name("remove".into())
-            .spawn(move || shrink(&file))
-    });
+    let _ = begin_emptying(file);
+}
+
+fn begin_emptying(file: &File) -> io::Result<()> {
+    let usable = DiskSpace::of_file(file).map_or(u64::MAX, |disk| disk.usable(0));
+    if usable < FREED_AT_ONCE_BYTES {
+        let length = file.metadata()?.len();
+        file.set_len(length.saturating_sub(FREED_AT_ONCE_BYTES - usable))?;
+    }
+    let file = file.try_clone()?;
+    thread::Builder::new()
+        .name("remove".into())
+        .spawn(move || shrink(&file))?;
+    Ok(())
 }
 
 #[expect(clippy::disallowed_methods, reason = "the simulator has no files")]

@@ -59,8 +59,7 @@ impl Flusher {
         let Some((mut running, started)) = state.running.take() else {
             return Ok(false);
         };
-        let source = Arc::clone(running.source());
-        let is_complete = if self.is_current(&source) {
+        let is_complete = if self.is_current(running.source()) {
             running.step(bytes)
         } else {
             // A received snapshot has replaced the source, so there is nothing left to copy.
@@ -71,10 +70,7 @@ impl Flusher {
         match is_complete {
             Ok(false) => state.running = Some((running, started)),
             Ok(true) => {
-                let result = self.use_copy(running, started)?;
-                if result.is_ok() {
-                    state.replaced.push(source);
-                }
+                let result = self.use_copy(running, started, &mut state)?;
                 state.reply(result);
             }
             Err(DefragmentError::Backend(error)) if error.is_damage() => return Err(error),
@@ -88,10 +84,7 @@ impl Flusher {
 
     /// Closes the replaced files that nothing else uses any more, which frees their disk space.
     pub(super) fn close_replaced_files(&self) {
-        self.defragmenting
-            .lock()
-            .replaced
-            .retain(|file| Arc::strong_count(file) > 1 || file.open_readers() > 0);
+        self.defragmenting.lock().close_replaced_files();
     }
 
     pub(super) fn is_defragmenting(&self) -> bool {
@@ -154,7 +147,12 @@ impl Flusher {
 
     /// Replaces the state file by its complete copy. After the inner error, the old file stays in
     /// use.
-    fn use_copy(&self, complete: Defragmentation, started: Instant) -> Result<Outcome> {
+    fn use_copy(
+        &self,
+        complete: Defragmentation,
+        started: Instant,
+        state: &mut Defragmenting,
+    ) -> Result<Outcome> {
         let source = Arc::clone(complete.source());
         let (file, copy) = match complete.finish() {
             Ok(synced) => synced,
@@ -166,6 +164,7 @@ impl Flusher {
             drop(applier);
             // A file is freed gradually only if it has no name when it is closed.
             drop(file);
+            state.replaced.push(source);
             tracing::info!("a received snapshot replaced the state that was being defragmented");
             return Ok(Ok(()));
         }
@@ -176,6 +175,9 @@ impl Flusher {
         if let Some(compressor) = &self.compressor {
             *compressor.lock() = Compressor::default();
         }
+        // A client may write as soon as it has the reply, and need the space of the old file.
+        state.replaced.push(source);
+        state.close_replaced_files();
         let bytes_before = self.signal.disk_sizes().allocated;
         self.measure_disk()?;
         let took = self.clock.now() - started;
@@ -194,6 +196,11 @@ impl Flusher {
 }
 
 impl Defragmenting {
+    fn close_replaced_files(&mut self) {
+        self.replaced
+            .retain(|file| Arc::strong_count(file) > 1 || file.open_readers() > 0);
+    }
+
     fn reply(&mut self, result: Outcome) {
         let result = result.map_err(|error| format!("quorate: {error}"));
         for reply in self.waiting.drain(..) {
