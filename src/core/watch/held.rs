@@ -10,8 +10,6 @@ use quorate_state::{
     mvcc::{RevisionChanges, RevisionPart, Revisions},
 };
 
-use crate::History;
-
 /// A part covers at most this many changes, and ends at this many bytes.
 const PART_CHANGES: usize = 1000;
 const PART_BYTES: usize = 1024 * 1024;
@@ -64,14 +62,6 @@ impl HeldRevisions {
         self.position(revision).is_some()
     }
 
-    /// Whether watchers that are behind get the previous values of `revision`.
-    ///
-    /// A held revision has them until the sweep, like a new one. A replay of the compact revision
-    /// has none. Source: etcd 3.7, `server/etcdserver/api/v3rpc/watch.go`.
-    pub(super) fn allows_previous(&self, revision: i64, history: &dyn History) -> bool {
-        self.contains(revision) || revision > history.compact_revision()
-    }
-
     /// Returns the revisions from `from` on that have at most `bytes_max` together.
     pub(super) fn read(&self, from: i64, bytes_max: usize) -> Revisions {
         let first = self.position(from).unwrap_or(self.revisions.len());
@@ -83,7 +73,7 @@ impl HeldRevisions {
         fitting.cloned().collect()
     }
 
-    /// Like [`History::read_part`]. `None` if `revision` is not held.
+    /// Like [`History::read_part`](crate::History::read_part). `None` if `revision` is not held.
     pub(super) fn read_part(
         &self,
         keys: &KeyRange,

@@ -73,6 +73,18 @@ pub(super) struct Audience {
     pub from: i64,
     pub group: GroupId,
     pub format: EventFormat,
+    /// Whether `from` was the compact revision when they were created.
+    begins_at_compaction: bool,
+}
+
+impl Audience {
+    /// Whether their events of `revision` have previous values, as far as those are still stored.
+    ///
+    /// A watcher gets no value that was compacted before it was created. Source: etcd 3.7,
+    /// `server/etcdserver/api/v3rpc/watch.go`.
+    pub(crate) fn gets_previous(self, revision: i64) -> bool {
+        self.format.prev_kv && !(self.begins_at_compaction && revision == self.from)
+    }
 }
 
 /// The state of a watcher; see the [module](super). `from` is always the next revision to send.
@@ -97,6 +109,8 @@ pub(super) struct Watcher {
     pub format: EventFormat,
     /// The start revision of the request. No progress is reported below it.
     pub start_revision: i64,
+    /// Whether that was the compact revision when the watcher was created.
+    pub starts_at_compaction: bool,
     pub may_fragment: bool,
     pub progress_notify: bool,
     /// No events were sent since the last progress tick of its stream.
@@ -157,6 +171,7 @@ impl Watcher {
             from,
             group: self.group,
             format: self.format,
+            begins_at_compaction: self.starts_at_compaction && from == self.start_revision,
         }
     }
 

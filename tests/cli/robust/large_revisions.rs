@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use crate::common::{
     Clients, Cluster, DEADLINE, put,
-    storage::{put_op, txn},
+    storage::{compact_all, put_op, txn},
 };
 
 const KEYS: usize = 30_000;
@@ -21,6 +21,25 @@ const VALUE_BYTES: usize = 300;
 
 fn key(number: usize) -> String {
     format!("k{number:05}")
+}
+
+fn value(number: usize) -> String {
+    format!("{number:0VALUE_BYTES$}")
+}
+
+async fn put_keys(clients: &mut Clients) {
+    for first in (0..KEYS).step_by(100) {
+        let puts = (first..first + 100).map(|number| put_op(key(number), value(number)));
+        txn(clients, puts).await.unwrap();
+    }
+}
+
+fn delete_until(end: String) -> Request {
+    Request::RequestDeleteRange(DeleteRangeRequest {
+        key: "k".into(),
+        range_end: end.into(),
+        ..Default::default()
+    })
 }
 
 fn watch(id: i64, first: usize, start_revision: i64) -> WatchRequest {
@@ -68,17 +87,8 @@ async fn watchers_get_a_large_delete_whole_beside_a_busy_watcher() {
     // With this memory, the events also exceed the limit for all streams.
     let cluster = Cluster::start(1, &["--memory-bytes=67108864"]).await;
     let mut clients = cluster.clients().await;
-    let value = |number: usize| format!("{number:0VALUE_BYTES$}");
-    for first in (0..KEYS).step_by(100) {
-        let puts = (first..first + 100).map(|number| put_op(key(number), value(number)));
-        txn(&mut clients, puts).await.unwrap();
-    }
-    let delete = Request::RequestDeleteRange(DeleteRangeRequest {
-        key: "k".into(),
-        range_end: "l".into(),
-        ..Default::default()
-    });
-    let revision = txn(&mut clients, [delete]).await.unwrap();
+    put_keys(&mut clients).await;
+    let revision = txn(&mut clients, [delete_until("l".into())]).await.unwrap();
 
     for first in [0, KEYS / 2, KEYS - 5] {
         let events = first_events(cluster.clients().await, first, revision).await;
@@ -90,4 +100,30 @@ async fn watchers_get_a_large_delete_whole_beside_a_busy_watcher() {
         let expected = (first..KEYS).map(|number| (key(number).into(), value(number).into()));
         assert!(expected.eq(deleted), "from key {first}");
     }
+}
+
+/// Regression: the sweep overtook the watch thread while that was busy with the delete.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn compaction_leaves_the_previous_value_for_an_event_behind_a_large_delete() {
+    let cluster = Cluster::single().await;
+    let mut clients = cluster.clients().await;
+    // This is the oldest record, so the sweep begins with it.
+    put(&mut clients, key(KEYS), "previous").await;
+    put_keys(&mut clients).await;
+    let mut streams = Vec::new();
+    for first in (0..8).chain([KEYS]) {
+        let requests = stream::iter([watch(1, first, 0)]).chain(stream::pending());
+        let mut watches = cluster.clients().await.watch;
+        let mut responses = watches.watch(requests).await.unwrap().into_inner();
+        assert!(responses.message().await.unwrap().unwrap().created);
+        streams.push(responses);
+    }
+
+    txn(&mut clients, [delete_until(key(KEYS))]).await.unwrap();
+    put(&mut clients, key(KEYS), "new").await;
+    compact_all(&mut clients).await;
+    let response = timeout(DEADLINE, streams.pop().unwrap().message()).await;
+    let response = response.unwrap().unwrap().unwrap();
+    let previous = response.events[0].prev_kv.as_ref();
+    assert_eq!(previous.unwrap().value, "previous");
 }

@@ -410,12 +410,14 @@ impl ApplyLoop {
                 Effect::Compacted { revision, previous } => {
                     // The hash covers what was readable until now, so it must come before the
                     // sweep.
-                    self.compact_hashes.add(
+                    let sweep_on_drop = self.compact_hashes.add(
                         &self.backend,
                         *revision,
                         *previous,
                         &self.members.read(),
                     );
+                    // So must the events of earlier revisions, which need their previous values.
+                    self.watch.drop_after_delivery(sweep_on_drop);
                 }
                 Effect::MembersChanged => (self.on_members_changed)(),
                 Effect::ClusterVersion { version } => {

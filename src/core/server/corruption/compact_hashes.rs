@@ -54,11 +54,11 @@ struct Job {
     compact_revision: i64,
     kind: CompactionHash,
     value: watch::Sender<Option<u32>>,
-    sweep_on_drop: SweepOnDrop,
+    sweep_on_drop: Arc<SweepOnDrop>,
 }
 
 /// Allows the sweep below a revision when dropped.
-struct SweepOnDrop {
+pub struct SweepOnDrop {
     sweep: Arc<SweepProgress>,
     flush: FlushSignal,
     revision: i64,
@@ -162,17 +162,23 @@ impl CompactHashes {
     }
 
     /// Queues a hash of the history up to `revision`, without what was compacted at `previous`, and
-    /// then allows the sweep. If the hash cannot be queued, the sweep is allowed at once.
-    pub fn add(&self, backend: &Arc<Backend>, revision: i64, previous: i64, members: &Membership) {
-        let sweep_on_drop = SweepOnDrop {
+    /// then allows the sweep. The sweep also waits until the result is dropped.
+    pub fn add(
+        &self,
+        backend: &Arc<Backend>,
+        revision: i64,
+        previous: i64,
+        members: &Membership,
+    ) -> Arc<SweepOnDrop> {
+        let sweep_on_drop = Arc::new(SweepOnDrop {
             sweep: Arc::clone(&self.sweep),
             flush: self.flush.clone(),
             revision,
-        };
+        });
         let as_etcd = members.etcd_mode().hashes_compactions_as_etcd;
         let bytes = self.flush.disk_sizes().in_use;
         if !as_etcd && bytes > SMALL_BYTES && members.iter().count() == 1 {
-            return;
+            return sweep_on_drop;
         }
         let is_full = as_etcd || is_full_hash_due(bytes, previous, revision);
         let kind = match (is_full, as_etcd) {
@@ -186,10 +192,10 @@ impl CompactHashes {
             compact_revision: previous,
             kind,
             value,
-            sweep_on_drop,
+            sweep_on_drop: Arc::clone(&sweep_on_drop),
         }) {
             Ok(()) => {}
-            Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => return,
+            Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => return sweep_on_drop,
         }
         let mut hashes = self.hashes.lock();
         hashes.push_back(Hash {
@@ -202,6 +208,7 @@ impl CompactHashes {
             let keeps_oldest = hashes.iter().rposition(Hash::is_full) == Some(0);
             hashes.remove(usize::from(keeps_oldest));
         }
+        sweep_on_drop
     }
 
     /// Returns the revisions of the compactions after `checked` that members must compare. They are

@@ -233,3 +233,26 @@ fn replay_of_the_compact_revision_has_no_previous_values() {
         assert_eq!(count_previous(&outlet), (events, 0));
     }
 }
+
+/// Regression: it got the compacted values while the revision was held for an older watcher.
+#[test]
+fn watcher_that_is_newer_than_a_compaction_gets_no_compacted_value() {
+    let mut member = filled();
+    let (mut hub, older) = watch(&member, keys_from("a"), 100 * KEYS);
+    let deleted = delete_all(&mut member);
+    let start_revision = deleted.revision;
+    hub.on_changes(&[deleted]).unwrap();
+    compact(&mut member, start_revision);
+
+    let newer = MemoryOutlet::new(100);
+    hub.open_stream(2, newer.clone());
+    let spec = WatchSpec {
+        start_revision,
+        ..keys_from("a")
+    };
+    hub.create(2, spec);
+    newer.queue.lock().clear();
+    catch_up(&mut hub);
+    assert_eq!(count_previous(&older), (KEYS, KEYS));
+    assert_eq!(count_previous(&newer), (KEYS, 0));
+}

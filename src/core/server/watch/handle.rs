@@ -25,6 +25,8 @@ use crate::Account;
 /// The large deletes of one revision count as at most this many bytes. The generation holds their
 /// keys anyway, and an overflow would send all watchers to history.
 const DELETED_BYTES_MAX: usize = 1024 * 1024;
+/// At most this many guards wait for the watch thread. Further ones are dropped at once.
+const GUARDS_MAX: usize = 64;
 
 /// Sends revisions and requests to the watch thread. It is cheap to clone.
 #[derive(Clone)]
@@ -82,6 +84,19 @@ impl WatchHandle {
             } else {
                 mailbox.changes.extend(changes);
                 mailbox.changes_bytes += bytes;
+            }
+        });
+    }
+
+    /// Drops `guard` when the synced watchers have got the revisions that were published so far.
+    /// It does not wait for watchers that are behind.
+    pub(crate) fn drop_after_delivery(&self, guard: impl Send + 'static) {
+        if !self.active() {
+            return;
+        }
+        self.shared.update_mailbox(|mailbox| {
+            if !mailbox.stop && mailbox.guards.len() < GUARDS_MAX {
+                mailbox.guards.push(Box::new(guard));
             }
         });
     }

@@ -35,6 +35,8 @@ pub(crate) struct Shared {
 pub(crate) struct Mailbox {
     pub changes: Vec<Arc<RevisionChanges>>,
     pub changes_bytes: usize,
+    /// See [`WatchHandle::drop_after_delivery`](super::handle::WatchHandle::drop_after_delivery).
+    pub guards: Vec<Box<dyn Send>>,
     /// Revisions were dropped since the last turn.
     pub overflowed: bool,
     pub inputs: VecDeque<Input>,
@@ -98,6 +100,7 @@ impl Shared {
         mailbox.inputs.clear();
         mailbox.listings.clear();
         mailbox.changes = Vec::new();
+        mailbox.guards.clear();
         let streams = std::mem::take(&mut mailbox.streams);
         drop(mailbox);
         for queue in streams.into_values() {
@@ -109,7 +112,8 @@ impl Shared {
 impl Mailbox {
     pub(super) fn is_empty(&self) -> bool {
         let has_requests = !self.inputs.is_empty() || !self.listings.is_empty();
-        self.changes.is_empty() && !has_requests && !self.overflowed && !self.stop
+        let has_revisions = !self.changes.is_empty() || !self.guards.is_empty() || self.overflowed;
+        !has_revisions && !has_requests && !self.stop
     }
 }
 

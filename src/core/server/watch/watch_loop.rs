@@ -78,6 +78,7 @@ impl WatchLoop {
         let mut mailbox = self.shared.mailbox.lock();
         let changes = std::mem::take(&mut mailbox.changes);
         mailbox.changes_bytes = 0;
+        let guards = std::mem::take(&mut mailbox.guards);
         let overflowed = std::mem::take(&mut mailbox.overflowed);
         let count = mailbox.inputs.len().min(REQUESTS_PER_TURN);
         let inputs: Vec<Input> = mailbox.inputs.drain(..count).collect();
@@ -89,6 +90,7 @@ impl WatchLoop {
             hub.fall_behind();
         }
         hub.on_changes(&changes)?;
+        drop(guards);
         for Input {
             stream,
             request,

@@ -258,6 +258,7 @@ impl WatchHub {
             group,
             format,
             from,
+            ..
         } = audience;
         let mut share = Share {
             audience,
@@ -290,7 +291,7 @@ impl WatchHub {
                 (current, bytes_before, count_before) = (revision, encoded.len(), share.count);
             }
             let history = self.history.as_ref();
-            let prev_kv = format.prev_kv && self.held.allows_previous(revision, history);
+            let prev_kv = audience.gets_previous(revision);
             append_event(&mut encoded, history, change, revision, prev_kv)?;
             share.count += 1;
             share.encoded_bytes = encoded.len();

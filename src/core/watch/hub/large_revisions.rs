@@ -231,7 +231,7 @@ impl Encoding {
                 .map_err(|fault| HistoryError::Fault(fault.0))?;
         }
 
-        let prev_kv = format.prev_kv && held.allows_previous(from, history);
+        let prev_kv = self.audience.gets_previous(from);
         let mut encoded = BytesMut::new();
         while encoded.len() < STEP_BYTES
             && let Some(change) = self.read.pop_front()

@@ -99,11 +99,12 @@ impl WatchHub {
             .get_mut(&stream)
             .expect("the caller has found the stream");
         let id = client.choose_id(spec.watch_id);
+        let compact_revision = self.history.compact_revision();
         let from = match spec.start_revision {
             0 => current + 1,
             // Its revision may be held for other watchers, but the first one never is. So the next
             // slice cancels it.
-            start if start < self.history.compact_revision() => 1,
+            start if start < compact_revision => 1,
             start => start,
         };
         let index = self.watchers.insert(Box::new(Watcher {
@@ -116,6 +117,7 @@ impl WatchHub {
                 filters: spec.filters,
             },
             start_revision: spec.start_revision,
+            starts_at_compaction: spec.start_revision == compact_revision,
             may_fragment: spec.fragment,
             progress_notify: spec.progress_notify,
             quiet: true,
