@@ -12,6 +12,8 @@ use rustix::fs::{StatVfs, fstatvfs, statvfs};
 /// The reserve is the size of the disk divided by this number, up to [`RESERVE_BYTES_MAX`].
 const RESERVE_PART: u64 = 6;
 const RESERVE_BYTES_MAX: u64 = 256 << 20;
+/// See [`DiskSpace::is_nearly_full`].
+pub(crate) const NEARLY_FULL_BYTES: u64 = 256 << 20;
 /// With fewer free inodes a disk counts as full, because the log needs new files.
 const INODES_MIN: u64 = 8;
 /// A disk that takes a new file of this size is not full, whatever it reports.
@@ -111,6 +113,11 @@ impl DiskSpace {
         } else {
             self.free.saturating_add(reusable).saturating_sub(reserve)
         }
+    }
+
+    /// Whether less than 256 MiB are usable, so that a short burst of writes may be refused.
+    pub fn is_nearly_full(self) -> bool {
+        self.usable(0) < NEARLY_FULL_BYTES
     }
 
     /// Returns the bytes that the copy of a defragmentation may take. They include half of the

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use crate::disk_space::DiskSpace;
+use crate::disk_space::{DiskSpace, NEARLY_FULL_BYTES};
 
 /// The disk gets this many bytes at a time. At 125 MB a second, a sync waits 34 ms for them.
 pub(crate) const STEP_BYTES: u64 = 4 << 20;
@@ -20,8 +20,6 @@ pub(crate) const STEP_BYTES: u64 = 4 << 20;
 const BUFFER_BYTES: usize = 256 << 10;
 /// The pause after each step that shortens a file.
 const FREEING_PAUSE: Duration = Duration::from_millis(4);
-/// A disk gets up to this much usable space at once. Refusing writes would be worse than delaying them.
-const FREED_AT_ONCE_BYTES: u64 = 256 << 20;
 
 /// Empties a file on a new thread. It must have no name, and must not be read any more.
 ///
@@ -32,10 +30,9 @@ pub fn empty_in_steps(file: &File) {
 }
 
 fn begin_emptying(file: &File) -> io::Result<()> {
-    let usable = DiskSpace::of_file(file).map_or(u64::MAX, |disk| disk.usable(0));
-    if usable < FREED_AT_ONCE_BYTES {
-        let length = file.metadata()?.len();
-        file.set_len(length.saturating_sub(FREED_AT_ONCE_BYTES - usable))?;
+    // Refusing writes would be worse than delaying their syncs.
+    if DiskSpace::of_file(file).is_some_and(DiskSpace::is_nearly_full) {
+        file.set_len(file.metadata()?.len().saturating_sub(NEARLY_FULL_BYTES))?;
     }
     let file = file.try_clone()?;
     thread::Builder::new()

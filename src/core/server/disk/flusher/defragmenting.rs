@@ -5,7 +5,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_storage::backend::{Compressor, Durable, Result};
+use quorate_storage::{
+    backend::{Compressor, Durable, Result},
+    disk_space::DiskSpace,
+};
 
 use super::{Defragmenting, Flusher, MAINTENANCE_TURN};
 use crate::disk::{
@@ -20,6 +23,9 @@ const PACK_STEP_PART: u64 = 64;
 const PACK_FREE_SPACE_PART: u64 = 16;
 /// Free disk space below which nothing is packed.
 const PACK_FREE_BYTES_MIN: u64 = 2 << 20;
+/// The readers of a replaced file get half a second to end. After that, it is closed at a later check.
+const READER_CHECKS_MAX: usize = 100;
+const READER_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// How a defragmentation has ended.
 type Outcome = std::result::Result<(), DefragmentError>;
@@ -175,9 +181,8 @@ impl Flusher {
         if let Some(compressor) = &self.compressor {
             *compressor.lock() = Compressor::default();
         }
-        // A client may write as soon as it has the reply, and need the space of the old file.
         state.replaced.push(source);
-        state.close_replaced_files();
+        self.free_replaced_files(state);
         let bytes_before = self.signal.disk_sizes().allocated;
         self.measure_disk()?;
         let took = self.clock.now() - started;
@@ -192,6 +197,20 @@ impl Flusher {
             "finished defragmenting directory"
         );
         Ok(Ok(()))
+    }
+
+    /// Closes the replaced files. A client may write as soon as its defragmentation has ended. So if
+    /// the disk is nearly full, this waits a short time for their readers.
+    fn free_replaced_files(&self, state: &mut Defragmenting) {
+        for _ in 0..READER_CHECKS_MAX {
+            state.close_replaced_files();
+            let disk = self.files.state_disk_space();
+            if state.replaced.is_empty() || !disk.is_some_and(DiskSpace::is_nearly_full) {
+                return;
+            }
+            #[expect(clippy::disallowed_methods, reason = "simulated disks report no space")]
+            std::thread::sleep(READER_CHECK_INTERVAL);
+        }
     }
 }
 
