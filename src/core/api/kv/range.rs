@@ -11,7 +11,7 @@ use quorate_proto::etcdserverpb::{
     RangeRequest,
     range_request::{SortOrder, SortTarget},
 };
-use quorate_runtime::clock;
+use quorate_runtime::{background::return_free_memory_now, clock};
 use quorate_server::{Account, PinnedRecords, SMALL_BYTES, ServerHandle, Stage, Work};
 use quorate_state::{
     apply::{OpReply, RangeReply, range_options},
@@ -124,7 +124,14 @@ impl ScanTurns {
         for &(work, fraction) in &SORT_TURNS[usize::from(self.is_long)..] {
             let scan = Arc::clone(&scan);
             let sort_bytes_max = memory.budget.shares.sorted_keys / fraction;
-            let attempt = move || scan(sort_bytes_max);
+            let attempt = move || {
+                let found = scan(sort_bytes_max);
+                if self.is_sorted && work != Work::Scan {
+                    // No share counts this memory, so it must not wait for the allocator's delay.
+                    return_free_memory_now();
+                }
+                found
+            };
             let found = run_in_turn(server, memory, work, attempt).await?;
             if found.is_some() || !self.is_sorted {
                 return Ok(found);
