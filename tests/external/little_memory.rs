@@ -164,3 +164,33 @@ async fn member_with_128_mib_sends_history_to_500_streams() {
         .await
         .expect("all streams get their events");
 }
+
+/// Regression: each call kept the buffer of its last chunk, which no share counted.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_with_128_mib_streams_ranges_to_200_clients() {
+    const RANGE_KEYS: usize = 40;
+    let group = Group::create("streams");
+    let command = ServerCommand::under_test().behind(limited(group.as_ref()));
+    let cluster = Cluster::start_with(&command, 1, &[LONG_ELECTION_TIMEOUT]).await;
+    let mut c = cluster.clients().await;
+    for at in 0..RANGE_KEYS {
+        put(&mut c, format!("k{at}"), vec![7; VALUE_BYTES]).await;
+    }
+
+    let streams = (0..200).map(async |_| {
+        let range = RangeRequest {
+            key: "k".into(),
+            range_end: "l".into(),
+            ..Default::default()
+        };
+        let mut chunks = c.kv.clone().range_stream(range).await.unwrap().into_inner();
+        let mut keys = 0;
+        while let Some(chunk) = chunks.message().await.unwrap() {
+            keys += chunk.range_response.unwrap().kvs.len();
+        }
+        assert_eq!(keys, RANGE_KEYS);
+    });
+    tokio::time::timeout(DEADLINE, join_all(streams))
+        .await
+        .expect("all streams end");
+}

@@ -16,7 +16,7 @@ use quorate_listener::{
 use quorate_proto::is_standby;
 use quorate_proto::{
     etcdserverpb::{
-        RangeRequest, auth_server::AuthServer, cluster_server::ClusterServer,
+        auth_server::AuthServer, cluster_server::ClusterServer,
         maintenance_server::MaintenanceServer,
     },
     nested_txn::decode_txn,
@@ -26,9 +26,8 @@ use quorate_proto::{
 };
 use quorate_security::audit::Change;
 use quorate_server::ServerHandle;
-use tonic::{Status, body::Body, codegen::Service, server::Grpc};
+use tonic::{Status, body::Body, codegen::Service};
 use tonic_health::pb::health_server::HealthServer;
-use tonic_prost::ProstCodec;
 
 use super::{
     audited::audited,
@@ -46,7 +45,7 @@ use crate::{
     health::HealthCheck,
     kv::{
         range::range,
-        range_stream::{self, RangeStreamResponse},
+        range_stream::range_stream,
         txn::txn,
         writes::{compact, delete_range, put},
     },
@@ -188,16 +187,7 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> GrpcFuture {
             Status::unimplemented("unknown method RangeStream for service etcdserverpb.KV"),
         ),
         "/etcdserverpb.KV/RangeStream" => {
-            let mut grpc = Grpc::new(ProstCodec::<RangeStreamResponse, RangeRequest>::default())
-                .apply_max_message_size_config(
-                    Some(server.config.message_bytes_max()),
-                    Some(usize::MAX),
-                );
-            by_tonic(async move {
-                Ok(grpc
-                    .server_streaming(range_stream::Method(server), request)
-                    .await)
-            })
+            by_tonic(async { Ok(respond_with_stream(range_stream(server, request).await)) })
         }
         _ => refuse(Status::unimplemented("")),
     }

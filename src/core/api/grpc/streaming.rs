@@ -1,4 +1,4 @@
-//! The bidirectional streams of watches and lease renewals.
+//! The streams of watches, lease renewals and ranges.
 //!
 //! tonic would keep two growing buffers for each stream. Here an idle stream has none, and
 //! responses are encoded once, into a buffer of their exact size. A large one is encoded in pieces,

@@ -9,13 +9,18 @@
 //!
 //! Keys are always sent in their own order. [`validate::range_stream`] refuses any other.
 
-use std::pin::Pin;
+use std::{iter::once, sync::Arc};
 
 use bytes::Bytes;
-use prost::Message as _;
+use http::Request;
+use prost::{
+    Message as _,
+    encoding::{WireType, encode_key, encode_varint},
+};
+use quorate_listener::grpc::request_body::RequestBody;
 use quorate_proto::etcdserverpb::RangeRequest;
 use quorate_runtime::{background::spawn_task, clock};
-use quorate_server::{Charge, Phase, ServerHandle, Subject, Work, api_error::ApiError};
+use quorate_server::{Account, Charge, Phase, ServerHandle, Subject, Work, api_error::ApiError};
 use quorate_state::{
     apply::{OpReply, RangeReply, range_options},
     auth::{AuthStore, Author},
@@ -23,13 +28,14 @@ use quorate_state::{
 };
 use quorate_storage::backend::BackendError;
 use tokio::sync::mpsc;
-use tokio_stream::{Stream, StreamExt, wrappers::ReceiverStream};
-use tonic::{Request, Response, Status, server::ServerStreamingService};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::Status;
 
 use super::{encoding::encode_copied, validate};
 use crate::grpc::{
     credentials::{RequestCredentials, check_auth_unchanged, check_metadata},
     reads::{read_at, run_in_turn},
+    streaming::{Pieces, Requests, StreamMessage},
 };
 
 /// Maximum number of keys in the first chunk.
@@ -37,41 +43,66 @@ const FIRST_CHUNK_KEYS: usize = 10;
 /// Chunks that may wait for a slow client.
 const CHUNKS_AHEAD: usize = 2;
 
-/// The message of `etcdserverpb`, with its content already encoded.
-#[derive(prost::Message)]
-pub(crate) struct RangeStreamResponse {
-    #[prost(bytes = "bytes", required, tag = "1")]
-    range_response: Bytes,
+/// The field number of `range_response` in etcd's `RangeStreamResponse`.
+const RANGE_RESPONSE_FIELD: u32 = 1;
+
+/// A `RangeStreamResponse` that waits for its client.
+pub(crate) struct StreamedChunk {
+    /// The start of the field: its tag and its length.
+    head: Vec<u8>,
+    /// The encoded `RangeResponse`, and its charge to the connection's unread bytes. The listener
+    /// charges it anew when it is sent.
+    range_response: Option<(Bytes, Charge)>,
 }
 
-/// The method `RangeStream`, for tonic.
-pub(crate) struct Method(pub ServerHandle);
+type QueuedChunk = Result<StreamedChunk, Status>;
 
-type Chunks = Pin<Box<dyn Stream<Item = Result<RangeStreamResponse, Status>> + Send>>;
+impl StreamedChunk {
+    fn new(range_response: Vec<u8>, memory: &Arc<Account>) -> Self {
+        let mut head = Vec::new();
+        encode_key(RANGE_RESPONSE_FIELD, WireType::LengthDelimited, &mut head);
+        encode_varint(range_response.len() as u64, &mut head);
+        let charge = memory.charge(Phase::Unread, range_response.len());
+        Self {
+            head,
+            range_response: Some((range_response.into(), charge)),
+        }
+    }
 
-/// A chunk and its charge to the connection's unread bytes. The listener charges it anew when it
-/// leaves the queue.
-type QueuedChunk = (Result<RangeStreamResponse, Status>, Option<Charge>);
-
-impl ServerStreamingService<RangeRequest> for Method {
-    type Response = RangeStreamResponse;
-    type ResponseStream = Chunks;
-    type Future = Pin<Box<dyn Future<Output = Result<Response<Chunks>, Status>> + Send>>;
-
-    fn call(&mut self, request: Request<RangeRequest>) -> Self::Future {
-        Box::pin(range_stream(self.0.clone(), request))
+    fn end(&self) -> &[u8] {
+        self.range_response.as_ref().map_or(&[], |(bytes, _)| bytes)
     }
 }
 
-/// Checks the request, and starts a task that sends the chunks.
-async fn range_stream(
+impl StreamMessage for StreamedChunk {
+    fn bytes(&self) -> usize {
+        self.head.len() + self.end().len()
+    }
+
+    fn append_to(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&self.head);
+        out.extend_from_slice(self.end());
+    }
+
+    fn split_off_end(&mut self) -> Option<Pieces> {
+        let end = once(self.range_response.take()?);
+        Some(Box::new(end.map(|(bytes, _charge)| bytes)))
+    }
+}
+
+/// Serves `RangeStream`: checks the request, and starts a task that sends the chunks.
+///
+/// # Errors
+/// If the request is malformed or not permitted, or no quorum confirms the read.
+pub(crate) async fn range_stream(
     server: ServerHandle,
-    request: Request<RangeRequest>,
-) -> Result<Response<Chunks>, Status> {
-    check_metadata(&server, request.metadata().as_ref())?;
-    let credentials =
-        RequestCredentials::of(&server, request.metadata().as_ref(), request.extensions());
-    let request = request.into_inner();
+    request: Request<RequestBody>,
+) -> Result<ReceiverStream<QueuedChunk>, Status> {
+    let (head, body) = request.into_parts();
+    check_metadata(&server, &head.headers)?;
+    let credentials = RequestCredentials::of(&server, &head.headers, &head.extensions);
+    let mut requests = Requests::new(&head.headers, body, server.config.message_bytes_max())?;
+    let request: RangeRequest = requests.next().await?.ok_or(Status::internal("EOF"))?;
     Subject::set_keys(&request.key, &request.range_end);
     Subject::set_request_bytes(request.encoded_len());
     validate::range_stream(&request)?;
@@ -102,12 +133,10 @@ async fn range_stream(
         };
         if let Err(status) = sending.await {
             // This fails if the client has disconnected.
-            let _ = chunks.send((Err(status), None)).await;
+            let _ = chunks.send(Err(status)).await;
         }
     });
-    Ok(Response::new(Box::pin(
-        ReceiverStream::new(stream).map(|(chunk, _)| chunk),
-    )))
+    Ok(ReceiverStream::new(stream))
 }
 
 /// Progress of a stream.
@@ -241,7 +270,6 @@ async fn send_all(
         // The size of a chunk is known only afterwards.
         (response, progress) = run_in_turn(server, memory, Work::Part(usize::MAX), read).await?;
         timer.succeeded(clock::now());
-        let charge = Some(memory.charge(Phase::Unread, response.len()));
         // Check again for each chunk, since permissions may have changed.
         if let Some(revision) = auth_revision {
             server
@@ -256,12 +284,7 @@ async fn send_all(
             .metrics
             .activity
             .read(client, &first_key, response.len());
-        slot.send((
-            Ok(RangeStreamResponse {
-                range_response: response.into(),
-            }),
-            charge,
-        ));
+        slot.send(Ok(StreamedChunk::new(response, memory)));
         if progress.is_done {
             return Ok(());
         }
@@ -344,7 +367,7 @@ mod tests {
         // With one slot, the second chunk is read after the first one was received.
         let (chunks, mut stream) = mpsc::channel::<QueuedChunk>(1);
         let change_after_first = async {
-            let first = stream.recv().await.unwrap().0.unwrap();
+            let first = stream.recv().await.unwrap().unwrap();
             let change = AuthCommand::RoleAdd(AuthRoleAddRequest { name: "r".into() });
             auth.apply(
                 &change,
@@ -354,10 +377,7 @@ mod tests {
                 &Generation::default(),
             )
             .unwrap();
-            RangeResponse::decode(first.range_response)
-                .unwrap()
-                .kvs
-                .len()
+            RangeResponse::decode(first.end()).unwrap().kvs.len()
         };
         let credentials = RequestCredentials::default();
         let sending = send_all(
