@@ -1,7 +1,7 @@
 //! Requests that must cost little: endless, deep, huge, or never read.
 
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::{StreamExt, future::join_all, stream};
 use http::Request;
 use http_body_util::Empty;
 use tokio::{io::AsyncWriteExt, net::TcpStream, time::timeout};
@@ -12,6 +12,8 @@ use crate::common::{
     http::{read, send},
     put, wait_until,
 };
+
+const LITTLE_MEMORY: &str = "--memory-bytes=67108864";
 
 #[tokio::test]
 async fn errors_say_what_is_wrong() {
@@ -73,6 +75,38 @@ async fn huge_listing_is_refused() {
     let unread = client.send("GET", "/v2/keys/big/0", FORM, "").await;
     assert_eq!(unread.status(), 200);
     assert_eq!(children(&client.get("/big").await).len(), 4);
+}
+
+/// Regression: the limit was 64 MiB whatever the memory, so two listings ended a small member.
+#[tokio::test]
+async fn limit_of_a_listing_follows_the_memory() {
+    let cluster = Cluster::start(1, &[LITTLE_MEMORY]).await;
+    let client = Client::of(&cluster.members[0]);
+    let mut v3 = cluster.clients().await;
+    for at in 0..5 {
+        let value = vec![b'v'; 1_000_000];
+        put(&mut v3, format!("/big/{}/{at}", at / 4), value).await;
+    }
+    assert_eq!(children(&client.get("/big/0").await).len(), 4);
+    let (status, refusal) = client.ask("GET", "/big?recursive=true", "").await;
+    assert_eq!(status, 400);
+    let cause = refusal["cause"].as_str().unwrap();
+    assert!(cause.contains("larger than 4194304 bytes"), "{cause}");
+}
+
+/// Regression: no share counted these writes, and 40 of them ended a member with 128 MiB.
+#[tokio::test]
+async fn large_writes_in_progress_are_limited_by_the_memory() {
+    let mut cluster = Cluster::stable(2, &[LITTLE_MEMORY]).await;
+    let client = Client::of(&cluster.members[0]);
+    let form = format!("value={}", "v".repeat(1_000_000));
+    client.put("/k", &form).await;
+
+    // Without a quorum, the writes stay in progress.
+    cluster.members[1].kill();
+    let writes = stream::iter(0..7).map(|_| client.ask("PUT", "/k", &form));
+    let mut answers = writes.buffer_unordered(7);
+    assert_eq!(answers.next().await.unwrap().0, 429);
 }
 
 #[tokio::test]

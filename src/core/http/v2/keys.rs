@@ -33,6 +33,11 @@ use quorate_api::grpc::{
 
 /// Bytes of a listing. A larger one is refused.
 const LISTING_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// A listing may also take only this part of the memory for unread responses. Two are built at a
+/// time, and each needs up to three times its size meanwhile.
+const LISTING_PART: usize = 2;
+/// A write holds this many copies of its value: in the body, decoded, and twice in the response.
+const COPIES_OF_VALUE: usize = 4;
 
 /// Serves a request for a key.
 pub(crate) async fn serve(api: &KeysApi, call: &Call, credentials: &RequestCredentials) -> Answer {
@@ -59,6 +64,8 @@ async fn write(
     parameters: &Parameters,
     credentials: &RequestCredentials,
 ) -> Answer {
+    let memory = credentials.memory(server);
+    let _charge = memory.charge_request(COPIES_OF_VALUE * call.body.len())?;
     let write = parameters.write(call, server.clock.unix_millis());
     let TreeReply {
         revision,
@@ -207,15 +214,14 @@ impl Listing {
     /// in one of the few turns for that.
     async fn read(&self, credentials: &RequestCredentials) -> Result<(Bytes, i64), Error> {
         let memory = credentials.memory(&self.server);
-        let small_bytes = LISTING_BYTES_MAX.min(memory.budget.scan_bytes() / 4);
+        let bytes_max = LISTING_BYTES_MAX.min(memory.budget.shares.unread_responses / LISTING_PART);
+        let small_bytes = bytes_max.min(memory.budget.scan_bytes() / 4);
         if let Some(small) = self.read_within(memory, Work::Scan, small_bytes).await? {
             return Ok(small);
         }
-        let large = self
-            .read_within(memory, Work::Json, LISTING_BYTES_MAX)
-            .await?;
+        let large = self.read_within(memory, Work::Json, bytes_max).await?;
         let cause = format!(
-            "the listing is larger than {LISTING_BYTES_MAX} bytes; read subdirectories, or \
+            "the listing is larger than {bytes_max} bytes; read subdirectories, or \
              use the v3 API"
         );
         large.ok_or_else(|| Invalid::Field.because(cause))
