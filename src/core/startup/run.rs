@@ -220,6 +220,8 @@ fn serve(
     let server = member.server().clone();
     preload_state(&server);
     jobs.spawn(run_background_jobs(server.clone()).boxed());
+    let watch = member.watch().clone();
+    jobs.spawn(watch.run_guard_expiry(server.clock.clone()).boxed());
     if is_restart {
         jobs.spawn(
             update_peers(config.clone(), server.clone(), Arc::clone(member.outbox())).boxed(),

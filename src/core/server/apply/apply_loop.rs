@@ -417,7 +417,7 @@ impl ApplyLoop {
                         &self.members.read(),
                     );
                     // So must the events of earlier revisions, which need their previous values.
-                    self.watch.drop_after_delivery(sweep_on_drop);
+                    self.watch.keep_until_delivered(*revision, sweep_on_drop);
                 }
                 Effect::MembersChanged => (self.on_members_changed)(),
                 Effect::ClusterVersion { version } => {

@@ -10,6 +10,7 @@ use quorate_config::{
     MemoryShares,
     limits::{WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT},
 };
+use quorate_runtime::clock::Clock;
 use quorate_watch::{History, HubStats, Interest, RevisionChanges, StreamId, WatchHub};
 use tokio::sync::{Semaphore, oneshot};
 use tonic::Status;
@@ -20,13 +21,11 @@ use super::{
     stream::{WatchRequests, WatchResponses},
     watch_loop::WatchLoop,
 };
-use crate::Account;
+use crate::{Account, checks::CHECK_INTERVAL};
 
 /// The large deletes of one revision count as at most this many bytes. The generation holds their
 /// keys anyway, and an overflow would send all watchers to history.
 const DELETED_BYTES_MAX: usize = 1024 * 1024;
-/// At most this many guards wait for the watch thread. Further ones are dropped at once.
-const GUARDS_MAX: usize = 64;
 
 /// Sends revisions and requests to the watch thread. It is cheap to clone.
 #[derive(Clone)]
@@ -88,17 +87,27 @@ impl WatchHandle {
         });
     }
 
-    /// Drops `guard` when the synced watchers have got the revisions that were published so far.
-    /// It does not wait for watchers that are behind.
-    pub(crate) fn drop_after_delivery(&self, guard: impl Send + 'static) {
+    /// Keeps the guard of the compaction at `revision` until the synced watchers have got the
+    /// revisions that were published so far. It does not wait for watchers that are behind.
+    pub(crate) fn keep_until_delivered(&self, revision: i64, guard: impl Send + 'static) {
         if !self.active() {
             return;
         }
         self.shared.update_mailbox(|mailbox| {
-            if !mailbox.stop && mailbox.guards.len() < GUARDS_MAX {
-                mailbox.guards.push(Box::new(guard));
+            if !mailbox.stop {
+                mailbox.guards.insert(revision, Box::new(guard));
             }
         });
+    }
+
+    /// Drops the guards that have waited for 1 to 2 s. Otherwise the state file would grow while
+    /// the watch thread lags. It never returns.
+    pub async fn run_guard_expiry(self, clock: Clock) {
+        loop {
+            let newest = self.shared.mailbox.lock().newest_guard();
+            clock.sleep_to_multiple(CHECK_INTERVAL).await;
+            self.shared.mailbox.lock().drop_guards(newest);
+        }
     }
 
     /// Notifies the hub that the store was replaced by a newer one. All watchers continue from its

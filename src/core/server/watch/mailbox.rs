@@ -2,10 +2,12 @@
 //!
 //! - Revisions are limited by number and bytes. Beyond that all are dropped, and the hub reads them
 //!   from history. So apply never waits.
+//! - Guards delay the sweep of a compaction until the revisions before it are delivered, but for at
+//!   most 2 s.
 //! - Requests are limited per stream. Each holds one of its stream's permits until it was handled.
 
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::{BTreeMap, HashMap, VecDeque},
     sync::{Arc, atomic::AtomicU64},
     thread::JoinHandle,
 };
@@ -35,8 +37,8 @@ pub(crate) struct Shared {
 pub(crate) struct Mailbox {
     pub changes: Vec<Arc<RevisionChanges>>,
     pub changes_bytes: usize,
-    /// See [`WatchHandle::drop_after_delivery`](super::handle::WatchHandle::drop_after_delivery).
-    pub guards: Vec<Box<dyn Send>>,
+    /// What delays the sweeps of compactions, by their revisions.
+    pub guards: BTreeMap<i64, Box<dyn Send>>,
     /// Revisions were dropped since the last turn.
     pub overflowed: bool,
     pub inputs: VecDeque<Input>,
@@ -110,6 +112,16 @@ impl Shared {
 }
 
 impl Mailbox {
+    /// Returns the revision of the newest guard, or 0.
+    pub(super) fn newest_guard(&self) -> i64 {
+        self.guards.keys().next_back().copied().unwrap_or(0)
+    }
+
+    /// Drops the guards up to this revision.
+    pub(super) fn drop_guards(&mut self, newest: i64) {
+        self.guards.retain(|revision, _| *revision > newest);
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         let has_requests = !self.inputs.is_empty() || !self.listings.is_empty();
         let has_revisions = !self.changes.is_empty() || !self.guards.is_empty() || self.overflowed;

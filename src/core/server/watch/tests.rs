@@ -10,6 +10,7 @@ use bytes::Bytes;
 use quorate_config::limits::{
     WATCH_FEED_REVISIONS, WATCH_QUEUE_RESPONSES, WATCH_REQUESTS_IN_FLIGHT,
 };
+use quorate_runtime::clock::Clock;
 use quorate_watch::{
     Delivery, Notice, WatchSpec,
     testing::{MemoryHistory, decode, put, show},
@@ -228,4 +229,26 @@ async fn stopping_ends_open_and_new_streams() {
     assert!(next(&mut open).await.is_err());
     let (_requests, mut later) = rig.handle.open_stream();
     assert!(next(&mut later).await.is_err());
+}
+
+/// Regression: a watch thread that lagged delayed all sweeps, and the state file grew.
+#[tokio::test]
+async fn guard_ends_with_the_next_turn_or_expires() {
+    let history = Arc::new(MemoryHistory::default());
+    let shares = quorate_config::MemoryShares::of(usize::MAX);
+    let (handle, mut watch_loop) = WatchHandle::new(history, shares);
+    let (requests, _responses) = handle.open_stream();
+    requests.create(watch_key("a", 0)).await;
+    watch_loop.turn().unwrap();
+    let guard = Arc::new(());
+    let is_kept = || Arc::strong_count(&guard) > 1;
+
+    handle.keep_until_delivered(2, Arc::clone(&guard));
+    assert!(is_kept() && watch_loop.has_work());
+    watch_loop.turn().unwrap();
+    assert!(!is_kept());
+
+    handle.keep_until_delivered(3, Arc::clone(&guard));
+    tokio::spawn(handle.run_guard_expiry(Clock::System));
+    until("the guard expires without a turn", || !is_kept()).await;
 }

@@ -78,7 +78,7 @@ impl WatchLoop {
         let mut mailbox = self.shared.mailbox.lock();
         let changes = std::mem::take(&mut mailbox.changes);
         mailbox.changes_bytes = 0;
-        let guards = std::mem::take(&mut mailbox.guards);
+        let newest_guard = mailbox.newest_guard();
         let overflowed = std::mem::take(&mut mailbox.overflowed);
         let count = mailbox.inputs.len().min(REQUESTS_PER_TURN);
         let inputs: Vec<Input> = mailbox.inputs.drain(..count).collect();
@@ -90,7 +90,7 @@ impl WatchLoop {
             hub.fall_behind();
         }
         hub.on_changes(&changes)?;
-        drop(guards);
+        self.shared.mailbox.lock().drop_guards(newest_guard);
         for Input {
             stream,
             request,
