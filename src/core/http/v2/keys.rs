@@ -5,7 +5,7 @@ use http::StatusCode;
 use prost::Message;
 use quorate_security::{audit::Change, users::Caller};
 use quorate_server::{
-    Account, ServerHandle, Work,
+    Account, SMALL_BYTES, ServerHandle, Work,
     api_error::{ApiError, read_result, unexpected_reply},
 };
 use quorate_state::{
@@ -33,10 +33,10 @@ use quorate_api::grpc::{
 
 /// Bytes of a listing. A larger one is refused.
 const LISTING_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// A listing may also take only this part of the memory for unread responses. Two are built at a
-/// time, and each needs up to three times its size meanwhile.
-const LISTING_PART: usize = 2;
-/// A write holds this many copies of its value: in the body, decoded, and twice in the response.
+/// A large listing takes the turn and the memory of a large sort. While it is built, it needs up to
+/// this many times its size.
+const COPIES_OF_LISTING: usize = 3;
+/// A write holds this many copies of its value: in the body, decoded, and twice in the reply.
 const COPIES_OF_VALUE: usize = 4;
 
 /// Serves a request for a key.
@@ -104,12 +104,25 @@ async fn write(
             event.previous = None;
         }
     }
-    Ok(response::success(
-        server,
-        status,
-        revision,
-        response::event_line(server, &event),
-    ))
+    let body = line_of_write(server, memory, event).await?;
+    Ok(response::success(server, status, revision, body))
+}
+
+/// Returns the response to a write. A large one waits for memory, because escapes can make a value
+/// six times as large.
+async fn line_of_write(
+    server: &ServerHandle,
+    memory: &Account,
+    event: Event,
+) -> Result<Bytes, Status> {
+    let nodes = event.previous.iter().chain([&event.node]);
+    let value_bytes: usize = nodes.flat_map(|node| &node.value).map(Bytes::len).sum();
+    if value_bytes <= SMALL_BYTES {
+        return Ok(response::event_line(server, &event));
+    }
+    let on_thread = server.clone();
+    let encode = move || Ok(response::event_line(&on_thread, &event));
+    run_in_turn(server, memory, Work::Json, encode).await
 }
 
 async fn propose(
@@ -211,19 +224,22 @@ struct Listing {
 
 impl Listing {
     /// Returns the JSON and its index. It is built in one piece, so a large listing is read again
-    /// in one of the few turns for that.
+    /// in the only turn for that.
     async fn read(&self, credentials: &RequestCredentials) -> Result<(Bytes, i64), Error> {
         let memory = credentials.memory(&self.server);
-        let bytes_max = LISTING_BYTES_MAX.min(memory.budget.shares.unread_responses / LISTING_PART);
+        let bytes_max = LISTING_BYTES_MAX.min(memory.budget.shares.sorted_keys / COPIES_OF_LISTING);
         let small_bytes = bytes_max.min(memory.budget.scan_bytes() / 4);
         if let Some(small) = self.read_within(memory, Work::Scan, small_bytes).await? {
             return Ok(small);
         }
-        let large = self.read_within(memory, Work::Json, bytes_max).await?;
-        let cause = format!(
+        let large = self.read_within(memory, Work::LargeSort, bytes_max).await?;
+        let mut cause = format!(
             "the listing is larger than {bytes_max} bytes; read subdirectories, or \
              use the v3 API"
         );
+        if bytes_max < LISTING_BYTES_MAX {
+            cause += "; a member with more memory has a higher limit";
+        }
         large.ok_or_else(|| Invalid::Field.because(cause))
     }
 

@@ -20,7 +20,7 @@ pub enum Work {
     Scan,
     /// Scans many ranges, or sorts by value or many keys. That may take as long as hundreds of scans.
     LongScan,
-    /// Runs one sort, which may take all the memory for sorts.
+    /// Runs one sort, or one large listing of the v2 API. It may take all the memory for sorts.
     LargeSort,
     /// Reads the next part of a response, of this many bytes.
     Part(usize),
