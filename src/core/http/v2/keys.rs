@@ -5,12 +5,14 @@ use http::StatusCode;
 use prost::Message;
 use quorate_security::{audit::Change, users::Caller};
 use quorate_server::{
-    Account, SMALL_BYTES, ServerHandle, Work,
+    Account, ServerHandle, Work,
     api_error::{ApiError, read_result, unexpected_reply},
 };
 use quorate_state::{
     apply::{Command, Reply},
-    tree::{Action, Event, Node, Reader, Scope, TreeRefusal, TreeReply, TreeWrite, path},
+    tree::{
+        Action, Event, Node, Reader, Scope, TreeRefusal, TreeReply, TreeWrite, escaped_bytes, path,
+    },
 };
 use quorate_storage::backend::BackendError;
 use serde_json::json;
@@ -36,8 +38,6 @@ const LISTING_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// A large listing takes the turn and the memory of a large sort. While it is built, it needs up to
 /// this many times its size.
 const COPIES_OF_LISTING: usize = 3;
-/// A write holds this many copies of its value: in the body, decoded, and twice in the reply.
-const COPIES_OF_VALUE: usize = 4;
 
 /// Serves a request for a key.
 pub(crate) async fn serve(api: &KeysApi, call: &Call, credentials: &RequestCredentials) -> Answer {
@@ -64,9 +64,9 @@ async fn write(
     parameters: &Parameters,
     credentials: &RequestCredentials,
 ) -> Answer {
-    let memory = credentials.memory(server);
-    let _charge = memory.charge_request(COPIES_OF_VALUE * call.body.len())?;
     let write = parameters.write(call, server.clock.unix_millis());
+    let memory = credentials.memory(server);
+    let _charge = memory.charge_request(memory_bytes(call, &write))?;
     let TreeReply {
         revision,
         result,
@@ -104,25 +104,18 @@ async fn write(
             event.previous = None;
         }
     }
-    let body = line_of_write(server, memory, event).await?;
-    Ok(response::success(server, status, revision, body))
+    Ok(response::success(
+        server,
+        status,
+        revision,
+        response::event_line(server, &event),
+    ))
 }
 
-/// Returns the response to a write. A large one waits for memory, because escapes can make a value
-/// six times as large.
-async fn line_of_write(
-    server: &ServerHandle,
-    memory: &Account,
-    event: Event,
-) -> Result<Bytes, Status> {
-    let nodes = event.previous.iter().chain([&event.node]);
-    let value_bytes: usize = nodes.flat_map(|node| &node.value).map(Bytes::len).sum();
-    if value_bytes <= SMALL_BYTES {
-        return Ok(response::event_line(server, &event));
-    }
-    let on_thread = server.clone();
-    let encode = move || Ok(response::event_line(&on_thread, &event));
-    run_in_turn(server, memory, Work::Json, encode).await
+/// Returns the memory of a write: its body, its decoded value, and its response. That also has the
+/// previous value, which is assumed to be as large.
+fn memory_bytes(call: &Call, write: &TreeWrite) -> usize {
+    call.body.len() + write.value.len() + 2 * escaped_bytes(&write.value)
 }
 
 async fn propose(

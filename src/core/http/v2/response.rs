@@ -41,7 +41,10 @@ pub(crate) fn success(
 
 /// Returns an event as a line of JSON.
 pub(crate) fn event_line(server: &ServerHandle, event: &Event) -> Bytes {
-    json_line(&Timed(event, server.clock.unix_millis()))
+    // A buffer that grows would need several times the size of a large value.
+    let nodes = event.previous.iter().chain([&event.node]);
+    let buffer = Vec::with_capacity(nodes.map(Node::json_bytes).sum());
+    json_line_in(buffer, &Timed(event, server.clock.unix_millis()))
 }
 
 pub(crate) fn json(status: StatusCode, value: &impl Serialize) -> Response<Body> {
@@ -49,7 +52,11 @@ pub(crate) fn json(status: StatusCode, value: &impl Serialize) -> Response<Body>
 }
 
 pub(crate) fn json_line(value: &impl Serialize) -> Bytes {
-    let mut line = serde_json::to_vec(value).expect("all names are strings");
+    json_line_in(Vec::new(), value)
+}
+
+fn json_line_in(mut line: Vec<u8>, value: &impl Serialize) -> Bytes {
+    serde_json::to_writer(&mut line, value).expect("all names are strings");
     line.push(b'\n');
     line.shrink_to_fit();
     line.into()

@@ -33,7 +33,7 @@ mod tests;
 mod write;
 
 pub use events::EventFilter;
-pub use node::{Action, Event, Node, Problem, TreeRefusal};
+pub use node::{Action, Event, Node, Problem, TreeRefusal, escaped_bytes};
 pub use read::Reader;
 pub use scope::Scope;
 pub use store::Tree;

@@ -42,21 +42,20 @@ impl Node {
     }
 
     /// Returns an upper bound for its bytes as JSON, without children.
-    pub(crate) fn json_bytes(&self) -> usize {
-        let escaped = |byte: &u8| match byte {
-            0..0x20 => 6,
-            b'"' | b'\\' => 2,
-            0x80.. => 3,
-            _ => 1,
-        };
-        NODE_BYTES
-            + self
-                .path
-                .iter()
-                .chain(self.value.iter().flatten())
-                .map(escaped)
-                .sum::<usize>()
+    pub fn json_bytes(&self) -> usize {
+        NODE_BYTES + escaped_bytes(&self.path) + self.value.as_deref().map_or(0, escaped_bytes)
     }
+}
+
+/// Returns an upper bound for the bytes of a text in JSON, where invalid UTF-8 is replaced.
+pub fn escaped_bytes(text: &[u8]) -> usize {
+    let escaped = |byte: &u8| match byte {
+        0..0x20 => 6,
+        b'"' | b'\\' => 2,
+        0x80.. => 3,
+        _ => 1,
+    };
+    text.iter().map(escaped).sum()
 }
 
 /// An operation on the tree. The numbers are stored.
