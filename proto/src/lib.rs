@@ -27,6 +27,9 @@ pub use unary::Encoded;
 /// The error in a `Status` response, and in the health checks, of a member whose writes stall.
 pub const CANNOT_COMMIT: &str = "quorate: the cluster has a leader, but commits nothing";
 
+/// The error in the health checks of a member that waits. A colon and the reason follow.
+pub const NOT_SERVING: &str = "the member does not serve clients yet";
+
 /// Keys, values and events.
 pub mod mvccpb {
     tonic::include_proto!("mvccpb");

@@ -10,11 +10,14 @@ use quorate_net::{
     http_limits::{self, Windows},
     tls::connect::Connector,
 };
+use quorate_proto::NOT_SERVING;
 use tonic::body::Body;
 use tower_service::Service;
 
 /// Largest accepted page.
 const PAGE_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// A longer reason to wait is ignored.
+const REASON_BYTES_MAX: usize = 16 * 1024;
 
 /// Fetches a page over a new connection.
 ///
@@ -59,6 +62,23 @@ async fn send(connector: &Connector, path: &str) -> anyhow::Result<Response<Body
             .call(Request::get(path).body(Body::empty())?)
             .await?);
     }
+    send_in_http_1(connector, path).await
+}
+
+/// Asks `/readyz` why a member serves no clients yet. Returns `None` for any other response, and for
+/// none. The caller limits the time.
+pub(crate) async fn fetch_waiting_reason(connector: Connector) -> Option<String> {
+    let response = send_in_http_1(&connector.with_http_1(), "/readyz").await;
+    let body = Limited::new(response.ok()?.into_body(), REASON_BYTES_MAX);
+    let body = body.collect().await.ok()?.to_bytes();
+    // The text is shown on a terminal.
+    let text = String::from_utf8_lossy(&body).replace(char::is_control, " ");
+    text.starts_with(NOT_SERVING)
+        .then(|| text.trim_end().to_owned())
+}
+
+async fn send_in_http_1(connector: &Connector, path: &str) -> anyhow::Result<Response<Body>> {
+    let uri = connector.uri();
     let (mut sender, connection) =
         hyper::client::conn::http1::handshake(TokioIo::new(connector.connect().await?)).await?;
     // A failure of the connection also fails the request.

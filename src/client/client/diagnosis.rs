@@ -1,13 +1,20 @@
 //! Explains why no server responded.
 
-use tokio::time::timeout;
+use std::{future::pending, time::Duration};
+
+use tokio::time::{sleep, timeout};
 
 use super::Client;
 use crate::{
     error::{Diagnosis, Error, Stage},
     gotext::format_duration,
+    http_page::fetch_waiting_reason,
     options::Credentials,
 };
+
+/// A server that has accepted a connection, but not begun HTTP/2, is asked for the reason after this
+/// time.
+const ASK_REASON_AFTER: Duration = Duration::from_millis(500);
 
 impl Client {
     /// Starts a new command on this client, so that [`Self::check_reachable`] applies again.
@@ -68,6 +75,24 @@ impl Client {
         Ok(())
     }
 
+    /// Keeps asking the member at an endpoint why it does not begin HTTP/2, and records its reason.
+    pub(super) async fn follow_waiting_member(&self, at: usize) -> ! {
+        let endpoint = &self.options.endpoints[at];
+        while self.options.explains_timeouts {
+            sleep(ASK_REASON_AFTER).await;
+            let Ok(connector) = self.connector(endpoint) else {
+                break;
+            };
+            let Some(reason) = fetch_waiting_reason(connector).await else {
+                break;
+            };
+            let mut state = self.state.lock();
+            state.last_error = Some(format!("{endpoint}: {reason}"));
+            state.waiting.insert(at, reason);
+        }
+        pending().await
+    }
+
     /// Explains that the request's timeout has passed.
     pub(super) fn diagnose_timeout(&self) -> Diagnosis {
         let state = self.state.lock();
@@ -77,6 +102,15 @@ impl Client {
             .as_ref()
             .map_or_default(|error| format!("; last error: {error}"));
         if state.open.is_none() {
+            let waiting = state.waiting.iter();
+            let waiting: Vec<_> = waiting
+                .map(|(at, reason)| format!("; {}: {reason}", self.options.endpoints[*at]))
+                .collect();
+            let reason = if waiting.is_empty() {
+                reason
+            } else {
+                waiting.concat()
+            };
             return Diagnosis {
                 problem: format!(
                     "no connection to {} within {limit}{reason}",

@@ -188,12 +188,22 @@ impl Client {
     async fn try_endpoint(&self, at: usize) -> (usize, Option<Dialed>) {
         let record = |error: &String| {
             if error != NO_ANSWER {
-                self.state.lock().dial_errors.insert(at, error.clone());
+                let mut state = self.state.lock();
+                state.dial_errors.insert(at, error.clone());
+                state.waiting.remove(&at);
             }
         };
         let dialed = self.dial(&self.options.endpoints[at]).await;
         let Some((connection, preface)) = self.note_error(at, dialed.inspect_err(record)) else {
             return (at, None);
+        };
+        let preface = async {
+            tokio::select! {
+                begun = preface => begun?,
+                never = Box::pin(self.follow_waiting_member(at)) => match never {},
+            }
+            self.state.lock().waiting.remove(&at);
+            Ok::<_, String>(())
         };
         let test = async {
             // This saves a round trip. An error of the preface explains more, so it comes first.
@@ -221,6 +231,8 @@ impl Client {
     /// Records the error of a step as the last one.
     fn note_error<T>(&self, at: usize, done: Result<T, String>) -> Option<T> {
         if let Err(error) = &done {
+            let reason = self.state.lock().waiting.get(&at).cloned();
+            let error = reason.as_ref().unwrap_or(error);
             let error = format!("{}: {error}", self.options.endpoints[at]);
             self.debug(|| error.clone());
             self.state.lock().last_error = Some(error);

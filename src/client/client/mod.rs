@@ -97,6 +97,8 @@ struct State {
     has_met_other_cluster: bool,
     /// Why endpoints could not be dialed, by their index. Timeouts are not included.
     dial_errors: BTreeMap<usize, String>,
+    /// Why the members at endpoints serve no clients yet, by their index.
+    waiting: BTreeMap<usize, String>,
     /// Why the server refused the login on the open connection.
     login_error: Option<Status>,
 }

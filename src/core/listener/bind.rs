@@ -15,6 +15,8 @@ use quorate_net::{
 use thiserror::Error;
 use tokio::net::UnixListener;
 
+use crate::holding::Held;
+
 /// Why listening on an address failed.
 #[derive(Debug, Error)]
 pub enum ListenError {
@@ -55,6 +57,8 @@ pub enum ListenError {
 /// A bound address. The file of a unix socket is removed on drop.
 pub struct Listener {
     pub socket: accept::Listener,
+    /// The connections that have arrived before the member serves.
+    pub held: Option<Held>,
     /// The URL from the configuration, with the actual port if it was 0.
     url: String,
     address: ListenAddress,
@@ -144,6 +148,7 @@ impl Listener {
                 };
                 Ok(Self {
                     socket: listener.into(),
+                    held: None,
                     url: text,
                     address: url.address.clone(),
                 })
@@ -153,6 +158,7 @@ impl Listener {
                 let listener = UnixListener::bind(path).map_err(failed)?;
                 Ok(Self {
                     socket: listener.into(),
+                    held: None,
                     url: url.text.clone(),
                     address: url.address.clone(),
                 })

@@ -1,4 +1,4 @@
-//! Answers HTTP requests with a status alone, on ports whose member does not run yet.
+//! Refuses the requests at ports whose member does not run yet, and shows them to the caller.
 
 use std::{sync::Arc, time::Duration};
 
@@ -24,27 +24,18 @@ const CONNECTIONS_MAX: usize = 256;
 /// Each connection is closed after this time.
 const CONNECTION_TIME: Duration = Duration::from_secs(2);
 
-/// Chooses the status of the response to a request.
-type StatusOf = Arc<dyn Fn(&Request<Incoming>) -> StatusCode + Send + Sync>;
-
-/// The versions of HTTP that are answered.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Versions {
-    /// A gRPC client gets no connection. It connects again, where a refused call would fail.
-    Http1,
-    Both,
-}
+/// Sees each request before it is refused.
+type OnRequest = Arc<dyn Fn(&Request<Incoming>) + Send + Sync>;
 
 /// Serves the listeners until the future is dropped.
-pub async fn answer(
-    listeners: &[&Listener],
-    versions: Versions,
-    status: impl Fn(&Request<Incoming>) -> StatusCode + Send + Sync + 'static,
+pub async fn refuse(
+    listeners: &[Listener],
+    on_request: impl Fn(&Request<Incoming>) + Send + Sync + 'static,
 ) -> ! {
     let handshakes = Handshakes::new(CONNECTIONS_MAX, HANDSHAKE_TIMEOUT);
-    let status: StatusOf = Arc::new(status);
+    let on_request: OnRequest = Arc::new(on_request);
     let task_for = |accepted| {
-        let serving = serve_connection(accepted, handshakes.clone(), versions, status.clone());
+        let serving = serve_connection(accepted, handshakes.clone(), on_request.clone());
         ConnectionTask::on_this_runtime(timeout(CONNECTION_TIME, serving).map(drop))
     };
     let sockets = listeners
@@ -56,34 +47,20 @@ pub async fn answer(
         .await
 }
 
-/// Serves a connection while the member starts. `status` chooses each response's HTTP status.
 async fn serve_connection(
     accepted: Accepted,
     handshakes: Arc<Handshakes>,
-    versions: Versions,
-    status: StatusOf,
+    on_request: OnRequest,
 ) -> Result<(), BoxError> {
-    let offer = match versions {
-        Versions::Http1 => Offer::Http1,
-        Versions::Both => Offer::Both,
-    };
     let stream = accepted
-        .handshake(&handshakes, &mut handshakes.begin(), offer)
+        .handshake(&handshakes, &mut handshakes.begin(), Offer::Both)
         .await?;
-
     let service = service_fn(move |request| {
-        let status = status(&request);
-        let text = if status.is_success() {
-            "ok\n"
-        } else {
-            "this member is starting\n"
-        };
-        let body = Full::new(Bytes::from(text));
-        std::future::ready(Response::builder().status(status).body(body))
+        on_request(&request);
+        let body = Full::new(Bytes::from("this member is starting\n"));
+        let response = Response::builder().status(StatusCode::SERVICE_UNAVAILABLE);
+        std::future::ready(response.body(body))
     });
-    let mut server = auto::Builder::new(TokioExecutor::new());
-    if versions == Versions::Http1 {
-        server = server.http1_only();
-    }
+    let server = auto::Builder::new(TokioExecutor::new());
     server.serve_connection(TokioIo::new(stream), service).await
 }

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! bind          open the addresses
+//! holding       until the member serves: answer probes, and hold all other connections
 //! accept        wait for a slot, accept, do the TLS handshake
 //! connection/   run HTTP/1 or HTTP/2
 //! requests      count each request and its response
@@ -11,7 +12,7 @@
 //!
 //! - [`limits`] protects the other clients from one that asks for too much.
 //! - [`traces`] sends sampled calls to a collector.
-//! - [`early`] answers on the ports while the member does not run yet.
+//! - [`early`] notices calls at the peer port while the member does not run yet.
 //! - [`body`], `http1_body`, [`counter`] and [`yielding`] have small types that the folders share.
 
 pub mod accept;
@@ -21,6 +22,7 @@ pub mod connection;
 pub mod counter;
 pub mod early;
 pub mod grpc;
+pub mod holding;
 pub mod http;
 mod http1_body;
 pub mod limits;

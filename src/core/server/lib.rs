@@ -63,6 +63,7 @@ mod state_tests;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod unavailable;
+mod waiting;
 pub mod watch;
 
 // The tests named `interleavings` decide when a thread passes these atomics and locks.
@@ -90,12 +91,13 @@ pub use self::{
     leases::{known::LastUse, listing::list_leases},
     members::{
         changes::ChangeError,
-        publishing::{agree_on_origin, attributes_command},
+        publishing::{agree_on_origin, attributes_command, publishing_obstacle},
         removal::OnRemoved,
     },
     metrics::stages::{Stage, Stages, Subject},
     peer_handler::PeerHandler,
     unavailable::Unavailable,
+    waiting::{Reason, Waiting},
 };
 pub use self::{
     assembly::{Assembly, Parts, peers_of},

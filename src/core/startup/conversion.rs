@@ -11,25 +11,13 @@ use quorate_offline::{
 use quorate_runtime::clock::now;
 use quorate_storage::data_dir::etcd_files::kept_etcd_files;
 
-use super::{
-    error::ServeError, joining::refuse_etcd_peers, ports::BoundPorts, threads::run_blocking,
-};
+use super::{error::ServeError, joining::refuse_etcd_peers, threads::run_blocking};
 
 /// Shortest time between two lines about the progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Converts the directory, and answers `/livez` meanwhile. The process may end at any moment.
-pub(crate) async fn convert_directory(
-    config: &ServerConfig,
-    ports: &BoundPorts,
-) -> Result<(), ServeError> {
-    tokio::select! {
-        converted = check_and_convert(config) => converted,
-        never = ports.answer_probes() => match never {},
-    }
-}
-
-async fn check_and_convert(config: &ServerConfig) -> Result<(), ServeError> {
+/// Converts the directory. The process may end at any moment.
+pub(crate) async fn convert_directory(config: &ServerConfig) -> Result<(), ServeError> {
     let source = Source::Member(DataPaths::of_member(config));
     let began = now();
     let etcd = run_blocking(move || EtcdMember::open(&source)).await?;

@@ -5,7 +5,8 @@
 //!    cluster, if the data directory is new; `discovery` looks members up in DNS or a discovery
 //!    service. `repair` replaces the data of a directory that is marked as damaged. `conversion`
 //!    converts a directory of etcd. With `--join`, `managed` takes the place of `joining`.
-//! 3. `ports` binds the addresses.
+//! 3. `ports` binds the addresses. Those for clients come before step 2, and answer probes. Each step
+//!    that may take long gives them its reason, with [`quorate_server::Waiting::because`].
 //! 4. `opening` opens the data directory, and `running_member` starts the threads for consensus,
 //!    apply, flush and watch.
 //! 5. The member publishes its name and URLs through Raft, and then serves clients. `upkeep`

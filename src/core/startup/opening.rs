@@ -15,7 +15,7 @@ use quorate_offline::{
 };
 use quorate_raft::{HardState, LogFault, LogState, LogStore, LogWrite, bootstrap, recovered_state};
 use quorate_runtime::{background::return_free_memory_now, blocking::spawn_blocking};
-use quorate_server::Identity;
+use quorate_server::{Identity, Waiting};
 use quorate_state::{
     apply::{Applier, EtcdSettings, SharedState, read_applied},
     membership::{Member, Membership},
@@ -74,8 +74,14 @@ pub fn open_member(
 pub(super) async fn open_unless_stopped(
     config: &ServerConfig,
     new_member: Option<NewMember>,
+    waiting: &Waiting,
     stop: &CancellationToken,
 ) -> Result<Option<OpenedMember>, ServeError> {
+    let _reason = waiting.because(if notes::has_crashed(&config.data_dir) {
+        "its last run has crashed, so it checks all pages of its state file"
+    } else {
+        "it opens its data directory"
+    });
     let config = config.clone();
     let opening = spawn_blocking(move || {
         // Without `new_member`, the directory had data a moment ago. If it must be created now, it

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
-use http::{Request, StatusCode};
+use http::Request;
 use quorate_config::{ListenUrl, ServerConfig};
 use quorate_http::health::{facts::HealthFacts, server_facts::ServerHealth};
 use quorate_http::{
@@ -14,13 +14,8 @@ use quorate_http::{
     v2::KeysApi,
 };
 use quorate_listener::{
-    accept,
-    bind::Listener,
-    early::{self, Versions},
-    grpc::handler::NoServices,
-    http::origins::AllowedOrigins,
-    limits::connection_limits::ConnectionLimits,
-    requests::Serves,
+    accept, bind::Listener, early, grpc::handler::NoServices, holding::Holder,
+    http::origins::AllowedOrigins, limits::connection_limits::ConnectionLimits, requests::Serves,
     traces::Traces,
 };
 use quorate_peer::{
@@ -28,8 +23,8 @@ use quorate_peer::{
     join::{JoinPage, serve_newcomer},
 };
 use quorate_runtime::background::all_ended;
-use quorate_server::{MemoryBudget, metrics::Metrics};
-use tokio::{sync::watch, task::JoinSet, time::timeout};
+use quorate_server::{MemoryBudget, Waiting, metrics::Metrics};
+use tokio::{runtime::Handle, sync::watch, task::JoinSet, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -37,15 +32,14 @@ use super::{
     tls_files::MemberTls,
 };
 
-/// Connections wait this long before [`BoundPorts::answer_probes`] takes them. A small directory is
-/// converted by then, and its clients need not connect again.
-const PROBES_AFTER: Duration = Duration::from_millis(250);
-
-/// Addresses that are bound but not served yet.
+/// Addresses that are bound but not served yet. Those for clients and metrics answer probes.
 pub(crate) struct BoundPorts {
+    /// What the probes report.
+    pub waiting: Waiting,
     clients: Vec<(Listener, Serves)>,
     /// Metrics and health; served before the member serves clients.
     metrics: Vec<Listener>,
+    /// Empty until [`Self::bind_peers`].
     peers: Vec<Listener>,
 }
 
@@ -122,14 +116,26 @@ impl ServingPorts {
 }
 
 impl BoundPorts {
-    /// Binds all addresses.
+    /// Binds the addresses for clients and metrics, whose connections are then held on `runtime`.
+    /// Advertised client URLs with port 0 get the port that the system has chosen.
     ///
     /// # Errors
     /// If an address cannot be bound; the text names its flag.
-    pub(crate) fn bind(config: &ServerConfig, member_tls: &MemberTls) -> Result<Self, ServeError> {
+    pub(crate) fn bind(
+        config: &mut ServerConfig,
+        member_tls: &MemberTls,
+        waiting: Waiting,
+        runtime: &Handle,
+    ) -> Result<Self, ServeError> {
         let has_http_ports = !config.listen_client_http.is_empty();
+        let holder = Holder::new(config, waiting.clone());
         let bind = |urls: &[ListenUrl], flag| {
-            Listener::bind_all(urls, flag, "", member_tls.clients.as_ref(), config)
+            let tls = member_tls.clients.as_ref();
+            let mut listeners = Listener::bind_all(urls, flag, "", tls, config)?;
+            for listener in &mut listeners {
+                listener.held = Some(holder.hold(listener.socket.clone(), runtime));
+            }
+            Ok::<_, ServeError>(listeners)
         };
         let serves = if has_http_ports {
             Serves::Grpc
@@ -144,41 +150,34 @@ impl BoundPorts {
             .chain(http.into_iter().map(|listener| (listener, Serves::Http)))
             .collect();
         let metrics = bind(&config.listen_metrics, "listen-metrics-urls")?;
-        let peers = Listener::bind_all(
+        log_listening(clients.iter().map(|(listener, _)| listener).chain(&metrics));
+        let ports = Self {
+            waiting,
+            clients,
+            metrics,
+            peers: Vec::new(),
+        };
+        fill_in_ports(&mut config.advertise_client_urls, &ports.grpc_urls());
+        Ok(ports)
+    }
+
+    /// Binds the addresses for other members, and advertises them like [`Self::bind`].
+    ///
+    /// # Errors
+    /// If an address cannot be bound; the text names its flag.
+    pub(crate) fn bind_peers(
+        &mut self,
+        config: &mut ServerConfig,
+        member_tls: &MemberTls,
+    ) -> Result<(), ServeError> {
+        self.peers = Listener::bind_all(
             &config.listen_peer,
             "listen-peer-urls",
             "peer-",
             member_tls.peers.as_ref(),
             config,
         )?;
-        let ports = Self {
-            clients,
-            metrics,
-            peers,
-        };
-        for listener in ports.all() {
-            tracing::info!(url = listener.url(), "listening");
-        }
-        Ok(ports)
-    }
-
-    fn all(&self) -> Vec<&Listener> {
-        let clients = self.clients.iter().map(|(listener, _)| listener);
-        clients.chain(&self.metrics).chain(&self.peers).collect()
-    }
-
-    /// Returns the client URLs that serve gRPC, with their actual ports.
-    pub(crate) fn grpc_urls(&self) -> Vec<String> {
-        self.clients
-            .iter()
-            .filter(|(_, serves)| !matches!(serves, Serves::Http))
-            .map(|(listener, _)| listener.url().to_owned())
-            .collect()
-    }
-
-    /// Gives this member's advertised URLs with port 0 the ports that the system has chosen.
-    pub(crate) fn advertise_chosen_ports(&self, config: &mut ServerConfig) {
-        fill_in_ports(&mut config.advertise_client_urls, &self.grpc_urls());
+        log_listening(&self.peers);
         let peer_urls: Vec<_> = self
             .peers
             .iter()
@@ -190,47 +189,46 @@ impl BoundPorts {
                 fill_in_ports(&mut member.peer_urls, &peer_urls);
             }
         }
+        Ok(())
     }
 
-    /// Answers `/livez` with success and all else with an error, until the future is dropped.
-    pub(crate) async fn answer_probes(&self) -> ! {
-        answer_probes(&self.all()).await
+    /// Returns the client URLs that serve gRPC, with their actual ports.
+    pub(crate) fn grpc_urls(&self) -> Vec<String> {
+        self.clients
+            .iter()
+            .filter(|(_, serves)| !matches!(serves, Serves::Http))
+            .map(|(listener, _)| listener.url().to_owned())
+            .collect()
     }
 
-    /// Serves `page` to other members and answers probes, until the future is dropped. `on_call`
-    /// is called when a member tries to connect.
+    /// Serves `page` to other members, until the future is dropped. `on_call` is called when a
+    /// member tries to connect.
     pub(crate) async fn serve_newcomer(
         &self,
         page: JoinPage,
         on_call: impl Fn() + Clone + Send + Sync + 'static,
     ) -> ServeError {
-        let clients = self.clients.iter().map(|(listener, _)| listener);
-        let probed: Vec<_> = clients.chain(&self.metrics).collect();
         let peers = self.peers.iter().map(|listener| listener.socket.clone());
-        tokio::select! {
-            never = answer_probes(&probed) => match never {},
-            Err(error) = serve_newcomer(peers.collect(), page, on_call) => ServeError::Runtime(error),
-        }
+        let Err(error) = serve_newcomer(peers.collect(), page, on_call).await;
+        ServeError::Runtime(error)
     }
 
     /// Waits until another member calls this member or this cluster at a peer port.
     pub(crate) async fn called(&self, ids: peer::Ids) {
         let called = CancellationToken::new();
-        let peers = self.peers.iter().collect::<Vec<_>>();
         let report = called.clone();
-        let status = move |request: &Request<_>| {
+        let on_request = move |request: &Request<_>| {
             if peer::is_call_for(request.headers(), ids) {
                 report.cancel();
             }
-            StatusCode::SERVICE_UNAVAILABLE
         };
         called
-            .run_until_cancelled(early::answer(&peers, Versions::Both, status))
+            .run_until_cancelled(early::refuse(&self.peers, on_request))
             .await;
     }
 
     /// Starts the listeners. Metrics and other members are served at once, clients as soon as
-    /// `ready` is true. Until then client connections wait in the kernel's queue, as with etcd.
+    /// `ready` is true. Until then their connections are held.
     pub(crate) fn serve(
         self,
         config: &ServerConfig,
@@ -248,6 +246,7 @@ impl BoundPorts {
             member.server().clone(),
             member.watch().clone(),
             ready.clone(),
+            self.waiting,
         ));
         let mut connections =
             ConnectionLimits::new(config, Arc::clone(&member.server().admission.memory.budget))
@@ -358,17 +357,10 @@ fn pages(config: &ServerConfig, facts: Arc<dyn HealthFacts>, metrics: &Arc<Metri
     }
 }
 
-async fn answer_probes(listeners: &[&Listener]) -> ! {
-    tokio::time::sleep(PROBES_AFTER).await;
-    let is_live = |path: &str| path == "/livez" || path.starts_with("/livez/");
-    let status = move |request: &Request<_>| {
-        if is_live(request.uri().path()) {
-            StatusCode::OK
-        } else {
-            StatusCode::SERVICE_UNAVAILABLE
-        }
-    };
-    early::answer(listeners, Versions::Http1, status).await
+fn log_listening<'a>(listeners: impl IntoIterator<Item = &'a Listener>) {
+    for listener in listeners {
+        tracing::info!(url = listener.url(), "listening");
+    }
 }
 
 /// Replaces each URL with port 0 by that of the listener with the same scheme and host.

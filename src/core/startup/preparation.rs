@@ -1,9 +1,11 @@
 //! The steps before the data directory is opened: conversion, repair or joining, and binding.
 
-use quorate_config::{MemberKind, ServerConfig};
+use quorate_config::{ClusterSource, MemberKind, ServerConfig};
 use quorate_offline::DataPaths;
 use quorate_offline::convert::needs_conversion;
+use quorate_server::Waiting;
 use quorate_storage::data_dir::{is_of_witness, notes, paths::state_file};
+use tokio::runtime::Handle;
 
 use super::{
     conversion,
@@ -31,57 +33,62 @@ pub(super) struct Prepared {
 /// is new. In `config`, advertised URLs with port 0 get the port that the system has chosen.
 ///
 /// With `--join`, `unusable` is the reason why an earlier start could not use the data.
+/// From the first step on, `runtime` answers probes with the reasons in `waiting`.
 pub(super) async fn prepare(
     config: &mut ServerConfig,
     tls: &MemberTls,
     unusable: Option<String>,
     snapshot: Option<FetchSnapshot>,
+    waiting: &Waiting,
+    runtime: &Handle,
 ) -> Result<Prepared, ServeError> {
     if unusable.is_none() {
         check_directory(config)?;
     }
+    let mut ports = BoundPorts::bind(config, tls, waiting.clone(), runtime)?;
+    let new_member = prepare_directory(config, tls, &mut ports, unusable, snapshot).await?;
+    Ok(Prepared { ports, new_member })
+}
+
+/// Does the work that the directory needs, and binds the peer ports at the right moment of it.
+async fn prepare_directory(
+    config: &mut ServerConfig,
+    tls: &MemberTls,
+    ports: &mut BoundPorts,
+    unusable: Option<String>,
+    snapshot: Option<FetchSnapshot>,
+) -> Result<Option<NewMember>, ServeError> {
     if needs_conversion(&DataPaths::of_member(config))? {
-        // The ports answer probes during the conversion.
-        let ports = bind(config, tls)?;
-        conversion::convert_directory(config, &ports).await?;
-        return Ok(Prepared {
-            ports,
-            new_member: None,
-        });
+        ports.bind_peers(config, tls)?;
+        let _reason = ports.waiting.because("it converts the files of etcd");
+        conversion::convert_directory(config).await?;
+        return Ok(None);
     }
     if let Some(source) = recovery::unfinished(config) {
-        let ports = bind(config, tls)?;
+        ports.bind_peers(config, tls)?;
+        let _reason = ports.waiting.because("it completes a recovery");
         let config = config.clone();
-        tokio::select! {
-            finished = run_blocking(move || recovery::finish(&config, &source)) => finished?,
-            never = ports.answer_probes() => match never {},
-        }
-        return Ok(Prepared {
-            ports,
-            new_member: None,
-        });
+        run_blocking(move || recovery::finish(&config, &source)).await?;
+        return Ok(None);
     }
     repair::review_mark(config)?;
     if let Some(join) = config.join.clone() {
         let damage = notes::damage(&config.data_dir)?.filter(|_| !config.auto_repair);
         let unusable = unusable.or(damage);
         if unusable.is_some() || !config.has_data() {
-            let ports = bind(config, tls)?;
+            ports.bind_peers(config, tls)?;
             if unusable.is_none() {
                 check_unused(config)?;
             }
-            let new_member = enter(config, &join, tls, &ports, unusable, snapshot).await?;
-            return Ok(Prepared { ports, new_member });
+            return enter(config, &join, tls, ports, unusable, snapshot).await;
         }
     }
     if config.has_data() {
-        repair::repair_if_damaged(config, tls).await?;
-        return Ok(Prepared {
-            ports: bind(config, tls)?,
-            new_member: None,
-        });
+        repair::repair_if_damaged(config, tls, &ports.waiting).await?;
+        ports.bind_peers(config, tls)?;
+        return Ok(None);
     }
-    prepare_new_member(config, tls).await
+    prepare_new_member(config, tls, ports).await.map(Some)
 }
 
 /// Refuses a directory of another kind of member, or of a cluster that was replaced.
@@ -104,40 +111,35 @@ fn check_directory(config: &ServerConfig) -> Result<(), ServeError> {
 async fn prepare_new_member(
     config: &mut ServerConfig,
     tls: &MemberTls,
-) -> Result<Prepared, ServeError> {
+    ports: &mut BoundPorts,
+) -> Result<NewMember, ServeError> {
+    let _reason = ports.waiting.because(match config.cluster_source {
+        ClusterSource::Service(_) => "it waits for the other members at the discovery service",
+        _ => "it has no data, and asks the other members for its cluster",
+    });
     let find_cluster = async |config: &ServerConfig| {
         joining::find(config)
             .await
             .map_err(|error| blame_directory(config, error))
     };
-    let ports;
     let member;
     let system_chooses_peer_port = config.listen_peer.iter().any(|url| !url.address.is_fixed());
     if system_chooses_peer_port {
         // The member's id is derived from its peer URLs, so the port must be known first.
-        ports = bind(config, tls)?;
+        ports.bind_peers(config, tls)?;
         member = find_cluster(config).await?;
     } else {
         // Founders that start together query each other. An unbound port fails such a query at
         // once. A port that is bound but not served yet would let both members wait.
         member = find_cluster(config).await?;
-        ports = bind(config, tls)?;
+        ports.bind_peers(config, tls)?;
     }
 
     let is_only_founder = member.members.len() == 1;
     if is_only_founder {
-        joining::refuse_running_cluster(config, member.identity, &ports)
+        joining::refuse_running_cluster(config, member.identity, ports)
             .await
             .map_err(|error| blame_directory(config, error.into()))?;
     }
-    Ok(Prepared {
-        ports,
-        new_member: Some(member),
-    })
-}
-
-fn bind(config: &mut ServerConfig, tls: &MemberTls) -> Result<BoundPorts, ServeError> {
-    let ports = BoundPorts::bind(config, tls)?;
-    ports.advertise_chosen_ports(config);
-    Ok(ports)
+    Ok(member)
 }

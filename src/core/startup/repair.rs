@@ -1,7 +1,7 @@
 //! Repairs a damaged member: it replaces its state and log by a snapshot, and keeps its id.
 //!
 //! 1. A member that finds damage stops, marks its directory and starts again.
-//! 2. With the mark it opens no ports. It asks another member to raise its alarm, and waits.
+//! 2. With the mark it answers only probes. It asks another member to raise its alarm, and waits.
 //! 3. After `quorate member repair`, or with `--auto-repair`, it fetches a snapshot.
 //! 4. It replaces the state and the log, has the alarm disarmed, and removes the mark. After a
 //!    crash before that, it repeats from step 2.
@@ -22,7 +22,7 @@ use quorate_peer::{Ids, PackedRows, RepairClient, SnapshotSink};
 use quorate_proto::is_witness;
 use quorate_raft::{LogFault, OLDER_COPY, start_after_repair};
 use quorate_runtime::clock::now;
-use quorate_server::{NewStateFile, corruption::REPAIR_REQUESTED};
+use quorate_server::{NewStateFile, Reason, Waiting, corruption::REPAIR_REQUESTED};
 use quorate_state::{apply::read_applied, membership::Membership};
 use quorate_storage::{
     backend::{DAMAGE_REMEDY, Durable, Table},
@@ -119,6 +119,7 @@ pub(crate) fn review_mark(config: &ServerConfig) -> Result<(), ServeError> {
 pub(crate) async fn repair_if_damaged(
     config: &ServerConfig,
     tls: &MemberTls,
+    waiting: &Waiting,
 ) -> Result<(), ServeError> {
     let Some(reason) = notes::damage(&config.data_dir)? else {
         return Ok(());
@@ -152,9 +153,16 @@ pub(crate) async fn repair_if_damaged(
         ids.member_id
     );
 
+    // The damage itself may name keys, so only the log has it.
+    let awaited = format!(
+        "it is damaged, and waits for `quorate member repair {:x}`",
+        ids.member_id
+    );
     let mut repair = Repair {
         dir,
         owner: identity.log_owner(),
+        waiting,
+        reason: waiting.because(awaited),
         // `alarm disarm` may have removed the request from the cluster meanwhile.
         is_allowed: config.auto_repair || reason.contains(REPAIR_REQUESTED),
     };
@@ -185,14 +193,17 @@ pub(crate) async fn repair_if_damaged(
     Err(ServeError::NotRepaired { reason, failure })
 }
 
-struct Repair {
+struct Repair<'a> {
     dir: Arc<DataDir>,
     owner: LogOwner,
+    waiting: &'a Waiting,
+    /// What the probes report.
+    reason: Reason,
     /// Whether `--auto-repair` is set, or an operator has requested the repair.
     is_allowed: bool,
 }
 
-impl Repair {
+impl Repair<'_> {
     /// Reports the damage to one member, and repairs from it if that is allowed. Returns whether it
     /// did.
     async fn attempt(&mut self, mut peer: RepairClient) -> Result<bool, String> {
@@ -202,6 +213,7 @@ impl Repair {
             return Ok(false);
         }
         tracing::info!("fetching a snapshot to repair this member");
+        self.reason = self.waiting.because("it fetches a snapshot for its repair");
         let (file, state) = NewStateFile::create(Arc::clone(&self.dir) as _).map_err(text)?;
         let sink = RepairSink {
             state,

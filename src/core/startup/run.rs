@@ -12,8 +12,8 @@ use quorate_listener::{
 use quorate_peer::{Outbox, Transport};
 use quorate_runtime::{background::return_free_memory, clock::now};
 use quorate_server::{
-    ServerHandle, agree_on_origin, join::manager::Manager, metrics::Metrics, peers_of, publish,
-    run_auto_compaction, run_background_jobs,
+    ServerHandle, Waiting, agree_on_origin, join::manager::Manager, metrics::Metrics, peers_of,
+    publish, publishing_obstacle, run_auto_compaction, run_background_jobs,
 };
 use quorate_storage::data_dir::{DataDir, check_layout, notes};
 use tokio::{runtime::Handle, sync::watch, time::timeout};
@@ -170,11 +170,14 @@ fn serve(
         None => None,
     };
     let member_tls = MemberTls::new(config)?;
+    let waiting = Waiting::default();
     let preparing = prepare(
         config,
         &member_tls,
         unusable,
         hooks.initial_snapshot.clone(),
+        &waiting,
+        &runtimes.clients[0],
     );
     let Some(prepared) = jobs.block_on(told_to_stop.run_until_cancelled(preparing)) else {
         return Ok(None);
@@ -207,7 +210,8 @@ fn serve(
         Some(join) => Some((join, participant(config, join, &member_tls)?)),
         None => None,
     };
-    let Some(opened) = jobs.block_on(open_unless_stopped(config, new_member, told_to_stop))? else {
+    let opening = open_unless_stopped(config, new_member, &waiting, told_to_stop);
+    let Some(opened) = jobs.block_on(opening)? else {
         return Ok(None);
     };
     // A fault or a removal cancels this too.
@@ -251,7 +255,15 @@ fn serve(
     let asker = Asker::new(config, &member_tls);
     let offers = Offers::new(asker.clone(), &member);
     let mut fence = start_fence(asker, &member, jobs);
-    let opening = open_for_clients(config.clone(), server, outbox, manager, is_restart, open);
+    let opening = open_for_clients(
+        config.clone(),
+        server,
+        outbox,
+        manager,
+        is_restart,
+        waiting.clone(),
+        open,
+    );
     let opening = async move {
         // The sender is dropped if the cluster was replaced.
         if fence.wait_for(|is_checked| *is_checked).await.is_ok() {
@@ -263,7 +275,7 @@ fn serve(
     return_free_memory();
     let running = async {
         match &managed {
-            Some(managed) => managed.run(config, offers, told_to_stop).await,
+            Some(managed) => managed.run(config, offers, &waiting, told_to_stop).await,
             None => {
                 let requested = told_to_stop.run_until_cancelled(offers.wait_for_request());
                 requested.await.map(|()| Restart::Recovered)
@@ -408,21 +420,24 @@ async fn open_for_clients(
     outbox: Arc<Outbox>,
     manager: Option<Arc<Manager>>,
     is_restart: bool,
+    waiting: Waiting,
     open: impl FnOnce(),
 ) {
+    let catching_up = waiting.because(publishing_obstacle(server.clone()));
     publish(
         &server,
         config.name.clone(),
         config.advertise_client_urls.clone(),
     )
     .await;
+    drop(catching_up);
     if server.state.etcd_mode().is_on {
         tracing::info!(
             "the cluster is in etcd mode and can go back to etcd, until `quorate migrate finish`"
         );
     }
     if let Some(manager) = manager {
-        manager.wait_until_established().await;
+        manager.wait_until_established(&waiting).await;
     }
     if let Err(error) = initial_users::create(&server, &config.initial_users).await {
         return (server.on_fault)(format!("--initial-users-file: {error}"));
@@ -433,6 +448,7 @@ async fn open_for_clients(
             "this member does not belong to its cluster: {error}"
         ));
     }
+    let _reason = waiting.because("it compares its data with that of the other members");
     if let Err(fault) = upkeep::start(&config, &server, outbox, is_restart).await {
         return (server.on_fault)(fault);
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_planner::view::{Answer, MemberView, View};
-use quorate_proto::MemberKind;
+use quorate_proto::{MemberKind, NOT_SERVING};
 
 use super::{
     facts::{ClockOffset, Facts},
@@ -18,6 +18,9 @@ const LAG_CRITICAL: u64 = 5000;
 /// Clocks that differ by this many seconds cause a warning.
 /// Source: etcd 3.7, `server/etcdserver/api/rafthttp/probing_status.go`.
 const SKEW_WARNING: f64 = 1.0;
+/// The remedy for a member that reports why it serves no clients.
+pub(super) const WAITING_REMEDY: &str =
+    "The member runs. Remove the cause that it names; its log has the details.";
 
 pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
     let (links, cuts) = links(members);
@@ -161,6 +164,8 @@ fn unhealthy_member(view: &View, member: &MemberView, members: &[Facts]) -> Opti
     let leader = members.iter().find(|it| Some(it.id) == view.leader());
     let verdict = if let Some(snapshot) = leader.and_then(|it| snapshot_for(member, it, &problem)) {
         snapshot
+    } else if problem.contains(NOT_SERVING) {
+        Verdict::ok(problem).warning(WAITING_REMEDY)
     } else if member.is_learner && !member.is_started() {
         Verdict::ok("this learner has not joined yet")
             .note("Start it, and wait until it has caught up.")

@@ -3,9 +3,10 @@
 use futures_util::future::join_all;
 use quorate_client::{Client, Error};
 use quorate_planner::view::{Answer, View};
+use quorate_proto::NOT_SERVING;
 
 use super::{
-    cluster_checks,
+    cluster_checks::{self, WAITING_REMEDY},
     facts::Facts,
     finding::{Finding, Verdict},
     handshakes, measure, member_checks,
@@ -47,9 +48,13 @@ pub async fn examine(client: &Client, hashing: Hashing) -> Result<(View, Vec<Fin
     let mut view = match settled_view(&mut collector).await {
         Ok(view) => view,
         Err(error) => {
-            let verdict = Verdict::ok(error.to_string()).critical(
-                "Check that --endpoints names voters that run, and check --user and the TLS flags.",
-            );
+            let problem = error.to_string();
+            let remedy = if problem.contains(NOT_SERVING) {
+                WAITING_REMEDY
+            } else {
+                "Check that --endpoints names voters that run, and check --user and the TLS flags."
+            };
+            let verdict = Verdict::ok(problem).critical(remedy);
             return Ok((View::default(), vec![verdict.of("access", None)]));
         }
     };

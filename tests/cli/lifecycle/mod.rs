@@ -9,6 +9,7 @@ mod data_dir;
 mod flags;
 mod probes;
 mod remedies;
+mod waiting;
 mod way_back;
 
 use std::{

@@ -5,7 +5,8 @@ use std::{cell::Cell, rc::Rc, sync::Arc};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_core::internals::{
-    Diagnosis, Entry, JoinLink, Manager, Metrics, Newcomer, Participant, Query, Report, publish,
+    Diagnosis, Entry, JoinLink, Manager, Metrics, Newcomer, Participant, Query, Report, Waiting,
+    publish,
 };
 use quorate_raft::bootstrap;
 use quorate_state::{
@@ -203,8 +204,10 @@ impl Machine {
         let newcomer = Rc::new(Newcomer::new(self.participant.clone(), id, self.has_data()));
         self.role = Role::Newcomer(Rc::clone(&newcomer));
         let results = Rc::clone(&self.results);
-        self.tasks
-            .spawn(async move { results.entry.set(Some(newcomer.enter().await)) });
+        self.tasks.spawn(async move {
+            let entry = newcomer.enter(&Waiting::default()).await;
+            results.entry.set(Some(entry));
+        });
     }
 
     fn start_member(&mut self, world: &mut World) {
@@ -224,7 +227,7 @@ impl Machine {
         self.tasks.spawn(async move {
             let opening = async {
                 publish(&server, name, Vec::new()).await;
-                manager.wait_until_established().await;
+                manager.wait_until_established(&Waiting::default()).await;
                 let origin = Command::ClusterOrigin(ClusterOrigin { id: 1 });
                 while server.propose(origin.clone()).await.is_err() {
                     server.clock.sleep(ELECTION).await;

@@ -2,6 +2,7 @@
 
 use quorate_client::{Code, Diagnosis, Error, Stage};
 use quorate_net::tls::TlsError;
+use quorate_proto::NOT_SERVING;
 
 use crate::cmd::support::error::{CliError, Kind};
 
@@ -9,13 +10,13 @@ const START: &str =
     "Is the server running? Start one with `quorate serve`, or name another with --endpoints.";
 const TLS: &str = "Check the scheme of the endpoint, --cacert, --cert and --key. \
     `quorate cert check` explains certificates.";
-/// A member that waits for its cluster answers only probes, over HTTP/1.1.
-const NO_GRPC: &str = "This port offers no gRPC. If it is a member's client port, the member may still \
-    wait for the others, or convert its data: see its log.";
-const NO_HTTP_2: &str = "The server may require TLS (https://). Or it is a member that still waits \
-    for the others: see its log, or wait with --command-timeout.";
+const WAITING: &str = "The member runs. Remove the cause that it names, or wait longer with \
+    --command-timeout.";
+const NO_GRPC: &str = "This port offers no gRPC. Check that --endpoints names a client port.";
+const NO_HTTP_2: &str = "The server may require TLS (https://).";
 /// Parts of error texts, with their remedies. The first that occurs is used.
-const REMEDIES: [(&str, &str); 8] = [
+const REMEDIES: [(&str, &str); 9] = [
+    (NOT_SERVING, WAITING),
     ("no application protocol", NO_GRPC),
     ("refused", START),
     ("No such file", START),
@@ -115,11 +116,9 @@ mod tests {
     #[test]
     fn waiting_member_is_explained_while_the_others_are_down() {
         let diagnosis = Diagnosis {
-            stage: Stage::Unreachable,
-            problem: "connection refused by a:2379; cannot connect to b:2379: authentication \
-                handshake failed: remote error: tls: no application protocol"
-                .to_owned(),
+            stage: Stage::NoConnection,
+            problem: format!("a:2379: {NOT_SERVING}: http://b:2380: connection refused"),
         };
-        assert_eq!(remedy(&diagnosis), NO_GRPC);
+        assert_eq!(remedy(&diagnosis), WAITING);
     }
 }

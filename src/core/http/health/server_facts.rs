@@ -6,8 +6,8 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_runtime::blocking::spawn_blocking;
 use quorate_server::{
-    ServerHandle, api_error::read_fault, commit_check::cannot_commit, disk::space::quota_used,
-    metrics::Metrics, watch::handle::WatchHandle,
+    ServerHandle, Waiting, api_error::read_fault, commit_check::cannot_commit,
+    disk::space::quota_used, metrics::Metrics, watch::handle::WatchHandle,
 };
 use quorate_state::{
     alarm,
@@ -27,6 +27,7 @@ pub struct ServerHealth {
     watch: WatchHandle,
     /// Whether the client port is open.
     serves_clients: tokio::sync::watch::Receiver<bool>,
+    waiting: Waiting,
     /// Locked while keys are counted.
     counting: Arc<tokio::sync::Mutex<()>>,
 }
@@ -36,11 +37,13 @@ impl ServerHealth {
         server: ServerHandle,
         watch: WatchHandle,
         serves_clients: tokio::sync::watch::Receiver<bool>,
+        waiting: Waiting,
     ) -> Self {
         Self {
             server,
             watch,
             serves_clients,
+            waiting,
             counting: Arc::default(),
         }
     }
@@ -69,7 +72,7 @@ impl HealthFacts for ServerHealth {
             // The metrics port opens before the client port. A member whose data differs from that
             // of the others never opens the client port.
             if !*self.serves_clients.borrow() {
-                return Err("the member does not serve clients yet".to_owned());
+                return Err(self.waiting.to_string());
             }
             if cannot_commit(&self.server) {
                 return Err(quorate_proto::CANNOT_COMMIT.to_owned());

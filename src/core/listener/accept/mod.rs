@@ -14,13 +14,13 @@
 #[cfg(test)]
 mod tls_tests;
 
-use std::{os::fd::AsRawFd, sync::Arc};
+use std::{future::pending, os::fd::AsRawFd, sync::Arc};
 
-use futures_util::future::BoxFuture;
+use futures_util::{FutureExt, future::BoxFuture};
 use parking_lot::Mutex;
 use quorate_net::{
-    accept::{Accepted, Acceptor, Offer, remote_name},
-    tls::{Stream, accept::HandshakeError},
+    accept::{Accepted, Acceptor, ConnectionTask, Offer, Slots, remote_name},
+    tls::Stream,
 };
 use quorate_runtime::background::all_ended;
 use quorate_security::users::Source;
@@ -34,10 +34,12 @@ use super::{
         calls::CallQueue,
         client::Client,
         info::{AfterUpgrade, ConnectionInfo},
+        opening::{Opened, open},
         serve::handle_requests,
-        socket::{ClientStream, Protocol},
+        socket::Protocol,
     },
     grpc::handler::GrpcHandler,
+    holding::Held,
     http::handler::HttpHandler,
     limits::connection_limits::ConnectionLimits,
     requests::{RequestHandler, Serves},
@@ -82,7 +84,11 @@ async fn serve_until_stop(
 ) {
     let slots = Arc::clone(&limits.slots);
     let stopped = stop.clone().cancelled_owned();
-    let task_for = move |accepted| {
+    let Listener { socket, held, .. } = listener;
+    if let Some(held) = &held {
+        held.release().await;
+    }
+    let task_for = move |arrival| {
         let server = ConnectionServer {
             serves,
             grpc: grpc.for_connection(),
@@ -92,20 +98,49 @@ async fn serve_until_stop(
             // Each poll of a token takes its lock, so connections do not share one.
             stop: stop.child_token(),
         };
-        limits.assign_thread(server.serve_connection(accepted))
+        limits.assign_thread(server.serve_connection(arrival))
     };
-    let acceptor = Acceptor::new(vec![listener.socket]);
+    let task_for_new = |accepted| task_for(Arrival::New(accepted));
+    let acceptor = Acceptor::new(vec![socket]);
     let mut connections = JoinSet::new();
+    let mut released = JoinSet::new();
     tokio::select! {
         () = stopped => {}
-        never = acceptor.serve(&slots, &mut connections, task_for) => match never {},
+        never = acceptor.serve(&slots, &mut connections, task_for_new) => match never {},
+        never = serve_held(held, &slots, &mut released, &task_for) => match never {},
     }
     all_ended(&mut connections).await;
+    all_ended(&mut released).await;
+}
+
+/// How a connection reaches the member.
+enum Arrival {
+    New(Accepted),
+    /// It has arrived before the member served clients.
+    Held(Box<Opened>),
+}
+
+/// Runs a task for each held connection, as [`Acceptor::serve`] does for new ones.
+async fn serve_held(
+    held: Option<Held>,
+    slots: &Slots,
+    tasks: &mut JoinSet<()>,
+    task_for: impl Fn(Arrival) -> ConnectionTask,
+) -> ! {
+    if let Some(mut held) = held {
+        while let Some(opened) = held.next().await {
+            let slot = slots.acquire().await;
+            let ConnectionTask { runtime, work } = task_for(Arrival::Held(Box::new(opened)));
+            tasks.spawn_on(work.map(|()| drop(slot)), &runtime);
+        }
+    }
+    all_ended(tasks).await;
+    pending().await
 }
 
 impl ConnectionServer {
     /// Serves a connection from the TLS handshake until it is closed.
-    async fn serve_connection(self, accepted: Accepted) {
+    async fn serve_connection(self, arrival: Arrival) {
         let Self {
             serves,
             grpc,
@@ -114,29 +149,21 @@ impl ConnectionServer {
             limits,
             stop,
         } = self;
-        let source = accepted
-            .remote
-            .map_or_default(|remote| Source::from(remote.ip()));
-        let remote = remote_name(accepted.remote);
-        let accepted = match accepted.prepare() {
-            Ok(accepted) => accepted,
-            Err(error) => {
-                tracing::debug!(remote, %error, "a connection closed immediately");
-                return;
-            }
+        let opening = stop.run_until_cancelled(arrival.open(serves, &limits));
+        let Some(Opened {
+            remote,
+            protocol,
+            stream,
+        }) = opening.await.flatten()
+        else {
+            return;
         };
-        let opened = tokio::select! {
-            () = stop.cancelled() => return,
-            opened = open(accepted, serves, &limits) => opened,
-        };
-        let (protocol, stream) = match opened {
-            Ok(opened) => opened,
-            Err(OpenError::Rejected(reason)) => {
-                limits.rejections.log(&remote, &reason);
-                return;
-            }
-            Err(OpenError::Disconnected) => return,
-        };
+        let source = remote.map_or_default(|remote| Source::from(remote.ip()));
+        let remote = remote_name(remote);
+        if protocol == Protocol::Http1 && serves == Serves::Grpc {
+            let reason = "only gRPC is served here, but the client uses HTTP/1";
+            return limits.rejections.log(&remote, reason);
+        }
         let address: Arc<str> = remote.into();
         let certificate = stream.get_ref().peer_certificate();
         let name = certificate.as_ref().map(|it| Arc::clone(&it.common_name));
@@ -164,45 +191,28 @@ impl ConnectionServer {
     }
 }
 
-/// Why a connection ended before its first request.
-enum OpenError {
-    /// The client closed or reset the connection, as a port check does. This is not logged.
-    Disconnected,
-    Rejected(String),
-}
-
-impl From<HandshakeError> for OpenError {
-    fn from(error: HandshakeError) -> Self {
-        match error {
-            HandshakeError::Gone => Self::Disconnected,
-            error => Self::Rejected(error.to_string()),
+impl Arrival {
+    /// Opens the connection on the current runtime. Returns `None` if it has ended.
+    async fn open(self, serves: Serves, limits: &ConnectionLimits) -> Option<Opened> {
+        match self {
+            Self::New(accepted) => {
+                let offer = if serves == Serves::Grpc {
+                    Offer::Http2
+                } else {
+                    Offer::Both
+                };
+                let handshakes = &limits.handshakes;
+                let half_open = &mut handshakes.begin();
+                open(accepted, offer, handshakes, half_open, &limits.rejections).await
+            }
+            Self::Held(mut opened) => {
+                if let Err(error) = opened.stream.get_mut().move_to_this_runtime() {
+                    let remote = remote_name(opened.remote);
+                    limits.rejections.log(&remote, &error.to_string());
+                    return None;
+                }
+                Some(*opened)
+            }
         }
     }
-}
-
-/// Does the TLS handshake if the listener has TLS, and detects the protocol.
-async fn open(
-    accepted: Accepted,
-    serves: Serves,
-    limits: &ConnectionLimits,
-) -> Result<(Protocol, ClientStream<Stream>), OpenError> {
-    let offer = if serves == Serves::Grpc {
-        Offer::Http2
-    } else {
-        Offer::Both
-    };
-    let mut half_open = limits.handshakes.begin();
-    let stream = accepted
-        .handshake(&limits.handshakes, &mut half_open, offer)
-        .await?;
-
-    let Some(detected) = half_open.unless_evicted(ClientStream::open(stream)).await else {
-        return Err(HandshakeError::Evicted.into());
-    };
-    let (protocol, stream) = detected.map_err(|_| OpenError::Disconnected)?;
-    if protocol == Protocol::Http1 && serves == Serves::Grpc {
-        let reason = "only gRPC is served here, but the client uses HTTP/1";
-        return Err(OpenError::Rejected(reason.to_owned()));
-    }
-    Ok((protocol, stream))
 }

@@ -34,7 +34,7 @@ pub(super) struct AnyAuthority {
     /// `None` as soon as it is known that nothing needs to change.
     rewriter: Option<Box<Rewriter>>,
     /// Bytes for the server.
-    output: BytesMut,
+    pub output: BytesMut,
 }
 
 impl AnyAuthority {

@@ -1,6 +1,7 @@
 //! One connection of a client, from its bytes to its requests.
 //!
 //! ```text
+//! opening     do the TLS handshake, and wait for the first bytes
 //! socket      detect the protocol, pace the reads, join small writes
 //! authority   replace an `:authority` that the library would refuse
 //! input_end   notice that a client of HTTP/1 has left
@@ -17,5 +18,6 @@ pub mod client;
 mod http2;
 pub mod info;
 mod input_end;
+pub(crate) mod opening;
 pub mod serve;
 pub(crate) mod socket;

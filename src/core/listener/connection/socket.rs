@@ -74,6 +74,13 @@ impl<IO: AsyncRead + Unpin> ClientStream<IO> {
         };
         Ok((protocol, Self::new(io, protocol, &first[..len])))
     }
+
+    /// Reads further bytes of HTTP/1, and keeps them for the server. Returns their number, which is
+    /// 0 at the end of the input.
+    pub(crate) async fn read_ahead(&mut self) -> io::Result<usize> {
+        debug_assert!(self.output.is_none(), "HTTP/2 must pass the rewriter");
+        self.io.read_buf(&mut self.input.output).await
+    }
 }
 
 impl<IO> ClientStream<IO> {
@@ -92,6 +99,15 @@ impl<IO> ClientStream<IO> {
 
     pub fn get_ref(&self) -> &IO {
         &self.io
+    }
+
+    pub(crate) fn get_mut(&mut self) -> &mut IO {
+        &mut self.io
+    }
+
+    /// Returns the bytes that have arrived, and that the server has not read yet.
+    pub(crate) fn unread(&self) -> &[u8] {
+        &self.input.output
     }
 
     /// Makes the end of the input depend on the calls of an HTTP/1 connection.

@@ -79,8 +79,7 @@ impl ConnectionLimits {
     /// Takes the limits from the configuration and the number of file descriptors. Those for
     /// memory follow from `budget`.
     pub fn new(config: &ServerConfig, budget: Arc<MemoryBudget>) -> Self {
-        let connections = usize::try_from(connections_max(fd_limit())).unwrap_or(usize::MAX);
-        Self::with_slots(config, budget, connections)
+        Self::with_slots(config, budget, slots_of_process())
     }
 
     /// Whether a request is still arriving, or a response is still on its way to its client.
@@ -124,10 +123,7 @@ impl ConnectionLimits {
                 config.warning_apply_duration,
                 None,
             )),
-            handshakes: Handshakes::new(
-                HALF_OPEN_MAX.min(slots / HALF_OPEN_FRACTION),
-                HANDSHAKE_TIMEOUT,
-            ),
+            handshakes: Handshakes::new(half_open_max(slots), HANDSHAKE_TIMEOUT),
             hosts: Arc::new(HostWhitelist::new(&config.host_whitelist)),
             unfinished,
             connections,
@@ -195,6 +191,16 @@ impl ConnectionLimits {
             .inc();
         self.rejections.log(remote, error);
     }
+}
+
+/// Returns how many clients this process can serve with its file descriptors.
+pub(crate) fn slots_of_process() -> usize {
+    usize::try_from(connections_max(fd_limit())).unwrap_or(usize::MAX)
+}
+
+/// Returns how many of `slots` connections may be half open.
+pub(crate) fn half_open_max(slots: usize) -> usize {
+    HALF_OPEN_MAX.min(slots / HALF_OPEN_FRACTION)
 }
 
 /// Number of client connections allowed with this many file descriptors.

@@ -43,8 +43,8 @@ pub struct Accepted {
 /// The versions of HTTP that a TLS handshake offers.
 #[derive(Clone, Copy, Debug)]
 pub enum Offer {
-    /// Only HTTP/1.1.
-    Http1,
+    /// Both versions. A client that speaks both gets HTTP/1.1.
+    Http1First,
     /// Only HTTP/2.
     Http2,
     /// HTTP/1.1 and HTTP/2.
@@ -142,9 +142,9 @@ impl Accepted {
         let config = || match offer {
             Offer::Both => tls.both(),
             Offer::Http2 => tls.http_2(),
-            Offer::Http1 => {
+            Offer::Http1First => {
                 let mut config = Arc::unwrap_or_clone(tls.both());
-                config.alpn_protocols.retain(|name| name != b"h2");
+                config.alpn_protocols.sort_by_key(|name| name == b"h2");
                 Arc::new(config)
             }
         };

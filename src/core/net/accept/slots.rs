@@ -48,7 +48,7 @@ impl Slots {
     }
 
     /// Waits for a free slot.
-    pub(super) async fn acquire(&self) -> OwnedSemaphorePermit {
+    pub async fn acquire(&self) -> OwnedSemaphorePermit {
         let Some(closer) = &self.idle_closer else {
             return self.wait_for_slot().await;
         };

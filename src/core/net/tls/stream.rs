@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    os::fd::{AsRawFd, RawFd},
+    os::fd::{AsFd, AsRawFd, RawFd},
     pin::Pin,
     task::{Context, Poll},
     time::Duration,
@@ -74,6 +74,29 @@ impl Socket {
 }
 
 impl Stream {
+    /// Makes the current runtime wait for this connection, instead of the one that opened it.
+    ///
+    /// # Errors
+    /// If no file descriptor is free.
+    pub fn move_to_this_runtime(&mut self) -> io::Result<()> {
+        let socket = match self {
+            Self::Plain(socket) => socket,
+            Self::Tls(stream) => stream.get_mut().0,
+        };
+        // TLS does not give its socket away, so a copy of the descriptor replaces it.
+        *socket = match &*socket {
+            Socket::Tcp(old) => {
+                let copy = old.as_fd().try_clone_to_owned()?;
+                Socket::Tcp(TcpStream::from_std(copy.into())?)
+            }
+            Socket::Unix(old) => {
+                let copy = old.as_fd().try_clone_to_owned()?;
+                Socket::Unix(UnixStream::from_std(copy.into())?)
+            }
+        };
+        Ok(())
+    }
+
     /// Returns when the first certificate in the other side's chain expires, in seconds since 1970.
     pub fn peer_expiry(&self) -> Option<i64> {
         let Self::Tls(stream) = self else { return None };

@@ -31,6 +31,7 @@ use crate::{
         changes::{ChangeError, change_members, check_remaining_voters, promote_member_here},
         current::ask_leader,
     },
+    waiting::Waiting,
 };
 
 /// Newcomers that the leader considers in one round. Further ones are ignored, and ask again.
@@ -110,7 +111,7 @@ impl Manager {
     /// It must vote or be a standby. A cluster that has never served must have all listed members.
     /// Otherwise its first writes would be on the founder's disk alone. And no other cluster behind
     /// its list may have precedence.
-    pub async fn wait_until_established(&self) {
+    pub async fn wait_until_established(&self, waiting: &Waiting) {
         self.state.lock().has_caught_up = true;
         let mut repetition = Repetition::default();
         let caught_up_at = self.server.clock.now();
@@ -118,6 +119,7 @@ impl Manager {
             if repetition.is_due(&reason, self.server.clock.now()) {
                 tracing::info!(reason, "this member does not serve clients yet");
             }
+            let _reason = waiting.because(reason);
             self.server.clock.sleep(SURVEY_PAUSE / 5).await;
         }
         self.state.lock().is_established = true;

@@ -7,6 +7,7 @@ use super::{
     link::{Participant, Repetition, SURVEY_PAUSE},
     rules::entering::{Decision, Entry, decide},
 };
+use crate::waiting::Waiting;
 
 /// For how many election timeouts the reports of all founders must stay the same. So they were all
 /// empty at one moment, and members that are not listed have had time to call one of them.
@@ -44,16 +45,17 @@ impl Newcomer {
         self.state.lock().was_called = true;
     }
 
-    /// Waits until this process may become a member, and logs what it waits for.
+    /// Waits until this process may become a member, and reports what it waits for.
     ///
     /// Only a stop ends the wait. Other founders need the answers of this process, whenever they
     /// start.
-    pub async fn enter(&self) -> Entry {
+    pub async fn enter(&self, waiting: &Waiting) -> Entry {
         let clock = &self.participant.clock;
         let quiet_time = self.participant.election_timeout * QUIET_ELECTIONS;
         let mut repetition = Repetition::default();
         let mut previous = None;
         let mut unchanged_since = clock.now();
+        let mut shown = None;
         loop {
             let began = clock.now();
             let own = self.report();
@@ -82,6 +84,7 @@ impl Newcomer {
             if repetition.is_due(&reason, clock.now()) {
                 tracing::warn!(reason, "this member is not in a cluster yet");
             }
+            shown.replace(waiting.because(format!("it is not in a cluster yet: {reason}")));
             clock.sleep(SURVEY_PAUSE).await;
         }
     }

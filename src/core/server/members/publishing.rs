@@ -3,10 +3,16 @@
 //! It serves clients only afterwards. Before that it may lack acknowledged writes or changes of
 //! users.
 
-use std::time::Duration;
+use std::{
+    fmt::{self, Display},
+    time::Duration,
+};
 
 use quorate_proto::membershippb::{Attributes, ClusterMemberAttrSetRequest};
-use quorate_state::apply::{ClusterOrigin, Command};
+use quorate_state::{
+    apply::{ClusterOrigin, Command},
+    membership::{Member, quorum},
+};
 
 use super::format::raise_format;
 use crate::{handle::ServerHandle, unavailable::Unavailable};
@@ -34,6 +40,50 @@ pub async fn publish(server: &ServerHandle, name: String, client_urls: Vec<Strin
         .auth
         .token_expiry
         .mark_applied(server.progress.index(), server.clock.now());
+}
+
+/// Returns a text that says what [`publish`] waits for, at the moment when it is formatted.
+pub fn publishing_obstacle(server: ServerHandle) -> impl Display + Send + Sync {
+    fmt::from_fn(move |f| f.write_str(&describe_obstacle(&server)))
+}
+
+fn describe_obstacle(server: &ServerHandle) -> String {
+    let status = server.node.status();
+    if status.leader != 0 && server.is_connected_to(status.leader) {
+        let applied = server.progress.index();
+        return format!("it catches up with the leader, and has applied entry {applied}");
+    }
+    if status.is_stale {
+        return "it lacks writes that the last leader may have committed, so the witness refuses \
+                its vote; start the member that led last"
+            .into();
+    }
+    let mut voters = server.members();
+    voters.retain(|member| !member.is_learner);
+    if voters.is_empty() {
+        return "it has joined a cluster, whose leader has not reached it yet".into();
+    }
+    let missing = voters.iter().filter(|it| !server.is_connected_to(it.id));
+    let missing: Vec<_> = missing.map(name_or_urls).collect();
+    let reached = voters.len() - missing.len();
+    let needed = quorum(voters.len());
+    if reached >= needed {
+        return "it waits for the election of a leader".into();
+    }
+    format!(
+        "it has no quorum, because it reaches {reached} of {} voters and needs {needed} \
+         (missing: {})",
+        voters.len(),
+        missing.join(", ")
+    )
+}
+
+fn name_or_urls(member: &Member) -> String {
+    if member.is_started() {
+        member.name.clone()
+    } else {
+        member.peer_urls.join(",")
+    }
 }
 
 /// Returns the command that sets the name and the client URLs of a member.

@@ -63,13 +63,18 @@ pub(crate) async fn enter(
     ));
 
     let entering = async {
-        let mut entry = newcomer.enter().await;
+        let mut entry = newcomer.enter(&ports.waiting).await;
         let mut file = None;
         if let Some(fetch) = snapshot.filter(|_| entry == Entry::Found) {
+            let downloading = ports
+                .waiting
+                .because("it reads the backup of --initial-restore");
             file = Some(run_blocking(move || fetch().map_err(ServeError::InitialRestore)).await?);
+            drop(downloading);
             // A member with data may have returned during the download.
-            entry = newcomer.enter().await;
+            entry = newcomer.enter(&ports.waiting).await;
         }
+        let _reason = ports.waiting.because("it prepares its data directory");
         let config = config.clone();
         run_blocking(move || {
             if unusable.is_some() {

@@ -5,10 +5,13 @@ use std::{path::Path, sync::Arc, time::Duration};
 use quorate_config::{JoinConfig, ServerConfig};
 use quorate_peer::join::JoinPage;
 use quorate_runtime::clock::now;
-use quorate_server::join::{
-    link::{Participant, Repetition},
-    manager::{Displacement, Manager},
-    rules::leaderless::Diagnosis,
+use quorate_server::{
+    Waiting,
+    join::{
+        link::{Participant, Repetition},
+        manager::{Displacement, Manager},
+        rules::leaderless::Diagnosis,
+    },
 };
 use quorate_storage::data_dir::recovery_offer::Offer;
 use tokio_util::sync::CancellationToken;
@@ -46,10 +49,11 @@ impl Managed {
         &self,
         config: &ServerConfig,
         offers: Offers,
+        waiting: &Waiting,
         stop: &CancellationToken,
     ) -> Option<Restart> {
         tokio::select! {
-            restart = self.manage(&config.data_dir, offers) => Some(restart),
+            restart = self.manage(&config.data_dir, offers, waiting) => Some(restart),
             displacement = self.manager.wait_until_displaced() => Some(match displacement {
                 Displacement::ByRival(urls) => Restart::Displaced(urls),
                 Displacement::OldCopy => Restart::AsNewcomer(
@@ -66,7 +70,8 @@ impl Managed {
     }
 
     /// It writes small files, so it runs on the thread that started the member.
-    async fn manage(&self, root: &Path, mut offers: Offers) -> Restart {
+    async fn manage(&self, root: &Path, mut offers: Offers, waiting: &Waiting) -> Restart {
+        let mut shown = None;
         let mut repetition = Repetition::default();
         loop {
             let diagnosis = self.manager.next_round().await;
@@ -83,6 +88,7 @@ impl Managed {
             if offers.update(offer).await {
                 return Restart::Recovered;
             }
+            drop(shown.take());
             let text = match diagnosis {
                 None => continue,
                 Some(Diagnosis::NoQuorum { .. }) if offers.has_lost_cluster() => continue,
@@ -111,6 +117,7 @@ impl Managed {
             if repetition.is_due(&text, now()) {
                 tracing::error!("{text}");
             }
+            shown = Some(waiting.because(text));
         }
     }
 }
