@@ -126,6 +126,7 @@ fn start(
     }
     let mut server = server?;
     server.command_line = without_secrets(args, backups.without_secrets);
+    server.keeps_forced_revision = program != Program::Quorate;
     if settings.source(flags::ENABLE_V2).is_none() {
         // An operator who expects etcd, or turns the JSON gateway off, expects no keys at `/v2/`.
         server.http_keys = program == Program::Quorate && server.json_gateway;

@@ -55,7 +55,10 @@ async fn layout_9_stays_until_the_state_file_is_replaced() {
 async fn snapshot_of_each_release_is_restored() {
     check_releases(|files, member| {
         let snapshot = files.join("snapshot.db").display().to_string();
-        make_dir(&["snapshot", "restore", &snapshot], member);
+        make_dir(
+            &["snapshot", "restore", &snapshot, "--keep-revision"],
+            member,
+        );
     })
     .await;
 }

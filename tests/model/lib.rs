@@ -7,6 +7,7 @@
 //! |---|---|---|
 //! | `consensus` | `Node`, `Witness`, `InFlight`, `recover`, `is_logged`, `start_after_repair` | bound proposals, applying before the sync, repair, the witness |
 //! | `founding` | `entering::decide` | founding with `--join` |
+//! | `revisions` | `RevisionRaise` | the first revision after a restore |
 //!
 //! Each mechanism has a planted bug, which the model must find. `docs/internals/model.md` has the
 //! bounds, and what is left out.
@@ -15,6 +16,7 @@
 
 mod consensus;
 mod founding;
+mod revisions;
 
 use stateright::{Checker, Expectation, Model};
 

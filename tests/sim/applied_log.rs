@@ -82,6 +82,7 @@ impl AppliedLog {
             | Command::ClusterVersion(_)
             | Command::ClusterOrigin(_)
             | Command::Format(_)
+            | Command::RaiseRevision(_)
             | Command::Nothing
             | Command::EndEtcdMode
             | Command::PreferLeaders(_)

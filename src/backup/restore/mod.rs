@@ -5,19 +5,16 @@
 //! | [`reader`] | chooses a timeline, and downloads the objects of a restore point |
 //! | [`replay`] | applies segments to a snapshot |
 //! | [`rebuilt`] | the result: a snapshot in etcd's format |
-//! | [`revision`] | the first revision of a restored cluster |
 //! | [`saved_keys`] | the keys of a snapshot in the order of their names |
 //! | [`verify`] | reads all objects, and compares hashes |
 
 mod reader;
 mod rebuilt;
 mod replay;
-mod revision;
 mod saved_keys;
 mod verify;
 
 pub use reader::{Backup, TimelineChoice};
 pub use rebuilt::Rebuilt;
-pub use revision::revision_above;
 pub use saved_keys::SavedKeys;
 pub use verify::Verified;

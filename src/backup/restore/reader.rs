@@ -10,12 +10,11 @@ use std::{
 
 use futures_util::{Stream, StreamExt, stream};
 use quorate_proto::mvccpb::Event;
-use quorate_state::etcd::Raise;
+use quorate_state::{etcd::Raise, mvcc::revision_above};
 
 use super::{
     rebuilt::Rebuilt,
     replay::{Purpose, Replay},
-    revision::revision_above,
 };
 use crate::{
     catalog::{Catalog, Goal, Plan, RestorePoint},
@@ -214,7 +213,7 @@ impl<'a> Backup<'a> {
         }
         let purpose = Purpose::Restore(Raise {
             seen: self.seen_revision,
-            to: revision_above(self.seen_revision),
+            to: revision_above(self.seen_revision, u64::try_from(now()).unwrap_or(0)),
         });
         let mut failure: Option<Error> = None;
         loop {

@@ -141,6 +141,7 @@ impl Args {
                     path: quorate_platform::path_of(&rebuilt.file),
                     skip_hash_check: true,
                 },
+                true,
             ),
         }
     }

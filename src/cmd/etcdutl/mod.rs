@@ -11,6 +11,7 @@ use std::{
 
 use clap::{CommandFactory, Parser, Subcommand};
 use quorate_client::gotext::parse_duration;
+use quorate_command_line::Personality;
 
 use super::{
     completion, defrag,
@@ -81,7 +82,7 @@ impl Cli {
         match self.verb {
             Verb::Snapshot(SnapshotVerb::Status(args)) => runtime()?.block_on(args.run(&output))?,
             Verb::Snapshot(SnapshotVerb::Restore(args)) => {
-                runtime()?.block_on(args.run(&output))?;
+                runtime()?.block_on(args.run(&output, Personality::Etcd))?;
             }
             Verb::Hashkv(args) => {
                 for path in &args.args {

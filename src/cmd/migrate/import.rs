@@ -17,7 +17,8 @@ use crate::cmd::{
 ///
 /// The etcd member must not run. It may have been killed: the rest of its write-ahead log is read
 /// too. Its directory stays as it is, so etcd can be started on it again. Keys with their history,
-/// leases, users and roles are kept.
+/// leases, users and roles are kept. A snapshot gets a higher revision and loses its history, as in
+/// `snapshot restore`.
 ///
 /// For a cluster of several members, run this once for each of them, with copies of the same
 /// directory and the same --initial-cluster.
@@ -50,6 +51,8 @@ impl Args {
                 skip_hash_check: false,
             }
         };
-        self.target.fill(output, source)
+        // A member's directory has the end of its history. A snapshot may lack later writes.
+        let raises = matches!(source, Source::Backup { .. });
+        self.target.fill(output, source, raises)
     }
 }

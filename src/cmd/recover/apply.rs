@@ -54,15 +54,10 @@ pub(crate) struct Args {
     /// cluster's id and the end of its log
     #[arg(long, value_name = "TEXT")]
     initial_cluster_token: Option<String>,
-    /// Raise the revision by this amount, to exceed all revisions of the old cluster; 0 keeps the
-    /// revision
-    #[arg(
-        long,
-        value_name = "COUNT",
-        default_value_t = 1_000_000_000,
-        value_parser = clap::value_parser!(i64).range(0..),
-    )]
-    bump_revision: i64,
+    /// Raise the revision by exactly this amount, instead of above all that clients have seen; 0
+    /// keeps the revision
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(i64).range(0..))]
+    bump_revision: Option<i64>,
     /// Mark all history as compacted, so that clients with an old revision get an error
     #[arg(
         long,

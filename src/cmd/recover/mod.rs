@@ -45,8 +45,8 @@ use super::support::error::CliError;
 ///
 /// `quorate serve --force-new-cluster` changes the directory in place and keeps the ids of the
 /// cluster and the member. Prefer this command: with the old ids, a lost member that returns with
-/// its old data can mix both clusters, and clients do not notice the loss. If you use the flag,
-/// remove it after the first start. Otherwise the next start removes the members that joined since.
+/// its old data can mix both clusters. If you use the flag, remove it after the first start.
+/// Otherwise the next start removes the members that joined since, and raises the revision again.
 #[derive(Parser, Debug)]
 #[command(
     name = "recover",

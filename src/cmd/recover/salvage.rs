@@ -45,8 +45,7 @@ impl Args {
             ("Nothing is lost.", ExitCode::SUCCESS)
         } else {
             (
-                "Check the lines above, and restore it with --bump-revision 1000000000 \
-                 --mark-compacted.",
+                "Check the lines above, and restore it with `quorate snapshot restore`.",
                 INCOMPLETE.into(),
             )
         };

@@ -103,6 +103,9 @@ pub(crate) fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> Str
     );
     text += &format!("  token {}\n", rebuilt.token);
     match rebuilt.revision {
+        _ if rebuilt.is_provisional => {
+            text += "  the members raise the revision before they serve clients\n";
+        }
         Some(revision) if wanted.mark_compacted => {
             text += &format!("  revision {revision}, compacted up to it\n");
         }

@@ -26,7 +26,7 @@ impl Verb {
             Self::Save(args) => args.run(context).await,
             Self::Status(args) => args.run(&context.output()?).await,
             Self::Hashkv(args) => args.run(&context.output()?).await,
-            Self::Restore(args) => args.run(&context.output()?).await,
+            Self::Restore(args) => args.run(&context.output()?, context.personality).await,
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 
 use quorate_client::gotext::flag_int;
+use quorate_command_line::Personality;
 use quorate_core::offline::{
     DataPaths, OfflineError,
     etcd_files::Source,
@@ -19,8 +20,11 @@ use crate::cmd::support::{
 /// Make the data directory of a new cluster's member from a snapshot
 ///
 /// For a cluster of several members, run this once for each of them, with the same snapshot and the
-/// same --initial-cluster. The snapshot may come from quorate or from etcd. Keys with their
-/// history, leases, users and roles are kept. The alarms of the old members are removed.
+/// same --initial-cluster. The snapshot may come from quorate or from etcd. Keys, leases, users and
+/// roles are kept. The alarms of the old members are removed.
+///
+/// The revision is raised above all that clients have seen, and the history is compacted. So their
+/// watches end, and they read again. As etcdutl or etcdctl, the program keeps both.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot restore [options] <filename>")]
 pub(crate) struct Args {
@@ -46,7 +50,11 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
+    pub(crate) async fn run(
+        self,
+        output: &Output,
+        personality: Personality,
+    ) -> Result<(), CliError> {
         let path = one_path("snapshot restore", &self.args)?;
         with_file(path, |path| {
             self.target.fill(
@@ -55,6 +63,7 @@ impl Args {
                     path,
                     skip_hash_check: self.skip_hash_check,
                 },
+                personality == Personality::Quorate,
             )
         })
         .await
@@ -76,7 +85,7 @@ pub(crate) struct RestoreTarget {
     )]
     wal_dir: OsString,
 
-    /// Raise the revision by this amount; needs --mark-compacted
+    /// Raise the revision by exactly this amount; needs --mark-compacted
     #[arg(
         long,
         alias = "revision-bump",
@@ -91,8 +100,7 @@ pub(crate) struct RestoreTarget {
     #[arg(long)]
     mark_compacted: bool,
 
-    /// Keep the revision and the history, also of a continuous backup; watches that are resumed may
-    /// then miss changes
+    /// Keep the revision and the history; watches that are resumed may then miss changes
     #[arg(long, conflicts_with_all = ["bump_revision", "mark_compacted"])]
     keep_revision: bool,
 }
@@ -108,7 +116,7 @@ impl RestoreTarget {
         let chooses_own_revision = !is_bumped && !self.keep_revision;
         if has_several_members && chooses_own_revision {
             let error = CliError::bad_args(
-                "members that are restored separately would begin at different revisions",
+                "members that are restored separately may get different restore points",
             );
             return Err(error.hint(
                 "Make one file with --snapshot-file. Then run `quorate snapshot \
@@ -119,7 +127,9 @@ impl RestoreTarget {
     }
 
     /// Makes the directory. The result is reported on standard error, as by etcdutl.
-    pub(crate) fn fill(self, output: &Output, from: Source) -> Result<(), CliError> {
+    ///
+    /// `raises` is whether the revision is raised if no flag decides that.
+    pub(crate) fn fill(self, output: &Output, from: Source, raises: bool) -> Result<(), CliError> {
         let wanted = Restore {
             from,
             to: DataPaths {
@@ -132,6 +142,7 @@ impl RestoreTarget {
             bump_revision: self.bump_revision,
             mark_compacted: self.mark_compacted,
             keeps_revision: self.keep_revision,
+            is_as_etcd: !raises,
         };
         let bar = progress_bar("Reading");
         let restored = restore(&wanted, &mut |bytes, total| {
@@ -141,6 +152,9 @@ impl RestoreTarget {
         bar.finish_and_clear();
         let restored = restored.map_err(failure)?;
         explain(&wanted, &restored);
+        if !self.keep_revision {
+            explain_revision(&wanted, &restored);
+        }
         let revision = restored.revision;
         let path = wanted.to.data_dir.display();
         let cluster = &wanted.cluster;
@@ -156,14 +170,12 @@ impl RestoreTarget {
     }
 }
 
-/// Reports what the restore has changed by itself, and what clients may not notice.
+/// Reports what the restore has found and changed in the data.
 fn explain(wanted: &Restore, restored: &Restored) {
     let Restored {
-        data_revision,
-        revision,
-        seen_revision,
         alarms,
         had_wrong_index,
+        ..
     } = restored;
     if *had_wrong_index {
         note(
@@ -182,26 +194,37 @@ fn explain(wanted: &Restore, restored: &Restored) {
             ));
         }
     }
-    let is_raised = revision > data_revision;
+}
+
+/// Reports whether clients will notice the restore.
+fn explain_revision(wanted: &Restore, restored: &Restored) {
+    let Restored {
+        data_revision,
+        revision,
+        is_provisional,
+        seen_revision,
+        ..
+    } = restored;
+    let is_bumped = wanted.bump_revision != 0;
     let is_snapshot = matches!(wanted.from, Source::Backup { .. });
-    if wanted.keeps_revision {
-        return;
-    }
     match seen_revision {
-        Some(seen) if revision <= seen => note(format_args!(
+        _ if *is_provisional => note(
+            "before the members serve clients, they raise the revision above all that clients \
+             have seen, and compact the history; --keep-revision prevents that",
+        ),
+        Some(seen) if is_bumped && revision <= seen => note(format_args!(
             "Warning: clients have seen revision {seen}, which --bump-revision does not pass; \
              their watches may miss changes"
         )),
-        _ if is_raised && wanted.bump_revision == 0 => note(format_args!(
+        _ if is_bumped => {}
+        _ if revision > data_revision => note(format_args!(
             "raised revision {data_revision} above all that clients have seen, and compacted the \
              history; --keep-revision prevents that"
         )),
-        _ if is_snapshot && !is_raised => note(format_args!(
+        _ if is_snapshot => note(
             "Warning: clients that have seen later revisions will not notice this restore; for \
-             Kubernetes and other watchers, give --bump-revision {} --mark-compacted, with the \
-             same number for each member",
-            quorate_backup::revision_above(*revision) - revision
-        )),
+             Kubernetes and other watchers, use `quorate snapshot restore`",
+        ),
         _ => {}
     }
 }

@@ -171,6 +171,10 @@ pub struct ServerConfig {
     pub join_existing: bool,
     /// Remove all other members from the configuration before starting.
     pub force_new_cluster: bool,
+    /// Whether that keeps the revision and the history, as in etcd.
+    pub keeps_forced_revision: bool,
+    /// The file outside the data directory which shows that this member has had data.
+    pub marker_file: Option<PathBuf>,
     pub heartbeat_interval: Duration,
     /// At least five heartbeats, at most 50 s.
     pub election_timeout: Duration,
@@ -421,6 +425,8 @@ impl Default for ServerConfig {
             initial_cluster_token: "etcd-cluster".into(),
             join_existing: false,
             force_new_cluster: false,
+            keeps_forced_revision: false,
+            marker_file: None,
             heartbeat_interval: limits::TICK,
             election_timeout: limits::TICK * limits::ELECTION_TICKS as u32,
             pre_vote: true,

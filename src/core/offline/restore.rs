@@ -28,7 +28,8 @@ use super::{
     support::{
         data_paths::DataPaths,
         disk_space,
-        new_directory::{FirstState, NewDirectory, NewState, add_bump, clear},
+        first_revision::FirstRevision,
+        new_directory::{FirstState, NewDirectory, NewState, clear},
         replay::Replay,
     },
 };
@@ -44,9 +45,12 @@ pub struct Restore {
     pub bump_revision: i64,
     /// Whether to compact all history. It must be set exactly if `bump_revision` is not 0.
     pub mark_compacted: bool,
-    /// Whether a moment of a continuous backup keeps its revision and history without
-    /// `bump_revision`. Otherwise it is raised as its file says, and compacted.
+    /// Whether the data keeps its revision and history without `bump_revision`. Otherwise the
+    /// revision is raised above all that clients may have seen, and the history is compacted.
     pub keeps_revision: bool,
+    /// Whether the clock is left out, as in etcd. Then only a moment of a continuous backup is raised,
+    /// to the revision that its file names.
+    pub is_as_etcd: bool,
 }
 
 /// The result of a restore.
@@ -54,8 +58,10 @@ pub struct Restore {
 pub struct Restored {
     /// The revision of the data.
     pub data_revision: i64,
-    /// The revision of the new cluster.
+    /// The revision in the new directory.
     pub revision: i64,
+    /// Whether the members raise that revision together, before they serve clients.
+    pub is_provisional: bool,
     /// The highest revision that clients are known to have seen. Only a continuous backup records
     /// it.
     pub seen_revision: Option<i64>,
@@ -168,20 +174,16 @@ fn build(
         let data = NewState::create(path)?;
         fill(&data.state)?;
         let data_revision = data.revision()?;
-        let revision = wanted.new_revision(data_revision, raise)?;
+        let revision = wanted.first_revision(data_revision, raise)?;
         let restored = Restored {
             data_revision,
-            revision,
+            revision: revision.revision,
+            is_provisional: revision.is_provisional,
             seen_revision: raise.map(|raise| raise.seen),
             alarms: Alarms::load(data.state.read()?.as_ref())?.iter().collect(),
             had_wrong_index: false,
         };
-        let first = FirstState {
-            data,
-            revision,
-            is_compacted: revision > data_revision,
-        };
-        Ok((first, restored))
+        Ok((FirstState { data, revision }, restored))
     };
     // The log of an empty founder has one entry for each member. It must be behind, so that it gets
     // a snapshot.
@@ -200,12 +202,25 @@ fn build(
 
 impl Restore {
     /// Returns the revision at which the new cluster begins.
-    fn new_revision(&self, data_revision: i64, raise: Option<Raise>) -> Result<i64, OfflineError> {
-        let is_set_by_flags = self.bump_revision != 0 || self.keeps_revision;
-        match raise {
-            Some(raise) if !is_set_by_flags => Ok(raise.to.max(data_revision)),
-            _ => add_bump(data_revision, self.bump_revision),
+    fn first_revision(
+        &self,
+        data: i64,
+        raise: Option<Raise>,
+    ) -> Result<FirstRevision, OfflineError> {
+        if self.bump_revision != 0 || self.keeps_revision {
+            return FirstRevision::bumped(data, self.bump_revision, self.mark_compacted);
         }
+        if self.is_as_etcd {
+            let bump = raise.map_or(0, |raise| (raise.to - data).max(0));
+            return FirstRevision::bumped(data, bump, bump > 0);
+        }
+        let seen = match raise {
+            // Members of 0.1.0 keep a provisional revision, so it is as high as they expect.
+            Some(raise) if self.cluster.members.len() > 1 => raise.to,
+            Some(raise) => raise.seen,
+            None => data,
+        };
+        Ok(FirstRevision::raised(data, seen, &self.cluster))
     }
 }
 

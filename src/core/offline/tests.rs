@@ -79,6 +79,7 @@ fn of_three(root: &Path, name: &str) -> Restore {
         bump_revision: 0,
         mark_compacted: false,
         keeps_revision: false,
+        is_as_etcd: true,
     }
 }
 

@@ -119,3 +119,4 @@ pub use self::{
     members::publishing::publish,
     watch::history::StoreHistory,
 };
+pub use quorate_runtime::clock::unix_millis;

@@ -11,7 +11,9 @@ use std::{io, path::Path, sync::Arc, time::Duration};
 use quorate_config::ServerConfig;
 use quorate_offline::DataPaths;
 use quorate_offline::{
-    OfflineError, check_origin, commit_for_repair, log_lost, recovery::force_new_cluster, scan_log,
+    OfflineError, check_origin, commit_for_repair, log_lost,
+    recovery::{force_new_cluster, raise_forced_revision},
+    scan_log,
 };
 use quorate_raft::{HardState, LogFault, LogState, LogStore, LogWrite, bootstrap, recovered_state};
 use quorate_runtime::{background::return_free_memory_now, blocking::spawn_blocking};
@@ -124,7 +126,7 @@ fn open_or_create(
     new_member: impl FnOnce() -> Result<NewMember, ServeError>,
 ) -> Result<OpenedMember, ServeError> {
     let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);
-    let member = match dir.identity()? {
+    let mut member = match dir.identity()? {
         Some(stored) => open_used(config, settings, dir, &stored)?,
         None => create(config, settings, dir, new_member)?,
     };
@@ -134,9 +136,14 @@ fn open_or_create(
         member_id,
     } = member.identity;
     // A member that joins has an empty log, so there are no members to remove.
-    if config.force_new_cluster && member.log.state()?.last.index > 0 {
+    let last = member.log.state()?.last;
+    if config.force_new_cluster && last.index > 0 {
         let durable = Arc::clone(&member.state.store.backend().state().durable);
-        force_new_cluster(durable, member.log.as_ref(), member_id)?;
+        force_new_cluster(Arc::clone(&durable), member.log.as_ref(), member_id)?;
+        if !config.keeps_forced_revision {
+            raise_forced_revision(Arc::clone(&durable), member.log.as_ref(), last)?;
+            (member.state, member.applier) = load(config, durable)?;
+        }
     }
     tracing::info!(
         cluster_id = %format!("{cluster_id:x}"),
@@ -255,7 +262,7 @@ fn check_after_crash(config: &ServerConfig) -> Result<(), DataDirError> {
 
 type LoadedState = (SharedState, Applier);
 
-fn load(config: &ServerConfig, file: Arc<Lmdb>) -> Result<LoadedState, BackendError> {
+fn load(config: &ServerConfig, file: Arc<dyn Durable>) -> Result<LoadedState, BackendError> {
     check_last_record(&*file.read()?)?;
     let backend = Arc::new(Backend::open(file)?);
     let state = SharedState::load(backend)?;

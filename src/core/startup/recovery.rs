@@ -10,7 +10,6 @@ use quorate_offline::{
     DataPaths,
     recovery::{Rebuild, check_rebuild_in_place, rebuild},
 };
-use quorate_server::join::rules::lineage::RECOVERY_BUMP;
 use quorate_storage::data_dir::{is_used, recovery_offer, set_aside};
 
 use crate::error::ServeError;
@@ -56,7 +55,7 @@ pub(crate) fn finish(config: &ServerConfig, source: &Path) -> Result<(), ServeEr
                 peer_urls: config.initial_advertise_peer_urls.clone(),
             }],
             token: None,
-            bump_revision: RECOVERY_BUMP,
+            bump_revision: None,
             mark_compacted: true,
         };
         rebuild(&wanted, false).map(drop)

@@ -173,6 +173,8 @@ fn config_without_tls(
         initial_users: join::initial_users(settings)?,
         join_existing: settings.get(flags::INITIAL_CLUSTER_STATE) == "existing",
         force_new_cluster: settings.get(flags::FORCE_NEW_CLUSTER),
+        keeps_forced_revision: false,
+        marker_file: None,
         heartbeat_interval,
         election_timeout,
         pre_vote: settings.get(flags::PRE_VOTE),

@@ -168,9 +168,8 @@ async fn interrupted_recovery_can_be_repeated() {
             );
         }
         let made: Value = serde_json::from_str(&expect_stdout(&quorate(&args), 0)).unwrap();
-        assert_eq!(
-            made["revision"].as_i64(),
-            Some(revision + 1_000_000_000),
+        assert!(
+            made["revision"].as_i64() > Some(revision + 1_000_000_000),
             "{stage}: {made}"
         );
         assert!(!to.join("member/unfinished").exists(), "{stage}");

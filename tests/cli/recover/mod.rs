@@ -2,6 +2,7 @@
 //! new cluster.
 
 mod interrupted;
+mod revisions;
 
 use std::{
     collections::BTreeMap,
@@ -269,7 +270,7 @@ async fn assert_old_revisions_are_compacted(clients: &mut Clients, old: i64) {
     })
     .await;
     assert!(
-        response.canceled && response.compact_revision > old + 1_000_000_000,
+        response.canceled && response.compact_revision > old + 1,
         "{response:?}"
     );
 }
@@ -593,23 +594,7 @@ async fn force_new_cluster_keeps_ids_and_log() {
             "{list:?}"
         );
         own = list[0].id;
-        // Old revisions remain readable.
-        let range = RangeRequest {
-            key: "seen".into(),
-            revision,
-            ..RangeRequest::default()
-        };
-        assert_eq!(
-            clients
-                .kv
-                .range(range)
-                .await
-                .unwrap()
-                .into_inner()
-                .kvs
-                .len(),
-            1
-        );
+        assert_old_revisions_are_compacted(&mut clients, revision).await;
         put(&mut clients, "after", format!("start {start}")).await;
         let log = fs::read_to_string(&server.log).unwrap();
         assert_eq!(

@@ -314,7 +314,7 @@ async fn refused_directory_is_salvaged_and_restored() {
     }
     fs::remove_dir_all(&member.data_dir).unwrap();
     assert!(
-        quorate(&member.creation_flags(&["snapshot", "restore", &file]))
+        quorate(&member.creation_flags(&["snapshot", "restore", &file, "--keep-revision"]))
             .status
             .success()
     );

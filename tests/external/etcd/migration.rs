@@ -126,7 +126,8 @@ async fn real_etcd_gets_back_the_data_that_it_gave() {
         fs::read(&native).unwrap().starts_with(b"quorate snapshot")
     };
     assert!(save_native(&endpoint));
-    let restore = |member: &Member| make_dir(&["snapshot", "restore", text(&native)], member);
+    let restore =
+        |member: &Member| make_dir(&["etcdutl", "snapshot", "restore", text(&native)], member);
     drop(check(&under_test, 1, &expected, restore).await);
     let export = |member: &Member| make_dir(&["migrate", "export", text(&native)], member);
     let exported = check(&etcd, 1, &expected, export).await;

@@ -40,6 +40,8 @@ pub struct Facts {
     pub tail_bytes: u64,
     /// Size of a copy of the state, in bytes.
     pub state_bytes: u64,
+    /// Whether the cluster accepts only entries that etcd knows.
+    pub is_limited_to_etcd: bool,
     pub leases: usize,
     pub alarms: Vec<(AlarmKind, u64)>,
 }
@@ -68,6 +70,7 @@ impl Facts {
             revision: is_complete.then(|| state.store.current_revision()),
             tail_bytes: replay.bytes,
             state_bytes: survivor.state.sizes()?.in_use,
+            is_limited_to_etcd: state.etcd_mode().allows_only_etcd_entries,
             leases: state.lessor.read().len(),
             alarms: state.alarms.read().iter().collect(),
         })

@@ -9,6 +9,8 @@
 //!   etcd drops them.
 //! - The new entries have a new term with a vote for this member, so entries of a lost leader
 //!   cannot be confused with them.
+//!
+//! [`raise_forced_revision`] then makes clients notice that writes may be lost. etcd does not.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -16,9 +18,14 @@ use bytes::Bytes;
 use prost::Message as _;
 use quorate_proto::is_standby;
 use quorate_raft::{
-    Configuration, HardState, LogStore, LogWrite, MembershipChange, change_entry, recover,
+    Configuration, HardState, LogPoint, LogState, LogStore, LogWrite, MembershipChange,
+    change_entry, recover,
 };
-use quorate_state::membership::{Member, MemberChange, Operation};
+use quorate_server::unix_millis;
+use quorate_state::{
+    membership::{Member, MemberChange, Operation},
+    mvcc::{RevisionRaise, WriterDisk},
+};
 use quorate_storage::backend::{Backend, Durable};
 
 use crate::{error::OfflineError, support::replay::Replay};
@@ -108,4 +115,43 @@ pub fn force_new_cluster(
          adding members"
     );
     Ok(others)
+}
+
+/// Raises the revision after [`force_new_cluster`], and compacts all history. `last` is the end of
+/// the log before that call. A loaded state is outdated afterwards.
+///
+/// The raise is no entry, so members of any release can join later. The log is cut before it, so
+/// they get it with a snapshot. The member applies the removals itself, for its audit log.
+///
+/// # Errors
+/// If the log cannot be read, applied or cut, or the state cannot be written. Another start with
+/// the flag repeats the work.
+pub fn raise_forced_revision(
+    durable: Arc<dyn Durable>,
+    log: &dyn LogStore,
+    last: LogPoint,
+) -> Result<(), OfflineError> {
+    let mut replay = Replay::begin(Arc::new(Backend::open(durable)?))?;
+    let state = recover(log, replay.applier.applied())?;
+    replay.apply_to_disk(log, &LogState { last, ..state })?;
+    let applied = replay.applier.applied().point();
+    log.write(&[LogWrite {
+        hard_state: Some(HardState {
+            commit: state.hard_state.commit.max(applied.index),
+            ..state.hard_state
+        }),
+        cut: (applied.index > state.start.index).then_some(applied),
+        ..LogWrite::default()
+    }])?;
+
+    let store = &replay.state.store;
+    let raise = RevisionRaise::at(store.current_revision(), unix_millis());
+    raise.apply(store, &mut WriterDisk::default())?;
+    replay.flush()?;
+    tracing::warn!(
+        revision = raise.to,
+        "raised the revision and compacted the history, so that clients read all keys again; each \
+         start with --force-new-cluster does that"
+    );
+    Ok(())
 }

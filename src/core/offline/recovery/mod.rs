@@ -12,8 +12,8 @@
 //! would elect: the highest term of the last entry, then the highest index (Raft paper, section
 //! 5.4.1).
 //!
-//! **The new cluster has new ids**, so members of both clusters never communicate. Its revision can
-//! be moved above any that the old cluster may have reached, and its history can be compacted. A
+//! **The new cluster has new ids**, so members of both clusters never communicate. Its revision is
+//! raised above any that the old cluster may have reached, and its history is compacted. A
 //! client that continues from a lost revision then gets an error and must read again.
 //!
 //! `--force-new-cluster` is etcd's alternative: in place and with the old ids; see `force`.
@@ -27,7 +27,7 @@ mod rebuild;
 mod tests;
 
 pub use contents::Facts;
-pub use force::force_new_cluster;
+pub use force::{force_new_cluster, raise_forced_revision};
 pub use in_place::{InPlace, Progress};
 pub use plan::{Found, FoundWitness, Plan, Quorum, plan};
 pub use rebuild::check_rebuild_in_place;

@@ -3,13 +3,16 @@
 //! The state is copied, and the whole log is applied to the copy. `support/new_directory.rs` builds
 //! the directory around that file.
 //!
-//! The result depends only on the survivor and the options, not on time or random numbers. So each
-//! member of a new cluster can be created separately from a copy of the same survivor.
+//! For a cluster of several members, the result depends only on the survivor and the options. So
+//! each member can be created separately from a copy of the same survivor.
 
 use std::path::Path;
 
 use quorate_config::InitialMember;
-use quorate_state::membership::{Membership, has_several_sites, inherited_origin, successor_id};
+use quorate_state::{
+    membership::{Membership, has_several_sites, inherited_origin, successor_id},
+    mvcc::REVISION_MARGIN,
+};
 use quorate_storage::{
     backend::{self, Durable, Table, table::meta},
     data_dir::{
@@ -25,7 +28,8 @@ use crate::{
     support::{
         data_paths::DataPaths,
         disk_space,
-        new_directory::{FirstState, NewDirectory, NewState, Step, add_bump},
+        first_revision::FirstRevision,
+        new_directory::{FirstState, NewDirectory, NewState, Step},
         survivor::{Survivor, refuse_inside},
     },
 };
@@ -45,8 +49,9 @@ pub struct Rebuild {
     pub initial_cluster: Vec<InitialMember>,
     /// By default derived from the survivor; see [`token`].
     pub token: Option<String>,
-    /// Added to the revision, so that clients never see it decrease. Needs `mark_compacted`.
-    pub bump_revision: i64,
+    /// Added to the revision. By default that is raised above all that clients may have seen. Unless
+    /// it is 0, it needs `mark_compacted`.
+    pub bump_revision: Option<i64>,
     /// Whether all history is compacted.
     pub mark_compacted: bool,
 }
@@ -60,6 +65,8 @@ pub struct Rebuilt {
     pub token: String,
     /// Revision of the new state; `None` in a dry run whose log is too long to apply.
     pub revision: Option<i64>,
+    /// Whether the members raise that revision together, before they serve clients.
+    pub is_provisional: bool,
     /// Space that the directory may need, including its log.
     pub needed_bytes: u64,
     /// Whether an earlier run had already completed it.
@@ -101,7 +108,7 @@ pub(super) fn rebuild_in_steps(
     dry_run: bool,
     done: &mut dyn FnMut(Step) -> Result<(), OfflineError>,
 ) -> Result<Rebuilt, OfflineError> {
-    if wanted.bump_revision > 0 && !wanted.mark_compacted {
+    if wanted.bump_revision != Some(0) && !wanted.mark_compacted {
         return Err(OfflineError::BumpAlone);
     }
     refuse_inside(&wanted.from, &wanted.to.data_dir)?;
@@ -125,20 +132,22 @@ pub(super) fn rebuild_in_steps(
         cluster.cluster_id = successor_id(facts.identity.cluster_id, facts.identity.member_id);
     }
     let state_bytes = new_state_bytes(&facts);
+    let is_limited_to_etcd = facts.is_limited_to_etcd;
+    let first_revision = |data| wanted.first_revision(data, &cluster, is_limited_to_etcd);
+    let expected = first_revision(facts.revision.unwrap_or(facts.revision_on_disk))?;
     let mut rebuilt = Rebuilt {
         cluster_id: cluster.cluster_id,
         member_id: cluster.own,
         token,
-        revision: facts
-            .revision
-            .map(|revision| add_bump(revision, wanted.bump_revision))
-            .transpose()?,
+        revision: facts.revision.map(|_| expected.revision),
+        is_provisional: expected.is_provisional,
         needed_bytes: disk_space::needed(state_bytes),
         already: false,
         facts,
     };
     if is_complete(wanted, &cluster, dry_run)? {
         rebuilt.already = true;
+        rebuilt.revision = Facts::of(&Survivor::open(&wanted.to)?)?.revision;
         return Ok(rebuilt);
     }
     disk_space::check(&wanted.to, state_bytes)?;
@@ -149,13 +158,8 @@ pub(super) fn rebuild_in_steps(
     let write_data = |path: &Path| {
         let data = NewState::of(survivor.copy_state(path)?, path)?;
         pass_origin_on(&data, rebuilt.facts.identity.cluster_id)?;
-        let revision = add_bump(data.revision()?, wanted.bump_revision)?;
-        let first = FirstState {
-            data,
-            revision,
-            is_compacted: wanted.mark_compacted,
-        };
-        Ok((first, revision))
+        let revision = first_revision(data.revision()?)?;
+        Ok((FirstState { data, revision }, revision.revision))
     };
     let directory = NewDirectory {
         paths: &wanted.to,
@@ -165,6 +169,26 @@ pub(super) fn rebuild_in_steps(
     };
     rebuilt.revision = Some(directory.build(write_data, done)?);
     Ok(rebuilt)
+}
+
+impl Rebuild {
+    /// Returns the revision at which the new cluster begins.
+    fn first_revision(
+        &self,
+        data: i64,
+        cluster: &NewCluster,
+        is_limited_to_etcd: bool,
+    ) -> Result<FirstRevision, OfflineError> {
+        if let Some(bump) = self.bump_revision {
+            return FirstRevision::bumped(data, bump, self.mark_compacted);
+        }
+        let raised = FirstRevision::raised(data, data, cluster);
+        if raised.is_provisional && is_limited_to_etcd {
+            // etcd does not know the entry with which the members would raise it.
+            return FirstRevision::bumped(data, REVISION_MARGIN, true);
+        }
+        Ok(raised)
+    }
 }
 
 /// Sets the origin by which the old members recognize this cluster, also after further recoveries.

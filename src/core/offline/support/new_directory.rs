@@ -19,7 +19,7 @@ use quorate_storage::{
     wal::{LogSettings, SegmentLog},
 };
 
-use super::data_paths::DataPaths;
+use super::{data_paths::DataPaths, first_revision::FirstRevision};
 use crate::{
     error::{OfflineError, io_at},
     new_cluster::NewCluster,
@@ -64,10 +64,7 @@ pub(crate) struct NewState {
 /// The data with which a new cluster begins.
 pub(crate) struct FirstState {
     pub data: NewState,
-    /// The first revision of the cluster. It is not below that of the data.
-    pub revision: i64,
-    /// Whether all history below `revision` counts as compacted.
-    pub is_compacted: bool,
+    pub revision: FirstRevision,
 }
 
 impl NewDirectory<'_> {
@@ -116,11 +113,16 @@ impl NewDirectory<'_> {
                 ..Configuration::default()
             },
         };
-        let is_raised = first.revision > first.data.revision()?;
-        let revision = first.revision.to_le_bytes();
+        let FirstRevision {
+            revision: main,
+            is_compacted,
+            is_provisional,
+        } = first.revision;
+        let is_raised = main > first.data.revision()?;
+        let revision = main.to_le_bytes();
         state.commit(&mut |batch| {
             if is_raised {
-                add_empty_record(batch, first.revision)?;
+                add_empty_record(batch, main)?;
             }
             for member in &self.cluster.members {
                 batch.put(Table::Member, &member.id.to_be_bytes(), &member.encode())?;
@@ -128,10 +130,14 @@ impl NewDirectory<'_> {
             batch.delete(Table::Meta, meta::PREFERRED_LEADERS)?;
             batch.put(Table::Meta, meta::APPLIED, &encode_applied(&applied))?;
             batch.put(Table::Meta, meta::CURRENT_REVISION, &revision)?;
-            if first.is_compacted {
+            if is_compacted {
                 batch.put(Table::Meta, meta::COMPACT_REVISION, &revision)?;
             }
-            Ok(())
+            if is_provisional {
+                batch.put(Table::Meta, meta::PROVISIONAL_REVISION, &revision)
+            } else {
+                batch.delete(Table::Meta, meta::PROVISIONAL_REVISION)
+            }
         })
     }
 
@@ -174,14 +180,6 @@ impl NewState {
         drop(self.state);
         self.file.sync_all().map_err(io_at(&self.path))?;
         Ok(self.path)
-    }
-}
-
-/// Adds `--bump-revision` to a revision. Refuses a negative bump and an overflow.
-pub(crate) fn add_bump(revision: i64, bump: i64) -> Result<i64, OfflineError> {
-    match revision.checked_add(bump) {
-        Some(raised) if bump >= 0 => Ok(raised),
-        _ => Err(OfflineError::Bump { revision, bump }),
     }
 }
 

@@ -419,6 +419,10 @@ impl ApplyLoop {
                     // So must the events of earlier revisions, which need their previous values.
                     self.watch.keep_until_delivered(*revision, sweep_on_drop);
                 }
+                Effect::RevisionRaised { revision } => {
+                    tracing::info!(revision, "raised the revision of the restored cluster");
+                    self.watch.reset();
+                }
                 Effect::MembersChanged => (self.on_members_changed)(),
                 Effect::ClusterVersion { version } => {
                     tracing::info!(cluster_version = %version, "set cluster version");

@@ -1,6 +1,7 @@
 //! The life of a member in its cluster.
 //!
 //! - [`publishing`] announces a starting member once it has caught up.
+//! - [`first_revision`] raises the revision of a restored cluster before it serves clients.
 //! - [`changes`] checks and proposes changes of the membership.
 //! - [`current`] tests on which members a quorum can rely.
 //! - [`cluster_version`] decides which version of etcd the cluster reports.
@@ -14,6 +15,7 @@ pub mod changes;
 pub(crate) mod cluster_version;
 pub mod current;
 pub(crate) mod directory_conflicts;
+mod first_revision;
 pub(crate) mod format;
 pub(crate) mod preference;
 pub(crate) mod publishing;

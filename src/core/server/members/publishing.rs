@@ -14,7 +14,7 @@ use quorate_state::{
     membership::{Member, quorum},
 };
 
-use super::format::raise_format;
+use super::{first_revision::raise_provisional_revision, format::raise_format};
 use crate::{handle::ServerHandle, unavailable::Unavailable};
 
 /// Pause between two attempts.
@@ -22,7 +22,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Replicates the member's name and client URLs. Retries until the entry is applied here.
 ///
-/// On return, everything acknowledged before this call is applied here.
+/// On return, everything acknowledged before this call is applied here, and a restored cluster has
+/// its first revision.
 pub async fn publish(server: &ServerHandle, name: String, client_urls: Vec<String>) {
     let command = attributes_command(server.identity.member_id, name, client_urls);
     while let Err(error) = try_to_publish(server, &command).await {
@@ -99,7 +100,8 @@ async fn try_to_publish(server: &ServerHandle, command: &Command) -> Result<(), 
     // lost.
     server.linearizable().await?;
     // No member refuses this command.
-    server.propose(command.clone()).await.map(drop)
+    server.propose(command.clone()).await.map(drop)?;
+    raise_provisional_revision(server).await
 }
 
 /// Returns the origin of the cluster, which tells it from another cluster that was created with the

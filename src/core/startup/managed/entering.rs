@@ -186,6 +186,7 @@ fn restore_first(config: &ServerConfig, file: &File) -> Result<(), ServeError> {
             bump_revision: 0,
             mark_compacted: false,
             keeps_revision: false,
+            is_as_etcd: false,
         };
         let restored = restore(&wanted, &mut |_, _| {})?;
         tracing::info!(revision = restored.data_revision, "restored the backup");

@@ -28,7 +28,7 @@ use super::{
 use crate::{
     auth::{AuthCommand, Author, has_keys},
     membership::{FormatChange, MemberChange, Membership, Operation},
-    mvcc::{RevisionChanges, WriteTxn, WriterDisk},
+    mvcc::{RevisionChanges, RevisionRaise, WriteTxn, WriterDisk},
     refusal::Refusal,
     tree::TreeWrite,
 };
@@ -230,7 +230,7 @@ impl Applier {
                 .write()
                 .record(&self.state.store, changes)?;
             self.remove_ttls(command, changes)?;
-        } else {
+        } else if !matches!(command, Command::RaiseRevision(_)) {
             assert_eq!(added, 0, "a command that changes no key adds no revision");
         }
 
@@ -337,6 +337,7 @@ impl Applier {
             }
             Command::Format(change) => self.raise_format(change),
             Command::PreferLeaders(wanted) => Ok(members::prefer_leaders(&self.state, wanted)),
+            Command::RaiseRevision(raise) => self.raise_revision(*raise),
             Command::Nothing => Ok(Applied::nothing()),
             Command::EndEtcdMode => {
                 self.state
@@ -540,6 +541,19 @@ impl Applier {
             format: change.format,
         };
         Ok(Applied::done(Reply::Done, vec![effect]))
+    }
+
+    fn raise_revision(&mut self, raise: RevisionRaise) -> Result<Applied, Fault> {
+        let previous = self.state.store.compact_revision();
+        if !raise.apply(&self.state.store, &mut self.disk)? {
+            return Ok(Applied::nothing());
+        }
+        let revision = raise.to;
+        let effects = vec![
+            Effect::RevisionRaised { revision },
+            Effect::Compacted { revision, previous },
+        ];
+        Ok(Applied::done(Reply::Done, effects))
     }
 
     fn compact(&self, request: &CompactionRequest) -> Applied {

@@ -21,7 +21,7 @@ use quorate_proto::{
 };
 
 use super::super::{auth::AuthCommand, membership::FormatChange, tree::TreeWrite};
-use crate::prefix_quota::PrefixQuotaChange;
+use crate::{mvcc::RevisionRaise, prefix_quota::PrefixQuotaChange};
 
 /// One operation. Values that must be chosen, such as a lease id or the effective TTL, are set
 /// before it is proposed.
@@ -49,6 +49,7 @@ pub enum Command {
     Downgrade(DowngradeInfoSetRequest),
     Format(FormatChange),
     PreferLeaders(PreferredLeaders),
+    RaiseRevision(RevisionRaise),
     /// An entry of etcd that changes nothing, such as a read of users.
     Nothing,
     /// Ends etcd mode.
@@ -95,6 +96,7 @@ impl Command {
             Self::Downgrade(_) => "DowngradeInfoSet",
             Self::Format(_) => "FormatSet",
             Self::PreferLeaders(_) => "PreferredLeadersSet",
+            Self::RaiseRevision(_) => "RevisionRaise",
             Self::Nothing => "Nothing",
             Self::EndEtcdMode => "EtcdModeEnd",
         }
@@ -142,6 +144,7 @@ impl Command {
             Self::EndEtcdMode => 20_010,
             Self::TreeTxn(_) => 20_011,
             Self::PreferLeaders(_) => 20_012,
+            Self::RaiseRevision(_) => 20_020,
             Self::Nothing => 1013,
             Self::Downgrade(_) => 1302,
             Self::Auth(command) => auth_tag(command),
@@ -172,6 +175,7 @@ impl Command {
             Self::TreeTxn(m) => m,
             Self::Format(m) => m,
             Self::PreferLeaders(m) => m,
+            Self::RaiseRevision(m) => m,
             Self::Nothing | Self::EndEtcdMode => &(),
             Self::Quota(m) => m,
             Self::Downgrade(m) => m,
@@ -203,6 +207,7 @@ impl Command {
             20_011 => Self::TreeTxn(Message::decode(body)?),
             20_012 => Self::PreferLeaders(Message::decode(body)?),
             // 20,013 is the memory limit of a proposal.
+            20_020 => Self::RaiseRevision(Message::decode(body)?),
             // A range, reads of users and roles, and an entry for etcd's tests.
             3 | 1013 | 1102 | 1106 | 1107 | 1202 | 9900 => Self::Nothing,
             1302 => Self::Downgrade(Message::decode(body)?),

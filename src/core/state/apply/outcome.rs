@@ -144,6 +144,10 @@ pub enum Effect {
         revision: i64,
         previous: i64,
     },
+    /// The revision has jumped to `revision`, without events for watchers.
+    RevisionRaised {
+        revision: i64,
+    },
     /// A member was added, promoted, or has changed its attributes.
     MembersChanged,
     /// A member was removed from the cluster.

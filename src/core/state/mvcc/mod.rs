@@ -10,6 +10,7 @@
 //! - **Flush.** A [`Flush`] writes a closed generation to disk.
 //! - **Compaction.** [`MvccStore::compact`] raises the compact revision; older revisions are
 //!   unreadable from then on. A sweep ([`SweepPlan`]) deletes them from disk later.
+//! - **Restore.** A [`RevisionRaise`] skips all revisions that a lost cluster may have used.
 //! - **Hash.** [`hash_kv`] compares the history of members.
 
 mod collect;
@@ -27,6 +28,7 @@ mod located;
 #[cfg(test)]
 mod model_tests;
 mod pending_deletes;
+mod raise;
 mod range;
 mod record;
 mod scan;
@@ -48,6 +50,7 @@ pub use kv_list::{KVS_FIELD, KvList};
 pub use located::Located;
 pub(crate) use located::Shown;
 pub use quorate_storage::{backend::Found, revision::Revision};
+pub use raise::{REVISION_MARGIN, RevisionRaise, revision_above};
 pub(crate) use range::SortBy;
 pub use range::{RangeOptions, RangeResult, fits_in_budget, run_range, run_range_within};
 pub(crate) use record::decode_record;

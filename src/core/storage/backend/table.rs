@@ -152,6 +152,9 @@ pub mod meta {
     pub const COMPACT_REVISION: &[u8] = b"compact_revision";
     /// The compaction at this main revision is complete on disk, little-endian i64.
     pub const SWEPT_REVISION: &[u8] = b"swept_revision";
+    /// The revision of separately restored members, little-endian i64. While it is the current one,
+    /// they raise it before they serve clients.
+    pub const PROVISIONAL_REVISION: &[u8] = b"provisional_revision";
     /// Cluster version as text.
     pub const CLUSTER_VERSION: &[u8] = b"cluster_version";
     /// Target version of an enabled downgrade, as text.

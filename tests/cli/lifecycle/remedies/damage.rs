@@ -157,21 +157,11 @@ async fn only_member_in_etcd_mode_is_salvaged_and_clients_notice_the_loss() {
     refused_step(
         &cluster,
         &salvage,
-        "restore it with --bump-revision 1000000000 --mark-compacted",
+        "restore it with `quorate snapshot restore`",
     )
     .await;
     fs::remove_dir_all(&data_dir).unwrap();
-    make_dir(
-        &[
-            "snapshot",
-            "restore",
-            text(&file),
-            "--bump-revision",
-            "1000000000",
-            "--mark-compacted",
-        ],
-        &cluster.members[0],
-    );
+    make_dir(&["snapshot", "restore", text(&file)], &cluster.members[0]);
     cluster.members[0].restart().await;
     assert_serves_value(&cluster.members[0]).await;
     refused_step(

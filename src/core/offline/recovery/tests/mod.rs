@@ -197,7 +197,7 @@ fn wanted(from: &DataPaths, to: &Path) -> Rebuild {
             peer_urls,
         }],
         token: None,
-        bump_revision: 1000,
+        bump_revision: Some(1000),
         mark_compacted: true,
     }
 }
@@ -484,7 +484,7 @@ fn bumped_revision_needs_compaction() {
         Err(OfflineError::BumpAlone)
     ));
     let neither = Rebuild {
-        bump_revision: 0,
+        bump_revision: Some(0),
         ..alone
     };
     assert_eq!(rebuild(&neither, false).unwrap().revision, Some(1));

@@ -179,6 +179,7 @@ impl Change {
             | Command::ClusterVersion(_)
             | Command::ClusterOrigin(_)
             | Command::Format(_)
+            | Command::RaiseRevision(_)
             | Command::MemberAttributes(_) => {
                 return None;
             }

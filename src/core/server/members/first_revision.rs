@@ -1,0 +1,58 @@
+//! The members of a restored cluster agree on its first revision.
+//!
+//! Each of them was restored on its own machine, at another time, and all must have the same state.
+//! So the restore leaves a provisional revision, and the first member that runs raises it for all.
+
+use quorate_state::{
+    apply::Command,
+    membership::{FORMAT, format_of},
+    mvcc::RevisionRaise,
+};
+use quorate_storage::backend::{self, table::meta};
+
+use crate::{handle::ServerHandle, unavailable::Unavailable};
+
+/// Raises the revision if it is provisional. The member must have caught up.
+///
+/// # Errors
+/// If the raise was not applied in time, or the state file cannot be read. The latter also stops
+/// the member.
+pub(super) async fn raise_provisional_revision(server: &ServerHandle) -> Result<(), Unavailable> {
+    let provisional = provisional_revision(server).map_err(|error| {
+        (server.on_fault)(error.to_string());
+        Unavailable::Stopped
+    })?;
+    let current = server.state.store.current_revision();
+    if provisional != Some(current) {
+        return Ok(());
+    }
+    if has_older_member(server) {
+        tracing::warn!(
+            "the revision of the restored cluster is not raised, because a member runs an older \
+             release; restart all clients that watch"
+        );
+        return Ok(());
+    }
+    let raise = RevisionRaise::at(current, server.clock.unix_millis());
+    // No member refuses this command.
+    server
+        .propose(Command::RaiseRevision(raise))
+        .await
+        .map(drop)
+}
+
+fn provisional_revision(server: &ServerHandle) -> backend::Result<Option<i64>> {
+    // Only a restore writes the row, so it is never in a generation.
+    let disk = server.state.store.backend().state().durable.read()?;
+    meta::revision(disk.as_ref(), meta::PROVISIONAL_REVISION)
+}
+
+/// Whether a member is known to run a build that may stop at the command. The format of the cluster
+/// cannot decide that, because it stays low until all members have run.
+fn has_older_member(server: &ServerHandle) -> bool {
+    let members = server.members();
+    let mut versions = members
+        .iter()
+        .filter_map(|member| server.transport.version_of(member.id));
+    versions.any(|version| format_of(&version) < FORMAT)
+}
