@@ -16,6 +16,15 @@ const WITHOUT_QUORUM: &str = "\
     If the other members are too few for a quorum, make a new cluster from one of them with \
     `quorate recover`, or if it runs etcd with --force-new-cluster";
 
+/// Returns the flag with which `member add` adds this kind of member, after a space.
+pub(super) fn flag_of(kind: MemberKind) -> &'static str {
+    match kind {
+        MemberKind::Full => "",
+        MemberKind::Witness => " --witness",
+        MemberKind::Standby => " --standby",
+    }
+}
+
 /// Why a server did not start, or stopped without being told to. Each text is one line.
 #[derive(Debug, Error)]
 pub enum ServeError {
@@ -66,7 +75,8 @@ pub enum ServeError {
     #[error(
         "member {member:x} has been permanently removed from its cluster; to come back it must \
          be added as a new member with an empty data directory: move {path} away and use \
-         'quorate member add'"
+         `quorate member add{}`",
+        flag_of(MemberKind::of(*.member))
     )]
     Removed { member: u64, path: String },
     /// The directory is marked as part of a cluster that a recovery has replaced.
@@ -84,7 +94,8 @@ pub enum ServeError {
     Damaged(String),
     #[error(
         "this member is damaged, and no quorum of other members has helped to repair it \
-         ({failure}); start it again when they run. {WITHOUT_QUORUM}. The damage: {reason}"
+         ({failure}); start it again when they run. If it cannot connect to them, replace it \
+         (`quorate member replace`). {WITHOUT_QUORUM}. The damage: {reason}"
     )]
     NotRepaired { reason: String, failure: String },
     #[error(
@@ -95,6 +106,18 @@ pub enum ServeError {
         .peer_urls.join(",")
     )]
     DamagedInEtcdMode {
+        id: u64,
+        name: String,
+        peer_urls: Vec<String>,
+        reason: String,
+    },
+    #[error(
+        "this witness may have forgotten a vote, and must be replaced: run `quorate member replace \
+         {id:x} {name} --peer-urls={}`. While that waits, move this witness's data directory away, \
+         and start it with the printed settings. The cause: {reason}",
+        .peer_urls.join(",")
+    )]
+    OutdatedWitness {
         id: u64,
         name: String,
         peer_urls: Vec<String>,
@@ -124,10 +147,11 @@ pub enum JoinError {
     Unreachable { tried: Vec<String> },
     #[error(
         "this member, {name} at {}, is not in the cluster {cluster_id:x}, whose members are {}; \
-         add it first: quorate member add {name} --peer-urls={}",
-        .peer_urls.join(","), .cluster.join(", "), .peer_urls.join(",")
+         add it first: quorate member add {name}{} --peer-urls={}",
+        .peer_urls.join(","), .cluster.join(", "), flag_of(*.kind), .peer_urls.join(",")
     )]
     NotInCluster {
+        kind: MemberKind,
         name: String,
         peer_urls: Vec<String>,
         cluster_id: u64,

@@ -7,7 +7,7 @@
 //!    crash before that, it repeats from step 2.
 //!
 //! In etcd mode there is no repair: the log must not have these alarms, and etcd sends no snapshot
-//! on request. The member exits in step 2, and the operator replaces it.
+//! on request. A witness has no data to repair. Both exit in step 2, and the operator replaces them.
 //!
 //! The member forgets its votes and the entries that it has confirmed. That is safe, because the
 //! snapshot contains an entry that a quorum has committed *after the member stopped*:
@@ -72,7 +72,9 @@ pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> Serve
     let is_damage = is_log_refused || reason.contains(DAMAGE_REMEDY) || reason.contains(OLDER_COPY);
     let is_marked = matches!(
         error,
-        ServeError::NotRepaired { .. } | ServeError::DamagedInEtcdMode { .. }
+        ServeError::NotRepaired { .. }
+            | ServeError::DamagedInEtcdMode { .. }
+            | ServeError::OutdatedWitness { .. }
     );
     if !is_damage || is_marked || LastRun::read(&config.data_dir).peers.is_empty() {
         return error;
@@ -126,6 +128,14 @@ pub(crate) async fn repair_if_damaged(
     };
     let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);
     let identity = dir.identity()?.ok_or_else(|| dir.identity_lost())?;
+    if is_witness(identity.member_id) {
+        return Err(ServeError::OutdatedWitness {
+            id: identity.member_id,
+            name: config.name.clone(),
+            peer_urls: config.initial_advertise_peer_urls.clone(),
+            reason,
+        });
+    }
     let LastRun {
         own_peer_urls,
         mut peers,

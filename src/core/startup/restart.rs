@@ -30,6 +30,7 @@ impl Restart {
                     | DataDirError::LogLost { .. }
                     | DataDirError::WitnessLost { .. }
             ) | ServeError::NotRepaired { .. }
+                | ServeError::OutdatedWitness { .. }
         );
         is_unusable.then(|| Self::AsNewcomer(error.to_string()))
     }

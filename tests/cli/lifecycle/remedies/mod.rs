@@ -2,6 +2,7 @@
 //! served again.
 
 mod damage;
+mod kinds;
 
 use std::{
     fs,

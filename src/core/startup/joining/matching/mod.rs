@@ -108,6 +108,7 @@ fn match_members(
         let name = config.name.clone();
         let cluster_id = answer.cluster_id;
         return Err(JoinError::NotInCluster {
+            kind: config.kind,
             name,
             peer_urls,
             cluster_id,
