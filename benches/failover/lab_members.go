@@ -82,10 +82,13 @@ func (c *cluster) repairNetwork() error { return c.shell("nft flush chain ip fai
 //
 // Most clients choose a member at random for a watch or a lease, and stay there. This moves them to
 // the member that the fault will hit, without a change to their settings.
-func (c *cluster) withOnlyFirstMember(step func()) error {
+func (c *cluster) withOnlyFirstMember(step func()) error { return c.withoutMembers(1, 2, step) }
+
+// withoutMembers closes and refuses the clients' connections to a range of members during a step.
+func (c *cluster) withoutMembers(first, last int, step func()) error {
 	const script = `nft add rule ip failover cuts tcp dport "$1-$2" reject with tcp reset
-		ss --kill --tcp dport = ":$1" or dport = ":$2"`
-	if err := c.shell(script, fmt.Sprint(clientPort+1), fmt.Sprint(clientPort+2)); err != nil {
+		ss --kill --tcp dport ">=" ":$1" and dport "<=" ":$2"`
+	if err := c.shell(script, fmt.Sprint(clientPort+first), fmt.Sprint(clientPort+last)); err != nil {
 		return err
 	}
 	step()
