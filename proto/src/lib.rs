@@ -75,6 +75,13 @@ pub mod metadata {
     /// response, it is `true` if that member was removed, else `false`. Both are UTF-8. etcd
     /// ignores it.
     pub const WAS_REMOVED: &str = "quorate-was-removed-bin";
+    /// In a `MemberList` request, whose client URLs the response has: [`ALL`] or [`VOTERS`]. Without
+    /// it, the response has all but those of standbys. etcd ignores it, and lists all.
+    pub const CLIENT_URLS: &str = "quorate-client-urls";
+    /// A value of [`CLIENT_URLS`], for the tools of operators.
+    pub const ALL: &str = "all";
+    /// A value of [`CLIENT_URLS`], for clients that use each listed URL.
+    pub const VOTERS: &str = "voters";
     /// Present in a `Snapshot` request for a native backup. etcd ignores it, and sends its own
     /// format.
     pub const NATIVE_SNAPSHOT: &str = "quorate-native-snapshot";

@@ -4,9 +4,10 @@ use std::{pin::pin, time::Duration};
 
 use quorate_proto::{
     etcdserverpb::{
-        HashKvRequest, SnapshotRequest, StatusRequest, StatusResponse, auth_client::AuthClient,
-        cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
-        maintenance_client::MaintenanceClient, watch_client::WatchClient,
+        HashKvRequest, MemberListRequest, SnapshotRequest, StatusRequest, StatusResponse,
+        auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient,
+        lease_client::LeaseClient, maintenance_client::MaintenanceClient,
+        watch_client::WatchClient,
     },
     storage::storage_client::StorageClient,
     unary::RequestBytes,
@@ -189,6 +190,14 @@ pub fn ask_for_low_priority(request: &mut Request<HashKvRequest>) {
     request
         .metadata_mut()
         .insert(quorate_proto::metadata::LOW_PRIORITY, value);
+}
+
+/// Makes Quorate list the client URLs of standbys too, which it hides from ordinary clients.
+pub fn ask_for_all_client_urls(request: &mut Request<MemberListRequest>) {
+    let value = MetadataValue::from_static(quorate_proto::metadata::ALL);
+    request
+        .metadata_mut()
+        .insert(quorate_proto::metadata::CLIENT_URLS, value);
 }
 
 /// Makes the server refuse the stream while it has no leader. So a stream to a partitioned member

@@ -65,7 +65,8 @@ pub mod watcher;
 pub use address::address;
 pub use client::{Client, Retry};
 pub use connection::{
-    BeforeSending, Connection, ask_for_low_priority, ask_for_native_snapshot, require_leader,
+    BeforeSending, Connection, ask_for_all_client_urls, ask_for_low_priority,
+    ask_for_native_snapshot, require_leader,
 };
 pub use error::{Diagnosis, Error, Stage};
 pub use http_page::fetch_page;

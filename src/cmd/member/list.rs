@@ -1,9 +1,8 @@
 //! `member list`.
 
-use quorate_client::call;
-use quorate_proto::{MemberKind, etcdserverpb::MemberListRequest};
+use quorate_proto::MemberKind;
 use quorate_tools::cluster::{
-    status::StatusCollector,
+    status::{StatusCollector, member_list},
     view::{MemberView, View},
 };
 
@@ -46,9 +45,8 @@ impl Args {
         if self.detail {
             return detail(context, linearizable).await;
         }
-        let request = MemberListRequest { linearizable };
         let session = context.session()?;
-        let reply = call!(session.client, Idempotent, cluster.member_list(request)).await?;
+        let reply = member_list(&session.client, linearizable).await?;
         session.output.print(Reply::MemberList(&reply))
     }
 }

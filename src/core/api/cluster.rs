@@ -10,7 +10,7 @@ use quorate_proto::{
         MemberUpdateRequest, MemberUpdateResponse, cluster_server,
     },
     is_standby,
-    metadata::WAS_REMOVED,
+    metadata::{ALL, CLIENT_URLS, VOTERS, WAS_REMOVED},
     peer::PromoteVerdict,
 };
 use quorate_security::audit::Change;
@@ -24,7 +24,10 @@ use quorate_state::{
     membership::{self, check_peer_urls},
     refusal::{Refusal, SitesRefusal},
 };
-use tonic::{Request, Response, Status, metadata::MetadataValue};
+use tonic::{
+    Request, Response, Status,
+    metadata::{MetadataMap, MetadataValue},
+};
 
 use super::grpc::{
     audited,
@@ -211,6 +214,25 @@ pub async fn add_as(
     })
 }
 
+/// Removes the client URLs of learners, unless the caller needs them.
+///
+/// Programs such as Patroni use each URL of the list, and stay at a learner that refuses them. Only
+/// in gRPC does an ordinary learner keep its URLs: there etcd's client skips learners, and installers
+/// ask a learner for its progress.
+fn hide_learner_urls(members: &mut [Member], request: &MetadataMap) {
+    let wanted = request.get(CLIENT_URLS).and_then(|it| it.to_str().ok());
+    for learner in members.iter_mut().filter(|member| member.is_learner) {
+        let is_hidden = match wanted {
+            Some(ALL) => false,
+            Some(VOTERS) => true,
+            _ => is_standby(learner.id),
+        };
+        if is_hidden {
+            learner.client_ur_ls.clear();
+        }
+    }
+}
+
 fn to_wire(member: membership::Member) -> Member {
     Member {
         id: member.id,
@@ -231,15 +253,18 @@ impl cluster_server::Cluster for ClusterService {
             .metadata()
             .get_bin(WAS_REMOVED)
             .and_then(|member| String::from_utf8(member.to_bytes().ok()?.into()).ok());
+        let metadata = request.metadata().clone();
         let (credentials, request) = accept_request(&self.server, request)?;
         // This comes first, because a follower may not know yet that no login is needed any more.
         if request.linearizable {
             self.server.linearizable().await?;
         }
         credentials.require_user(&self.server).await?;
+        let mut members = self.members();
+        hide_learner_urls(&mut members, &metadata);
         let mut response = Response::new(MemberListResponse {
             header: Some(self.server.header()),
-            members: self.members(),
+            members,
         });
         if let Some(member) = removed_member_query {
             let answer = self

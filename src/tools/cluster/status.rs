@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use quorate_client::{Client, Connection, Error, Retry};
+use quorate_client::{Client, Connection, Error, Retry, ask_for_all_client_urls};
 use quorate_planner::view::{Answer, MemberView, View};
 use quorate_proto::{
     etcdserverpb::{Member, MemberListRequest, MemberListResponse},
@@ -121,6 +121,7 @@ impl StatusCollector {
         linearizable: bool,
     ) -> Result<Response<MemberListResponse>, Error> {
         let rpc = |connection: Connection, mut request: Request<_>| async move {
+            ask_for_all_client_urls(&mut request);
             if let Some(member) = &self.possibly_removed {
                 let member = MetadataValue::from_bytes(member.as_bytes());
                 request.metadata_mut().insert_bin(WAS_REMOVED, member);
@@ -224,6 +225,19 @@ impl StatusCollector {
         }
         self.failed_checks = counts;
     }
+}
+
+/// Fetches the member list with all client URLs, also those of standbys.
+///
+/// # Errors
+/// Those of [`Client::call`].
+pub async fn member_list(client: &Client, linearizable: bool) -> Result<MemberListResponse, Error> {
+    let rpc = async |connection: Connection, mut request| {
+        ask_for_all_client_urls(&mut request);
+        connection.cluster().member_list(request).await
+    };
+    let request = MemberListRequest { linearizable };
+    client.call(Retry::Idempotent, request, rpc).await
 }
 
 /// Whether an endpoint is this URL, with or without its scheme.

@@ -2,14 +2,16 @@
 
 use std::fs;
 
-use quorate_proto::etcdserverpb::MemberPromoteRequest;
+use quorate_proto::etcdserverpb::{MemberListRequest, MemberPromoteRequest};
+use serde_json::json;
 
 use super::{keys, offered_recovery, wait_for_metric, write};
 use crate::common::{
-    Clients, auth,
-    command::{output, quorate},
+    Clients, Cluster, auth,
+    command::{add_member, output, quorate},
     doctor::{assert_has, examine},
     faults::network::Rule,
+    http,
     remedies::{fault, refusal, refused_step, step},
     sites::{CUT, Sites},
     wait_until,
@@ -20,6 +22,46 @@ const STANDBY: usize = 2;
 async fn revision_of_standby(sites: &Sites) -> i64 {
     let status = Clients::to(&sites.remote.endpoint()).await.status().await;
     status.unwrap().header.unwrap().revision
+}
+
+/// Returns the member list that a gRPC client gets, as text.
+async fn list_in_grpc(cluster: &Cluster) -> String {
+    let request = MemberListRequest { linearizable: true };
+    let list = cluster.clients().await.cluster.member_list(request).await;
+    format!("{:?}", list.unwrap().into_inner().members)
+}
+
+async fn assert_hidden_in_http(cluster: &Cluster, hidden: &str) {
+    let voter = cluster.members[0].endpoint();
+    let request = json!({"linearizable": true});
+    let (_, gateway) = http::call(&voter, "/v3/cluster/member/list", &[], &request).await;
+    let (_, v2) = http::get(&voter, "/v2/members").await;
+    for list in [gateway.to_string(), v2.to_string()] {
+        assert!(list.contains(&voter) && !list.contains(hidden), "{list}");
+    }
+}
+
+#[tokio::test]
+async fn client_url_of_a_standby_is_listed_only_for_operators() {
+    let sites = Sites::start(2, "--standby").await;
+    let standby = sites.remote.endpoint();
+    assert!(!list_in_grpc(&sites.cluster).await.contains(&standby));
+    assert_hidden_in_http(&sites.cluster, &standby).await;
+    for command in [
+        &["member", "list"][..],
+        &["endpoint", "status", "--cluster"],
+    ] {
+        assert!(step(&sites.cluster, command).await.contains(&standby));
+    }
+}
+
+#[tokio::test]
+async fn client_url_of_a_learner_is_listed_only_in_grpc() {
+    let cluster = Cluster::single().await;
+    let mut learner = add_member(&cluster, "learner", true).await;
+    learner.restart().await;
+    assert!(list_in_grpc(&cluster).await.contains(&learner.endpoint()));
+    assert_hidden_in_http(&cluster, &learner.endpoint()).await;
 }
 
 #[tokio::test]

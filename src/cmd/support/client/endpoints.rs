@@ -1,7 +1,7 @@
 //! The endpoints for commands that ask each member separately.
 
-use quorate_client::call;
-use quorate_proto::{etcdserverpb::MemberListRequest, is_witness};
+use quorate_proto::is_witness;
+use quorate_tools::cluster::status::member_list;
 
 use crate::cmd::support::{
     context::Context,
@@ -54,16 +54,13 @@ pub(crate) async fn find_endpoints(
             is_complete: true,
         });
     }
-    let request = MemberListRequest { linearizable: true };
     let client = context.global.client()?;
-    let list = call!(client, Idempotent, cluster.member_list(request))
-        .await
-        .map_err(|error| {
-            CliError::new(
-                Kind::General,
-                format!("failed to fetch endpoints from etcd cluster member list: {error}"),
-            )
-        })?;
+    let list = member_list(&client, true).await.map_err(|error| {
+        CliError::new(
+            Kind::General,
+            format!("failed to fetch endpoints from etcd cluster member list: {error}"),
+        )
+    })?;
     let mut found = Endpoints {
         urls: Vec::new(),
         is_complete: true,

@@ -271,7 +271,9 @@ impl JsonGateway {
     ) -> Response<ResponseBody<GrpcBody>> {
         let mut request = Request::new(body);
         *request.uri_mut() = route.grpc.clone();
-        *request.headers_mut() = metadata::of(&head.headers);
+        let mut headers = metadata::of(&head.headers);
+        metadata::add_defaults(&mut headers, request.uri().path());
+        *request.headers_mut() = headers;
         if route.method.takes_stream {
             request.extensions_mut().insert(BecomesJson {
                 immediate_bytes_max: PIECE_BYTES,

@@ -10,8 +10,9 @@
 
 use std::time::Duration;
 
-use http::{HeaderMap, HeaderName, header::AUTHORIZATION};
+use http::{HeaderMap, HeaderName, HeaderValue, header::AUTHORIZATION};
 use quorate_listener::grpc::timeout::parse_timeout;
+use quorate_proto::metadata::{CLIENT_URLS, VOTERS};
 use tonic::Status;
 
 /// The metadata for a call.
@@ -27,6 +28,15 @@ pub(crate) fn of(headers: &HeaderMap) -> HeaderMap {
         }
     }
     metadata
+}
+
+/// Adds what clients of the gateway need in a call of `method`, unless the request has its own value.
+pub(crate) fn add_defaults(metadata: &mut HeaderMap, method: &str) {
+    // These clients use each URL of the list, and a learner would refuse them.
+    if method == "/etcdserverpb.Cluster/MemberList" {
+        let voters = HeaderValue::from_static(VOTERS);
+        metadata.entry(CLIENT_URLS).or_insert(voters);
+    }
 }
 
 /// The time limit of a call, if the client has set one.

@@ -64,7 +64,9 @@ fn describe(member: &Member) -> Value {
         name,
         peer_urls,
         client_urls,
-        ..
+        is_learner,
     } = member;
+    // Clients use each URL of the list, and this API cannot mark a learner.
+    let client_urls: &[String] = if *is_learner { &[] } else { client_urls };
     json!({"id": format!("{id:x}"), "name": name, "peerURLs": peer_urls, "clientURLs": client_urls})
 }
