@@ -202,9 +202,9 @@ impl WatchHandle {
         *self.shared.facts.lock()
     }
 
-    /// Ends all streams and the thread, and waits for it. This takes at most two slices of history.
-    /// The thread never ends without this call. Further calls are allowed; a call from `on_fault`
-    /// does not wait.
+    /// Ends all streams and the thread, and waits for it. This takes at most two batches of new
+    /// revisions, and two slices of history. The thread never ends without this call. Further calls
+    /// are allowed; a call from `on_fault` does not wait.
     pub fn stop(&self) {
         self.shared.update_mailbox(|mailbox| mailbox.stop = true);
         let thread = self.shared.thread.lock().take();

@@ -231,6 +231,35 @@ async fn stopping_ends_open_and_new_streams() {
     assert!(next(&mut later).await.is_err());
 }
 
+/// Regression: a stop first matched the whole backlog against all watchers.
+#[tokio::test]
+async fn stop_drops_the_backlog_and_leaves_no_gap() {
+    let history = Arc::new(MemoryHistory::default());
+    let shares = quorate_config::MemoryShares::of(usize::MAX);
+    let (handle, mut watch_loop) = WatchHandle::new(history.clone(), shares);
+    let (requests, mut responses) = handle.open_stream();
+    requests.create(watch_key("a", 0)).await;
+    watch_loop.turn().unwrap();
+    let mut last = next(&mut responses).await.unwrap().revision;
+    for _ in 0..10 {
+        let keys: Vec<String> = (1..100).map(|number| format!("b{number}")).collect();
+        let mut changes: Vec<_> = keys.iter().map(|key| put(key, "x")).collect();
+        changes.push(put("a", "x"));
+        handle.publish(vec![history.commit(&changes)]);
+    }
+
+    handle.stop();
+    watch_loop.spawn(|fault| panic!("{fault}")).unwrap();
+    let first = last;
+    while let Ok(delivery) = next(&mut responses).await {
+        for event in decode(&delivery) {
+            last += 1;
+            assert_eq!(event.kv.unwrap().mod_revision, last);
+        }
+    }
+    assert_eq!(last - first, 3, "the revisions of one batch");
+}
+
 /// Regression: a watch thread that lagged delayed all sweeps, and the state file grew.
 #[tokio::test]
 async fn guard_ends_with_the_next_turn_or_expires() {

@@ -6,13 +6,16 @@
 use std::{io, panic::AssertUnwindSafe, sync::Arc};
 
 use quorate_runtime::background::{RETURN_INTERVAL, return_free_memory};
-use quorate_watch::{WatchFault, WatchHub};
+use quorate_watch::{RevisionChanges, WatchFault, WatchHub};
 
 use super::mailbox::{Input, LISTED_WATCHERS_MAX, Listing, Request, Shared};
 
 /// Requests handled in one turn. This limits how long events wait when many watchers are created at
 /// once.
 const REQUESTS_PER_TURN: usize = 1024;
+/// The hub gets whole revisions with about this many changes at a time. A stop waits for one such
+/// batch, and drops the rest. The clients then resume their watches at another member.
+const CHANGES_PER_BATCH: usize = 256;
 
 /// Runs the hub, turn by turn.
 pub struct WatchLoop {
@@ -43,7 +46,7 @@ impl WatchLoop {
         Ok(())
     }
 
-    /// Runs turns until stopped. The last one passes on the revisions that were published before.
+    /// Runs turns until stopped. The last one passes on one batch of the revisions that wait.
     fn run(&mut self) -> Result<(), WatchFault> {
         loop {
             let mut mailbox = self.shared.mailbox.lock();
@@ -55,8 +58,8 @@ impl WatchLoop {
             );
             let is_last = mailbox.stop;
             drop(mailbox);
-            self.turn()?;
-            if is_last {
+            let is_complete = self.turn_until_stop()?;
+            if is_last || !is_complete {
                 return Ok(());
             }
             return_free_memory();
@@ -74,6 +77,11 @@ impl WatchLoop {
     /// # Errors
     /// When history is unreadable.
     pub fn turn(&mut self) -> Result<(), WatchFault> {
+        self.turn_until_stop().map(drop)
+    }
+
+    /// Does a turn. Returns `false` if a stop has interrupted it.
+    fn turn_until_stop(&mut self) -> Result<bool, WatchFault> {
         let hub = &mut self.hub;
         let mut mailbox = self.shared.mailbox.lock();
         let changes = std::mem::take(&mut mailbox.changes);
@@ -89,7 +97,18 @@ impl WatchLoop {
         if overflowed {
             hub.fall_behind();
         }
-        hub.on_changes(&changes)?;
+        let mut rest = &changes[..];
+        loop {
+            let batch;
+            (batch, rest) = rest.split_at(revisions_in_batch(rest));
+            hub.on_changes(batch)?;
+            if rest.is_empty() {
+                break;
+            }
+            if self.shared.mailbox.lock().stop {
+                return Ok(false);
+            }
+        }
         self.shared.mailbox.lock().drop_guards(newest_guard);
         for Input {
             stream,
@@ -119,6 +138,16 @@ impl WatchLoop {
             });
         }
         *self.shared.facts.lock() = hub.facts();
-        Ok(())
+        Ok(true)
     }
+}
+
+/// Returns how many of these revisions make the next batch.
+fn revisions_in_batch(revisions: &[Arc<RevisionChanges>]) -> usize {
+    let mut changes = 0;
+    let last = revisions.iter().position(|revision| {
+        changes += revision.changes.count();
+        changes >= CHANGES_PER_BATCH
+    });
+    last.map_or(revisions.len(), |last| last + 1)
 }
