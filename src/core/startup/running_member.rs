@@ -340,16 +340,17 @@ impl RunningMember {
         (&self.inbound, self.ids)
     }
 
-    /// Ends watch streams and the expiry of leases, and hands leadership over. Active requests continue, except after a
-    /// fault.
+    /// Hands leadership over, and ends watch streams and the expiry of leases. Active requests
+    /// continue, except after a fault.
     pub(crate) fn begin_stop(&self) {
-        self.watch.stop();
         self.server.leases.stop_expiry();
         if self.is_healthy() {
-            self.server.node.hand_over();
+            self.server.node.begin_leaving();
         } else {
             self.end_requests();
         }
+        // This waits for the watch thread, so it comes last.
+        self.watch.stop();
     }
 
     /// Stops consensus and ends the requests that wait for it. A leader without a successor tries

@@ -1,7 +1,10 @@
 //! Clusters on several sites: a witness, preferred leaders and a standby.
 
+#[cfg(target_os = "linux")]
+mod double_faults;
 mod preference;
 mod standby;
+mod stops;
 mod witness;
 
 use quorate_proto::etcdserverpb::PutRequest;

@@ -47,7 +47,11 @@ impl Node {
         if raft.lead_transferee.is_some() && is_syncing && !has_stalled {
             raft.election_elapsed = raft.election_elapsed.saturating_sub(1);
         }
+        let has_led = self.is_leader();
         self.tick_library();
+        if has_led && !self.is_leader() {
+            self.announce_resignation();
+        }
     }
 
     /// Passes a tick to the `raft` crate, which campaigns if its timeout ends.

@@ -91,14 +91,14 @@ impl Node {
         }
     }
 
-    /// The voter that can take over leadership soonest. `None` if this member does not lead or no
-    /// other voter runs.
+    /// The voter that can take over leadership soonest. `None` if this member does not lead, no
+    /// other voter runs, or a transfer would [make a member stale](super::leaving).
     ///
     /// The target of a transfer in progress stays while it answers. It may campaign already, and a
     /// second candidate would split the votes.
     pub fn transfer_target(&self) -> Option<u64> {
         let raft = &self.raw.raft;
-        if raft.state != StateRole::Leader {
+        if raft.state != StateRole::Leader || self.leaves_no_quorum() {
             return None;
         }
         self.possible_successors().max_by_key(|&id| {

@@ -86,7 +86,11 @@ impl Node {
         let quorum = self.raw.raft.prs().conf().voters().ids().iter().count() / 2 + 1;
         self.marks.needs_witness = current.len() < quorum;
         // A mark that cannot complete a quorum would only keep other members from being elected.
-        if current.len() + 1 >= quorum && self.is_mark_due(current[0], acknowledged) {
+        let completes_quorum = current.len() + 1 >= quorum;
+        if completes_quorum
+            && self.is_mark_due(current[0], acknowledged)
+            && !self.must_withhold_mark(current.len())
+        {
             self.marks.sent = self.marks.sent.max(current[0]);
             self.marks.ticks_since_sent = 0;
             self.out.send.push(self.mark_for(witness));
@@ -165,7 +169,7 @@ impl Node {
     }
 
     /// The ticks for which commits wait for a full voter before they rely on the witness.
-    fn patience_ticks(&self) -> usize {
+    pub(super) fn patience_ticks(&self) -> usize {
         (self.options.election_ticks / 2).max(2)
     }
 
@@ -249,6 +253,14 @@ impl Node {
         let may_be_lost = acknowledged < sent && ticks_since_sent >= pause;
         let may_follow = needs_witness || sent == 0 || ticks_since_sent >= pause;
         may_be_lost || (index > sent && may_follow && raft.raft_log.match_term(index, raft.term))
+    }
+
+    /// Whether a mark would make other members stale just before this leader stops or steps down.
+    /// If its disk is only slow, the mark follows the next sync.
+    fn must_withhold_mark(&self, current_members: usize) -> bool {
+        let is_only_copy = current_members == 1 && !self.marks.behind.contains(&self.options.id);
+        let may_have_stalled = self.disk.stalled_ticks > 1;
+        (is_only_copy && may_have_stalled) || self.leaves_without_proposals()
     }
 
     fn mark_for(&self, witness: u64) -> wire::Message {

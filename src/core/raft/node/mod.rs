@@ -17,6 +17,8 @@
 //! |---|---|
 //! | [`elections`] | when a member may campaign; transfers of leadership |
 //! | [`succession`] | the quick election after a leader is lost |
+//! | [`resignation`] | when a leader steps down |
+//! | [`leaving`] | a planned stop beside a witness |
 //! | [`availability`] | when this member cannot serve |
 //! | [`stalls`] | waiting for a leader that stalls briefly again and again |
 //! | [`slow_disk`] | serving while this member's disk is slow |
@@ -38,11 +40,13 @@ mod elections;
 mod fingerprint;
 mod followers;
 mod incoming;
+mod leaving;
 mod marks;
 mod membership;
 mod output;
 mod probes;
 mod requests;
+mod resignation;
 mod retention;
 mod shortcuts;
 mod slow_apply;
@@ -61,8 +65,8 @@ use std::{
 use raft::{Config, ProgressState, RawNode, ReadOnlyOption, StateRole, eraftpb::Message};
 
 use self::{
-    marks::Marks, probes::Probes, slow_apply::ApplyLag, slow_disk::DiskLag, stalls::Stalls,
-    succession::Succession,
+    marks::Marks, probes::Probes, resignation::Resignation, slow_apply::ApplyLag,
+    slow_disk::DiskLag, stalls::Stalls, succession::Succession,
 };
 use crate::{
     AppliedState, Committed, HardState, Leadership, LogPoint, LogState, LogStore, LogWrite,
@@ -137,10 +141,13 @@ pub struct Node {
     marks: Marks,
     /// See [`Status::is_stale`].
     is_stale: bool,
+    /// See [`Self::begin_leaving`].
+    is_leaving: bool,
     removal_notice: RemovalNotice,
     succession: Succession,
     stalls: Stalls,
     disk: DiskLag,
+    resignation: Resignation,
     apply_lag: ApplyLag,
     /// `None` until this member has heard its first leader.
     ticks_without_leader: Option<usize>,
@@ -228,10 +235,12 @@ impl Node {
             probes: Probes::default(),
             marks: Marks::default(),
             is_stale: false,
+            is_leaving: false,
             removal_notice: RemovalNotice::default(),
             succession: Succession::default(),
             stalls: Stalls::default(),
             disk: DiskLag::default(),
+            resignation: Resignation::default(),
             apply_lag: ApplyLag::default(),
             ticks_without_leader: None,
             forwarded_proposals: RequestNumbers::default(),
@@ -259,6 +268,7 @@ impl Node {
         self.tick_availability();
         self.tick_transfer();
         self.tick_disk();
+        self.tick_resignation();
         self.tick_apply_lag();
         self.tick_stalls();
         self.tick_succession();

@@ -78,7 +78,7 @@ impl Node {
     }
 
     /// Whether no sync has ended for two election timeouts, beyond the time that the bytes need.
-    fn has_disk_stalled(&self) -> bool {
+    pub(super) fn has_disk_stalled(&self) -> bool {
         let ticks_to_write = self.raw.store().oldest_unsynced_bytes() / BYTES_PER_TICK_MIN;
         self.disk.stalled_ticks >= self.slow_after_ticks() + ticks_to_write
     }

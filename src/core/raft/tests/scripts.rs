@@ -17,11 +17,13 @@
 //! read 1                 member 1 asks for a read index
 //! transfer 1 2           member 1 hands leadership to 2
 //! handover 1             member 1 hands leadership to a member of its choice
+//! leave 1                member 1 is told to stop, and hands over if it should
 //! hasten 1               member 1 sends its next mark without a pause
 //! deliver                messages are delivered until none are left
 //! deliver once           only the messages that wait now
 //! duplicate              each message that waits now arrives twice
 //! cut 1 2                no messages pass between 1 and the others that are named
+//! mute 1 2               no messages pass from 1 to 2
 //! heal                   all links work
 //! stall 1                the disk of member 1 syncs nothing
 //! lag 1                  member 1 reports no further entry as applied
@@ -184,6 +186,7 @@ impl Cluster {
                 self.node(number(1))
                     .transfer_leader(target.expect("a target"));
             }
+            "leave" => self.leave(number(1)),
             "deliver" if words.len() > 1 => self.deliver(),
             "deliver" => self.deliver_all(),
             "cut" => {
@@ -191,6 +194,7 @@ impl Cluster {
                     .flat_map(|at| [(number(1), number(at)), (number(at), number(1))]);
                 self.cut.extend(pairs);
             }
+            "mute" => _ = self.cut.insert((number(1), number(2))),
             "stopped" => {
                 for at in 2..words.len() {
                     self.report_stopped(number(1), number(at));
@@ -221,6 +225,16 @@ impl Cluster {
             self.deliver_all();
         }
         self.is_quiet = false;
+    }
+
+    fn leave(&mut self, id: u64) {
+        let node = self.node(id);
+        node.begin_leaving();
+        match node.transfer_target() {
+            Some(target) => node.transfer_leader(target),
+            None if node.awaits_first_entry() => self.note("waits for its leader's first entry"),
+            None => self.note("may stop"),
+        }
     }
 
     fn report_stopped(&mut self, stopped: u64, to: u64) {

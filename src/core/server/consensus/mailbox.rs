@@ -124,6 +124,7 @@ pub(crate) enum Control {
     },
     TransferLeader(u64),
     HandOver,
+    BeginLeaving,
     HastenMark,
     /// The reply is `None` if this member does not lead.
     Followers(oneshot::Sender<Option<Followers>>),

@@ -242,6 +242,11 @@ impl NodeHandle {
         self.mailbox.control(Control::HandOver);
     }
 
+    /// Reports that this member will stop. A leader hands over at once, while requests continue.
+    pub fn begin_leaving(&self) {
+        self.mailbox.control(Control::BeginLeaving);
+    }
+
     /// Sends a witness its next mark without the usual pause, if this member leads one.
     pub(crate) fn hasten_mark(&self) {
         self.mailbox.control(Control::HastenMark);
@@ -347,17 +352,17 @@ impl NodeHandle {
         self.published.has_ended.load(Ordering::Acquire)
     }
 
-    /// Stops the loop. With `transfer`, a leader first tries to transfer leadership for up to 500
-    /// ms.
+    /// Stops the loop. With `transfer`, a leader first tries to transfer leadership for up to 3 s.
+    /// Beside a witness, a member also waits that long for the first entry of its leader.
     pub fn stop(&self, transfer: bool) {
         self.mailbox.stop(transfer);
     }
 
-    /// After [`Self::stop`], waits until another member leads, or the loop has given that up.
+    /// After [`Self::stop`], waits until the loop has ended, and so needs no further messages.
     pub async fn wait_for_hand_over(&self) {
         let mut leadership = self.leadership();
-        let other_leads = leadership.wait_for(|now| now.leader != 0 && !now.is_self);
-        // An error means that the loop has ended. That may wait for a disk, so there is a limit.
-        let _ = timeout(TRANSFER_TIMEOUT, other_leads).await;
+        let ended = async { while leadership.changed().await.is_ok() {} };
+        // The end of the loop may wait for a disk, so there is a limit.
+        let _ = timeout(TRANSFER_TIMEOUT, ended).await;
     }
 }

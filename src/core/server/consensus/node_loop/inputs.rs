@@ -50,6 +50,10 @@ impl NodeLoop {
                 Control::SnapshotSent { member, index } => self.node.report_snapshot(member, index),
                 Control::TransferLeader(member) => self.node.transfer_leader(member),
                 Control::HandOver => _ = self.hand_over(),
+                Control::BeginLeaving => {
+                    self.node.begin_leaving();
+                    self.hand_over();
+                }
                 Control::HastenMark => self.node.hasten_mark(),
                 Control::Followers(reply) => {
                     // The caller may be gone.

@@ -367,12 +367,14 @@ impl NodeLoop {
             if !stop.transfer {
                 return Ok(Turn::Stopped);
             }
+            self.node.begin_leaving();
             self.stop_deadline.get_or_insert(now + TRANSFER_TIMEOUT);
         }
-        if let Some(deadline) = self.stop_deadline
-            && (now >= deadline || !self.is_needed_for_successor(now))
-        {
-            return Ok(Turn::Stopped);
+        if let Some(deadline) = self.stop_deadline {
+            let must_stay = self.is_needed_for_successor(now) || self.node.awaits_first_entry();
+            if now >= deadline || !must_stay {
+                return Ok(Turn::Stopped);
+            }
         }
 
         self.handle_effects()?;
