@@ -19,6 +19,7 @@
 //! | module | content |
 //! |---|---|
 //! | `plan`, `scenario` | parameters of a run: drawn from the seed, or set for a known kind of bug |
+//! | `fault_pairs` | all pairs of faults after which writes must resume |
 //! | `cluster` | event queue, members, clients, faults |
 //! | `member`, `disk`, `network` | one member and its simulated environment |
 //! | `workload`, `session`, `administrator` | what clients request |
@@ -39,6 +40,7 @@ mod clock;
 mod cluster;
 mod configurations;
 mod disk;
+mod fault_pairs;
 pub mod faults;
 #[cfg(test)]
 mod managed;

@@ -498,6 +498,7 @@ impl Process {
             .turn()
             .map_err(|fault| fault.to_string())?;
         planted::acknowledge_early(self.bug, self);
+        planted::keep_witness(self.bug, self);
         Ok(turn == Turn::Continue)
     }
 

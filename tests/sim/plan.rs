@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, ops::Range};
 
 use super::{
+    fault_pairs::{PAIRS, Pair},
     faults::{self, Kind},
     network::Nanos,
     random::Random,
@@ -125,6 +126,8 @@ pub(crate) struct Plan {
     pub isolates_new_leaders: bool,
     /// Whether a single fault happens, and the time of each request is checked.
     pub checks_pauses: bool,
+    /// The only two faults of the run, in place of that single one.
+    pub pair: Option<Pair>,
     /// Whether members use relays. Most partitions cut a single link then.
     pub routes_around_cuts: bool,
     /// Number of users, and of roles. With 0 authentication stays off.
@@ -232,6 +235,7 @@ impl Plan {
             has_witness: false,
             isolates_new_leaders: false,
             checks_pauses: false,
+            pair: None,
             users: 0,
             administrators: 0,
             administrator_pause: 20 * MILLIS..SECONDS,
@@ -267,6 +271,13 @@ impl Plan {
         }
         if let Some(max) = options.clients_max {
             self.clients = self.clients.min(max);
+        }
+        if options.scenario == Some(Scenario::FaultPairs) {
+            let pair = PAIRS[options.seed as usize % PAIRS.len()];
+            self.pair = Some(pair);
+            self.members = pair.layout.full_voters;
+            self.has_witness = pair.layout.has_witness;
+            self.spare_machines = usize::from(pair.layout.has_standby);
         }
     }
 

@@ -38,6 +38,8 @@ pub struct Report {
     /// Snapshots that members installed.
     pub installs: u64,
     pub starts: u64,
+    /// The longest time without a confirmed write, in the scenario `fault-pairs`.
+    pub longest_pause: Nanos,
     /// Number of events of each kind.
     pub counts: BTreeMap<&'static str, u64>,
     /// All events as text, if the options request it.
@@ -182,6 +184,7 @@ fn report(options: &Options, record: RunRecord, judged: &check::Report) -> Repor
         elections,
         installs,
         starts,
+        longest_pause,
         plan,
         quiet_since: _,
     } = record;
@@ -207,6 +210,7 @@ fn report(options: &Options, record: RunRecord, judged: &check::Report) -> Repor
         elections,
         installs,
         starts,
+        longest_pause,
         counts: trace.counts().clone(),
         trace: trace.into_text(),
         history,

@@ -76,6 +76,9 @@ pub enum Scenario {
     Failover,
     /// Not an etcd bug: one member fails in a healthy cluster, and clients may pause only briefly.
     Pauses,
+    /// Not an etcd bug: two faults happen at once and leave a quorum, so writes must resume soon.
+    /// The seed selects the layout and the pair.
+    FaultPairs,
     /// Clients give up calls of `Lock` and `Campaign`, and repeat them with the same lease. In etcd,
     /// the clean-up of the first call can delete the key with which the second has won.
     Locks,
@@ -88,7 +91,7 @@ pub enum Scenario {
 }
 
 impl Scenario {
-    pub(crate) const ALL: [Self; 30] = [
+    pub(crate) const ALL: [Self; 31] = [
         Self::Issue13766,
         Self::Issue14370,
         Self::Issue14685,
@@ -116,6 +119,7 @@ impl Scenario {
         Self::EtcdMode,
         Self::Failover,
         Self::Pauses,
+        Self::FaultPairs,
         Self::Locks,
         Self::WatchCache,
         Self::Witness,
@@ -151,6 +155,7 @@ impl Scenario {
             Self::EtcdMode => "etcd-mode",
             Self::Failover => "failover",
             Self::Pauses => "pauses",
+            Self::FaultPairs => "fault-pairs",
             Self::Locks => "locks",
             Self::WatchCache => "watch-cache",
             Self::Witness => "witness",
@@ -187,6 +192,7 @@ impl Scenario {
             Self::EtcdMode => &["etcd mode ended"],
             Self::Failover => &["power lost with unsynced entries applied"],
             Self::Pauses => &["pause checked"],
+            Self::FaultPairs => &["pair checked"],
             Self::Locks => &["won after giving up"],
             Self::WatchCache => &["get waited for progress"],
             Self::Witness => &["stale member campaigns"],
@@ -266,6 +272,14 @@ impl Scenario {
                 plan.apply = 5_000..MILLIS;
                 plan.catch_up_entries = 5_000;
                 plan.append_bytes_max = 1 << 20;
+            }
+            Self::FaultPairs => {
+                Self::Pauses.apply_to(plan);
+                plan.clients = 1;
+                plan.watchers = 0;
+                plan.fault_time = 30 * SECONDS;
+                // The check delays the first addition by five seconds.
+                plan.strict_reconfig = false;
             }
             Self::Locks => {
                 plan.lockers = plan.clients.max(4);

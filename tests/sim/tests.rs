@@ -10,7 +10,7 @@ use std::{
 use parking_lot::Mutex;
 use quorate_verify::history::Outcome;
 
-use super::{faults::Kind, *};
+use super::{fault_pairs::PAIRS, faults::Kind, plan::MILLIS, *};
 
 /// `QUORATE_SIM_FACTOR` multiplies the number of random runs.
 pub(crate) fn factor() -> u64 {
@@ -239,6 +239,46 @@ fn scenarios_have_no_findings() {
             scenario.required_events()
         );
     });
+}
+
+/// What the runs of one layout have shown.
+#[derive(Debug, Default)]
+struct PairResults {
+    runs: u64,
+    /// Runs in which the first fault has made the survivors of the second one stale.
+    without_newest_data: u64,
+    longest_pause_millis: u64,
+}
+
+/// Runs each pair of faults in each layout, with one seed for every 16 of the [`factor`].
+#[test]
+#[ignore = "a long search, which `.ci/run --full` runs"]
+fn writes_resume_after_each_pair_of_faults() {
+    let results = Mutex::new(BTreeMap::<_, PairResults>::new());
+    let found = Mutex::new(Vec::new());
+    on_all_cores(0..PAIRS.len() as u64 * factor().div_ceil(16), |seed| {
+        let report = Simulator::default().run(&Options {
+            scenario: Some(Scenario::FaultPairs),
+            ..Options::seed(seed)
+        });
+        if !report.findings.is_empty() || !report.counts.contains_key("pair checked") {
+            println!("{}", describe(&report));
+            found.lock().push(seed);
+        }
+        let mut results = results.lock();
+        let layout = PAIRS[seed as usize % PAIRS.len()].layout;
+        let result = results.entry(layout).or_default();
+        result.runs += 1;
+        result.without_newest_data += u64::from(report.counts.contains_key("survivors are stale"));
+        result.longest_pause_millis = result
+            .longest_pause_millis
+            .max(report.longest_pause / MILLIS);
+    });
+    for (layout, result) in results.into_inner() {
+        println!("{layout}: {result:?}");
+        assert!(result.without_newest_data * 20 < result.runs, "{layout}");
+    }
+    assert_eq!(found.into_inner(), [0; 0], "seeds with findings");
 }
 
 /// Repeats the runs in which the simulator has found bugs of the server.

@@ -23,10 +23,14 @@ pub(super) struct Bounds {
     pub resends: u8,
     /// A member gives up its leader and campaigns, or a leader gives up a follower.
     pub suspicions: u8,
+    /// A leader steps down, and tells the others.
+    pub resignations: u8,
     pub crashes: u8,
     pub lost_messages: u8,
     pub flushes: u8,
     pub repairs: u8,
+    /// Two lasting faults: the first leader syncs nothing, and is cut off from the second member.
+    pub leader_loses_disk_and_link: bool,
 }
 
 /// One step of the cluster.
@@ -112,11 +116,17 @@ impl Cluster {
 
     /// Adds the actions that need no budget: deliveries and syncs.
     fn add_progress(&self, state: &State, actions: &mut Vec<Action>) {
+        let has_faults = state.left.leader_loses_disk_and_link;
         for link in state.network.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
-            actions.push(Action::Deliver(link[0].0.into(), link[0].1.into()));
+            let (from, to) = (link[0].0.into(), link[0].1.into());
+            let is_cut = has_faults && matches!((from, to), (0, 1) | (1, 0));
+            if !is_cut {
+                actions.push(Action::Deliver(from, to));
+            }
         }
         for (at, facts) in self.facts(state).iter().enumerate() {
-            if facts.has_unsynced_writes && state.repair.damaged != Some(at) {
+            let is_stalled = has_faults && at == 0;
+            if facts.has_unsynced_writes && !is_stalled && state.repair.damaged != Some(at) {
                 actions.push(Action::At(at, Input::Sync));
             }
         }
@@ -138,6 +148,10 @@ impl Cluster {
             Action::At(at, Input::Flush),
         );
         allow(left.suspicions > 0 && !facts.leads, Action::Timeout(at));
+        allow(
+            left.resignations > 0 && facts.leads,
+            Action::At(at, Input::StepDown),
+        );
         if self.has_witness() && facts.leads {
             let follower = Input::Suspect(self.voters[1 - at]);
             allow(left.suspicions > 0, Action::At(at, follower));
@@ -197,7 +211,9 @@ impl Cluster {
             0 => self.give(state, at, Input::Campaign),
             leader => self.give(state, at, Input::Suspect(leader)),
         }
-        if self.has_witness() && facts[2].leader != 0 {
+        // A leader that still reaches the witness keeps it, until it steps down.
+        let hears_leader = self.bounds.leader_loses_disk_and_link;
+        if self.has_witness() && facts[2].leader != 0 && !hears_leader {
             self.give(state, 2, Input::Suspect(facts[2].leader));
         }
     }
@@ -207,6 +223,7 @@ impl Cluster {
         let order = |point: LogPoint| (point.term, point.index);
         let [first, second, mark] = self.facts(state).map(|it| order(it.durable));
         let was_calm = state.left.suspicions == self.bounds.suspicions
+            && state.left.resignations == self.bounds.resignations
             && state.left.repairs == self.bounds.repairs;
         if self.has_witness() && was_calm && mark > first.min(second) {
             state.violation = Some(Violation::NeedlessMark);
@@ -260,7 +277,7 @@ impl Model for Cluster {
         let mut state = State {
             members: [0, 1, 2],
             network: Vec::new(),
-            left: self.bounds,
+            left: Bounds::default(),
             repair: Repair::default(),
             decided: Vec::new(),
             leaders: Vec::new(),
@@ -272,9 +289,11 @@ impl Model for Cluster {
             self.add_progress(&state, &mut actions);
             match actions.first() {
                 Some(action) => state = self.next_state(&state, *action).unwrap(),
-                None => return vec![state],
+                None => break,
             }
         }
+        state.left = self.bounds;
+        vec![state]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
@@ -332,6 +351,7 @@ impl Model for Cluster {
                     Input::Resend => state.left.resends -= 1,
                     Input::Flush => state.left.flushes -= 1,
                     Input::Suspect(_) => state.left.suspicions -= 1,
+                    Input::StepDown => state.left.resignations -= 1,
                     Input::Crash => state.left.crashes -= 1,
                     Input::Repair(_) => state.repair = Repair::default(),
                     Input::Receive(_) | Input::Sync | Input::Campaign => {}

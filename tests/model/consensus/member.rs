@@ -37,6 +37,8 @@ pub(super) enum Input {
     /// The member believes that this other one has stopped, rightly or not.
     Suspect(u64),
     Campaign,
+    /// A leader finds that it can commit nothing, rightly or not.
+    StepDown,
     /// The member loses all that is not durable, and starts again.
     Crash,
     /// The member loses its whole disk, and starts from a snapshot at this position.
@@ -217,6 +219,7 @@ impl FullMember {
             Input::Resend => self.resend(),
             Input::Suspect(member) => self.node.report_stopped(member),
             Input::Campaign => self.node.campaign(),
+            Input::StepDown => self.node.step_down(),
             Input::Crash => self.restart(Arc::clone(&self.log)),
             Input::Repair(point) => {
                 let log = Arc::new(MemoryLog::default());

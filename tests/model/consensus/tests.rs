@@ -12,10 +12,12 @@ const ONE_PROPOSAL: Bounds = Bounds {
     proposals: 1,
     resends: 0,
     suspicions: 0,
+    resignations: 0,
     crashes: 0,
     lost_messages: 0,
     flushes: 0,
     repairs: 0,
+    leader_loses_disk_and_link: false,
 };
 
 const ELECTION_AND_CRASH: Bounds = Bounds {
@@ -84,6 +86,26 @@ fn witness_survives_an_election_a_crash_and_a_lost_message() {
     let bounds = Bounds {
         lost_messages: 1,
         ..ELECTION_AND_CRASH
+    };
+    exhaust(Cluster::new(Witness, bounds, None));
+}
+
+/// The search must reach a commit by the second member, which only the resignation allows.
+#[test]
+fn leader_without_disk_and_link_frees_the_witness() {
+    let bounds = Bounds {
+        resignations: 1,
+        leader_loses_disk_and_link: true,
+        ..ELECTION_AND_CRASH
+    };
+    exhaust(Cluster::new(Witness, bounds, None));
+}
+
+#[test]
+fn leader_may_step_down_at_any_time() {
+    let bounds = Bounds {
+        resignations: 1,
+        ..ONE_PROPOSAL
     };
     exhaust(Cluster::new(Witness, bounds, None));
 }

@@ -1,8 +1,10 @@
 //! Routes around cut links, with the decisions of the server's [`Routes`].
 //!
-//! Pings take no time here, and members are named by their positions.
+//! Pings take no time here, and members are named by their positions. A witness also has its kind in
+//! its name, so that it never becomes a relay.
 
 use quorate_core::internals::Routes;
+use quorate_proto::MemberKind;
 
 use super::{Cluster, Event, links::LinkEvent};
 use crate::{member::TICK, network::Nanos};
@@ -10,20 +12,27 @@ use crate::{member::TICK, network::Nanos};
 impl Cluster {
     /// Begins the pings between all members.
     pub(super) fn start_routing(&mut self) {
-        let size = self.members.len() as u64;
+        let size = self.members.len();
         let routes_of = |own| {
             let mut routes = Routes::default();
-            routes.set_peers(&(0..size).filter(|at| *at != own).collect::<Vec<_>>());
+            let peers = (0..size).filter(|at| *at != own);
+            routes.set_peers(&peers.map(|at| self.route_name(at)).collect::<Vec<_>>());
             routes
         };
         self.exchange_pings((0..size).map(routes_of).collect());
     }
 
+    fn route_name(&self, at: usize) -> u64 {
+        if self.witness_position() == Some(at) {
+            MemberKind::Witness.id_from(at as u64)
+        } else {
+            at as u64
+        }
+    }
+
     /// Lets each running member ping the others, and applies its routes. Repeats at each tick.
     pub(super) fn exchange_pings(&mut self, mut routes: Vec<Routes>) {
-        let runs = |&at: &usize| {
-            self.members[at].process.is_some() && self.members[at].paused_until <= self.now
-        };
+        let runs = |&at: &usize| self.runs(at) && self.members[at].paused_until <= self.now;
         let running: Vec<_> = (0..routes.len()).filter(runs).collect();
         for &from in &running {
             let ping = routes[from]
@@ -32,11 +41,13 @@ impl Cluster {
             for &to in &running {
                 if to != from && self.network.has_direct_link(from, to) {
                     let pong = routes[to].respond(&ping);
-                    routes[from].on_response(to as u64, &pong);
+                    routes[from].on_response(self.route_name(to), &pong);
                 }
             }
             for to in 0..routes.len() {
-                let relay = routes[from].relay(to as u64).map(|at| at as usize);
+                let relay = routes[from]
+                    .relay(self.route_name(to))
+                    .map(|at| at as usize);
                 if self.network.set_relay(from, to, relay) {
                     self.route_changed(from, to);
                 }

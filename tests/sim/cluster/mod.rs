@@ -13,11 +13,12 @@
 //! | `lockers` | clients of the Lock and Election services |
 //! | `operator` | membership changes |
 //! | `witness` | the witness and its faults; preferred leaders |
-//! | `nemesis`, `leader_isolation`, `lost_quorum`, `pauses` | faults |
+//! | `nemesis`, `leader_isolation`, `lost_quorum`, `pauses`, `double_faults` | faults |
 //! | `ending` | repair of all faults, and the final checks |
 
 mod clients;
 mod detours;
+mod double_faults;
 mod ending;
 mod etcd_mode;
 mod leader_isolation;
@@ -107,6 +108,7 @@ enum Event {
         event: watchers::WatcherEvent,
     },
     Fault(nemesis::FaultEvent),
+    Pair(double_faults::PairEvent),
     Operator(OperatorEvent),
     Witness(witness::WitnessEvent),
     LostQuorum(lost_quorum::LostQuorumEvent),
@@ -131,6 +133,7 @@ pub(crate) struct Cluster {
     stalled_until: Vec<Nanos>,
     /// The single fault of a run that checks pauses.
     outage: Option<pauses::Outage>,
+    pause_meter: double_faults::PauseMeter,
     /// Members that were told to stop.
     stopping: Vec<bool>,
     /// Members with an injected fault that stops them. Others must not stop.
@@ -195,6 +198,7 @@ pub(crate) struct RunRecord {
     pub elections: u64,
     pub installs: u64,
     pub starts: u64,
+    pub longest_pause: Nanos,
     pub plan: Plan,
     pub quiet_since: Option<Nanos>,
 }
@@ -233,6 +237,7 @@ impl Cluster {
             disk_slowdown: vec![1; machines],
             stalled_until: vec![0; machines],
             outage: None,
+            pause_meter: double_faults::PauseMeter::default(),
             stopping: vec![false; machines],
             expects_failure: vec![false; machines],
             members,
@@ -304,7 +309,9 @@ impl Cluster {
             self.schedule_operator(operator);
         }
         self.schedule_quorum_loss();
-        if self.plan.checks_pauses {
+        if self.plan.pair.is_some() {
+            self.pair_event(double_faults::PairEvent::Prepare);
+        } else if self.plan.checks_pauses {
             self.schedule_outage();
         } else {
             self.schedule_next_fault();
@@ -360,6 +367,7 @@ impl Cluster {
             elections: self.recorder.elections,
             installs: self.recorder.installs,
             starts,
+            longest_pause: self.pause_meter.longest,
             plan: self.plan,
             quiet_since: self.quiet_since,
         }
@@ -377,6 +385,7 @@ impl Cluster {
             Event::Locker(event) => self.locker_event(event),
             Event::Watcher { watcher, event } => self.watcher_event(watcher, event),
             Event::Fault(event) => self.fault_event(event),
+            Event::Pair(event) => self.pair_event(event),
             Event::Operator(event) => self.operator_event(event),
             Event::Witness(event) => self.witness_event(event),
             Event::LostQuorum(event) => self.lost_quorum_event(event),

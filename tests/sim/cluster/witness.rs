@@ -5,7 +5,7 @@
 
 use quorate_core::internals::{NewRole, add_member, message_type};
 use quorate_proto::{peer as wire, storage::PreferredLeaders};
-use quorate_raft::{Witness, WitnessState};
+use quorate_raft::{LogPoint, Witness, WitnessState};
 use quorate_state::apply::Command;
 
 use super::{Cluster, Event, Phase};
@@ -86,6 +86,11 @@ impl Cluster {
         };
         witness.unix_millis = WALL_ORIGIN_MILLIS.cast_unsigned() + self.now / MILLIS;
         let stepped = witness.step(message);
+        if witness.state() != self.witness.saved && self.stalled_until[at] > self.now {
+            // It handles no further input until the sync ends.
+            self.members[at].paused_until = self.stalled_until[at];
+            return;
+        }
         self.witness.saved = witness.state();
         match stepped {
             Ok(response) => response.into_iter().for_each(|it| self.send(at, it)),
@@ -128,12 +133,21 @@ impl Cluster {
         }
     }
 
-    pub(super) fn crash_witness(&mut self, at: usize) {
+    pub(super) fn witness_mark(&self) -> LogPoint {
+        self.witness.saved.mark
+    }
+
+    pub(super) fn kill_witness(&mut self, at: usize) {
         self.trace.record(self.now, "witness crashes", &[]);
         self.witness.process = None;
         self.members[at].paused_until = 0;
         self.report_stopped(at);
         self.refresh_links();
+    }
+
+    /// Kills the witness, and starts it again later.
+    pub(super) fn crash_witness(&mut self, at: usize) {
+        self.kill_witness(at);
         let delay = self.random.skewed(self.plan.restart.clone());
         self.schedule_after(delay, Event::Witness(WitnessEvent::Restart));
     }
@@ -158,18 +172,19 @@ impl Cluster {
             }
             None if self.phase == Phase::Faults => {
                 let asked = self.random.pick(&self.in_use());
-                self.add_witness(asked, peer_url(at));
+                self.add_remote(asked, peer_url(at), NewRole::Witness);
             }
             None => {}
         }
     }
 
-    fn add_witness(&mut self, asked: usize, peer_url: String) {
+    /// Asks a member to add a witness or a standby.
+    pub(super) fn add_remote(&mut self, asked: usize, peer_url: String, role: NewRole) {
         self.members[asked].set_clocks(&self.member_options, self.now);
         let process = self.members[asked].process.as_mut();
         if let Some(process) = process.filter(|it| it.serves_clients()) {
             let server = process.assembly.server.clone();
-            let adding = async move { add_member(&server, vec![peer_url], NewRole::Witness).await };
+            let adding = async move { add_member(&server, vec![peer_url], role).await };
             // The next check shows the outcome.
             process.pool.spawn(async { drop(adding.await) });
             self.settle(asked);

@@ -27,7 +27,7 @@ mod watches;
 pub(super) use self::{
     apply::ApplyBugs,
     disk::{damage_disk, damage_history, damage_snapshot},
-    network::{acknowledge_early, change_message, repeats_message},
+    network::{acknowledge_early, change_message, keep_witness, repeats_message},
     requests::{RequestBugs, swap_answers},
     users::authenticator,
     watches::{watch_progress, watch_request, watch_responses},
@@ -76,6 +76,8 @@ pub enum Bug {
     VoteForAll,
     /// A witness votes for a member that lacks the entries up to its mark.
     WitnessIgnoresMark,
+    /// A leader with a stalled disk keeps sending heartbeats to the witness.
+    StalledLeaderKeepsWitness,
     /// A forwarded proposal is proposed twice.
     ProposedTwice,
     /// Forwarded proposals are not bound to a term, but are still proposed again.

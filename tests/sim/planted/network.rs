@@ -85,3 +85,28 @@ pub(crate) fn acknowledge_early(bug: Option<Bug>, process: &Process) {
         });
     }
 }
+
+/// Sends the witness a heartbeat, if this member has no leader and has not synced its own entries.
+pub(crate) fn keep_witness(bug: Option<Bug>, process: &Process) {
+    if bug != Some(Bug::StalledLeaderKeepsWitness) {
+        return;
+    }
+    let server = &process.assembly.server;
+    let Some(last) = process.writes.last_entry() else {
+        return;
+    };
+    let Some(witness) = server.voter_ids().into_iter().find(|id| is_witness(*id)) else {
+        return;
+    };
+    if server.node.status().leader == 0 {
+        let mut messages = process.transport.messages.lock();
+        messages.retain(|message| message.to != witness);
+        messages.push(wire::Message {
+            r#type: message_type::HEARTBEAT,
+            from: server.identity.member_id,
+            to: witness,
+            term: last.term,
+            ..wire::Message::default()
+        });
+    }
+}

@@ -17,6 +17,11 @@ const PLANTED: &[(Bug, Option<Scenario>, u64)] = &[
     (Bug::CommittedOlderTerm, Some(Scenario::ManyLeaders), 63),
     (Bug::VoteForAll, None, 1),
     (Bug::WitnessIgnoresMark, Some(Scenario::Witness), 9),
+    (
+        Bug::StalledLeaderKeepsWitness,
+        Some(Scenario::FaultPairs),
+        0,
+    ),
     (Bug::AppliedIndexBehind, None, 3),
     (Bug::AppliedIndexAhead, None, 1),
     (Bug::ReusedRevision, Some(Scenario::Issue17780), 1),
