@@ -90,6 +90,15 @@ groups:
         annotations:
           summary: "The standby {{ $labels.instance }} is more than 5 seconds behind."
 
+      - alert: QuorateStandbyLacksSpace
+        expr: >-
+          (quorate_state_disk_available_bytes{job=~".*quorate.*"} >= 0)
+          < 1.25 * quorate_recovery_needed_bytes{job=~".*quorate.*"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.instance }} has little or no space for its recovery."
+
       # Witnesses and standbys are meant to be far away. Their ids begin with these digits.
       - alert: QuorateSlowNetwork
         expr: >-

@@ -9,7 +9,9 @@ use std::{
 };
 
 use quorate_config::ServerConfig;
+use quorate_offline::space_for_directory;
 use quorate_peer::Outbox;
+use quorate_proto::{is_standby, is_witness};
 use quorate_runtime::background::spawn_task;
 use quorate_server::{
     OwnDisk, PeerDisk, ServerHandle,
@@ -72,6 +74,9 @@ pub(crate) async fn start(
     spawn_task(follow_peers(server.clone(), outbox));
     spawn_task(run_pin_expiry(server.clone()));
     spawn_task(run_space_warnings(server.clone()));
+    if is_standby(server.identity.member_id) {
+        spawn_task(run_recovery_estimate(server.clone()));
+    }
     spawn_task(follow_cluster(
         config.data_dir.clone(),
         server.clone(),
@@ -127,10 +132,25 @@ fn share_disk_space(
             Some(report.map_or(PeerDisk::NotReported, PeerDisk::Usable))
         }
     };
-    let disks: Vec<_> = others.iter().filter_map(disk_of).collect();
+    // A witness stores no data, so it cannot stand in for a full disk.
+    let full_voters = others.iter().filter(|id| !is_witness(**id));
+    let disks: Vec<_> = full_voters.filter_map(disk_of).collect();
     let space = space_of_quorum(own, &disks, others.len() + 1);
     server.disk.quorum_space.store(space);
     server.disk.written_since_report.store(0, Ordering::Relaxed);
+}
+
+/// Reports the free space that a recovery would need, so that a lack shows in time. It never returns.
+///
+/// A recovery stops the member, which flushes its changes. It then copies the state to the same disk.
+async fn run_recovery_estimate(server: ServerHandle) {
+    loop {
+        let flushed = server.disk.flush.disk_sizes().in_use;
+        let in_memory = server.state.store.backend().unflushed_bytes() as u64;
+        let needed = space_for_directory(flushed + in_memory);
+        server.metrics.recovery_needed.set(needed.cast_signed());
+        server.next_check(false).await;
+    }
 }
 
 /// Saves the peers when they change, removes etcd's files when etcd mode has ended, and stops the

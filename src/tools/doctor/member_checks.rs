@@ -16,6 +16,8 @@ const DAY: f64 = 86_400.0;
 const USABLE_BYTES_MIN: f64 = 10e6;
 /// A smaller file is not worth a defragmentation.
 const DEFRAG_BYTES_MIN: f64 = 100e6;
+/// A standby needs this many times the space of its recovery, so that its data can still grow.
+const RECOVERY_MARGIN: f64 = 1.25;
 const SYNC_WARNING: f64 = 0.025;
 const SYNC_CRITICAL: f64 = 0.5;
 /// A longer round trip to a peer causes a note.
@@ -48,6 +50,7 @@ pub(crate) fn run(members: &[Facts]) -> Vec<Finding> {
         }
     }
     findings.extend(members.iter().filter_map(lease_memory));
+    findings.extend(members.iter().filter_map(recovery_space));
     for member in members.iter().filter(|member| !member.failures.is_empty()) {
         findings.push(
             Verdict::unknown(&member.failures.join("; "), remedy).of("access", Some(&member.name)),
@@ -156,6 +159,26 @@ fn shrinking_steps(member: &Facts, defrag: Option<&str>) -> String {
     }
     steps.extend(defrag.map(|command| format!("Run {command}.")));
     steps.into_iter().map(|step| step + " ").collect()
+}
+
+/// Rates the free space of a standby against what its recovery needs. Other members get no finding.
+fn recovery_space(member: &Facts) -> Option<Finding> {
+    let needed = member.metrics.value("quorate_recovery_needed_bytes")?;
+    let free = member.metrics.value("quorate_state_disk_available_bytes")?;
+    if needed <= 0.0 || free < 0.0 {
+        return None;
+    }
+    let verdict = Verdict::ok(format!(
+        "a recovery needs {} of free space; the disk has {}",
+        human_bytes(needed as u64),
+        human_bytes(free as u64)
+    ))
+    .warning_if(
+        free < RECOVERY_MARGIN * needed,
+        "Remove other files, or enlarge the disk. Without that space, this standby cannot replace \
+         its cluster.",
+    );
+    Some(verdict.of("recovery", Some(&member.name)))
 }
 
 /// Rates the memory for leases and their keys. etcd has no such limit, and gets no finding.

@@ -330,6 +330,18 @@ fn differences_between_members_are_found() {
 }
 
 #[test]
+fn standby_is_reported_before_its_recovery_lacks_space() {
+    let with_free = |bytes: &str| {
+        with_metric(&format!(
+            "quorate_recovery_needed_bytes 100000000\nquorate_state_disk_available_bytes {bytes}"
+        ))
+    };
+    assert_eq!(with_free("120000000"), [("recovery", Warning)]);
+    assert_eq!(with_free("130000000"), []);
+    assert_eq!(with_free("-1"), [], "the free space is unknown");
+}
+
+#[test]
 fn scarce_resources_are_found() {
     assert_eq!(
         problems(|member| member.status.db_size = 850_000_000),

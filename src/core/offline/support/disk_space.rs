@@ -43,7 +43,7 @@ struct Demand {
 }
 
 /// Returns the space that a data directory may need, for a state of this size in bytes.
-pub(crate) fn needed(state: u64) -> u64 {
+pub fn needed(state: u64) -> u64 {
     state + STATE_RESERVE_BYTES + LOG_BYTES
 }
 

@@ -87,8 +87,6 @@ pub(crate) fn serve(
             .with_tls(tls.peer_calls.clone())
             .with_directories(directories),
     );
-    // The disk of a witness never limits the data.
-    outbox.router.set_usable_bytes(Some(u64::MAX));
     outbox.set_peers(handler.peers());
     handler.set_outbox(&outbox);
     let manager = manager(config, tls, &handler)?;

@@ -238,6 +238,8 @@ metrics! {
         "1 while the witness keeps this member from leading, because it lacks entries";
     standby_lag: Gauge("quorate_standby_lag_seconds"),
         "On a standby, the time for which it may lack writes; infinite until it has caught up";
+    recovery_needed: IntGauge("quorate_recovery_needed_bytes"),
+        "On a standby, the free space that its recovery needs on the disk of the data";
     disk_usable: IntGauge("quorate_disk_usable_bytes"),
         "Bytes that new data may take on the disk";
     scrub_passes: IntCounter("quorate_scrub_passes_total"),
