@@ -1,6 +1,9 @@
 //! Fault runs with full disks, which need a mount namespace, with slow disks, and with Go's client.
 
-use std::fs;
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
 
 use quorate_proto::etcdserverpb::{DefragmentRequest, DeleteRangeRequest, MemberRemoveRequest};
 use tokio::process::{Child, Command};
@@ -9,6 +12,7 @@ use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand,
         command::{add_member, output, quorate},
+        doctor::examine,
         faults::{
             disk::SmallDisks,
             plan::Class,
@@ -20,6 +24,7 @@ use crate::{
         wait_until,
     },
     programs,
+    prometheus::{Prometheus, immediate_rules},
 };
 
 const ALL_FAULTS: &[Class] = &[
@@ -219,6 +224,67 @@ async fn member_with_a_full_disk_accepts_writes_while_the_others_are_a_quorum() 
         written.is_err_and(|status| status.message() == storage::NO_SPACE)
     })
     .await;
+}
+
+/// Adds a member with `kind`, which is `--witness` or `--standby`, and returns it without starting it.
+async fn add_remote(cluster: &Cluster, kind: &str) -> Member {
+    let mut remote = cluster.extra_member("far");
+    let addition = format!("member add far {kind} --peer-urls={}", remote.peer_url());
+    wait_until("the member is added", async || {
+        storage::run(cluster, &addition).await.is_ok()
+    })
+    .await;
+    let named = |member: &Member| format!("{}={}", member.name, member.peer_url());
+    let all: Vec<_> = cluster.members.iter().chain([&remote]).map(named).collect();
+    remote.set_initial_cluster(&all.join(","), "existing");
+    remote.add_flags(&[kind]);
+    remote
+}
+
+/// Regression: the witness counted as a disk with space, and the smaller member filled up and stopped.
+#[tokio::test]
+async fn witness_does_not_stand_in_for_a_full_disk() {
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 2, &["--compression=false"]);
+    let disk = SmallDisks::mount(&[cluster.members[0].data_dir.clone()], 64);
+    cluster.members[0].wrap_command(disk.command_prefix());
+    cluster.members.iter_mut().for_each(Member::start);
+    cluster.all_ready().await.unwrap();
+    let mut witness = add_remote(&cluster, "--witness").await;
+    witness.restart().await;
+
+    disk.fill(&cluster.members[0].data_dir, 8 << 20).unwrap();
+    let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
+    let mut refusing_since = None;
+    // Reports of a member that has just joined are ignored for five seconds.
+    wait_until("the other member refuses puts for long", async || {
+        let written = txn(&mut clients, [put_op("small", "")]).await;
+        if written.is_err_and(|status| status.message() == storage::NO_SPACE) {
+            refusing_since.get_or_insert_with(Instant::now).elapsed() > Duration::from_secs(8)
+        } else {
+            refusing_since = None;
+            false
+        }
+    })
+    .await;
+    assert!(cluster.members[0].exited().is_none());
+}
+
+#[tokio::test]
+async fn doctor_and_an_alert_name_a_standby_without_space_for_its_recovery() {
+    let cluster = Cluster::single().await;
+    let mut standby = add_remote(&cluster, "--standby").await;
+    let disk = SmallDisks::mount(&[standby.data_dir.clone()], 128);
+    standby.wrap_command(disk.command_prefix());
+    standby.restart().await;
+    let targets = [standby.endpoint()];
+    let prometheus =
+        Prometheus::scrape(cluster.dir(), "quorate", &targets, &immediate_rules()).await;
+    let finds = async |text: &str| examine(&cluster, &[]).await.contains(text);
+    wait_until("there is space", async || finds("ok recovery").await).await;
+
+    disk.fill(&standby.data_dir, 60 << 20).unwrap();
+    wait_until("the doctor warns", async || finds("warning recovery").await).await;
+    prometheus.wait_for_alert("StandbyLacksSpace", true).await;
 }
 
 #[tokio::test]

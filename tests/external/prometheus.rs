@@ -90,7 +90,7 @@ impl Prometheus {
         }
     }
 
-    async fn wait_for_alert(&self, name: &str, fires: bool) {
+    pub async fn wait_for_alert(&self, name: &str, fires: bool) {
         let alert = format!(r#"ALERTS{{alertname="Quorate{name}"}}"#);
         wait_until(&format!("{name} fires: {fires}"), async || {
             self.has_value(&alert).await == fires
