@@ -11,7 +11,7 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_config::ServerConfig;
+use quorate_config::{MemberKind, ServerConfig};
 use quorate_peer::{
     Detour, HashScope, Ids, Inbound, LeaderFuture, Outbox, SnapshotSource, Transport, no_links,
 };
@@ -36,7 +36,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     directories::open_directories,
-    error::ServeError,
+    error::{ServeError, flag_of},
     opening::{OpenedMember, log_settings},
     tls_files::MemberTls,
 };
@@ -244,7 +244,7 @@ impl RunningMember {
             auth: Arc::new(Authenticator::new(&config.auth)?),
             on_fault: Arc::new(faults.reporter()),
             seeds: seeds.clone(),
-            on_removed: stop_when_removed(config, stop.clone(), Arc::clone(&has_left)),
+            on_removed: stop_when_removed(config, identity, stop.clone(), Arc::clone(&has_left)),
         })?;
         let Assembly {
             server,
@@ -426,13 +426,17 @@ pub(crate) fn new_outbox(
 /// function also sets `has_left`.
 fn stop_when_removed(
     config: &ServerConfig,
+    identity: Identity,
     stop: CancellationToken,
     has_left: Arc<AtomicBool>,
 ) -> OnRemoved {
     let data_dir = config.data_dir.display().to_string();
     let remedy = match config.join {
-        Some(_) => "with --join, it joins as a new member when it starts",
-        None => "to add it again, move its data directory away and use 'quorate member add'",
+        Some(_) => "with --join, it joins as a new member when it starts".to_owned(),
+        None => format!(
+            "to add it again, move its data directory away and use `quorate member add{}`",
+            flag_of(MemberKind::of(identity.member_id))
+        ),
     };
     Box::new(move || {
         if !has_left.swap(true, Ordering::Relaxed) {

@@ -68,6 +68,10 @@ async fn removed_witness_and_standby_are_added_again_as_what_they_were() {
         let mut sites = Sites::start(2, kind).await;
         sites.remote.terminate().await;
         step(&sites.cluster, &["member", "remove", "m3"]).await;
+        sites.launch(REMOTE);
+        let error = sites.remote.ready().await.unwrap_err();
+        assert!(error.contains(&format!("member add {kind}")), "{error}");
+
         fs::remove_dir_all(&sites.remote.data_dir).unwrap();
         sites.launch(REMOTE);
         let error = sites.remote.ready().await.unwrap_err();
