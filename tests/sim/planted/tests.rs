@@ -20,7 +20,7 @@ const PLANTED: &[(Bug, Option<Scenario>, u64)] = &[
     (
         Bug::StalledLeaderKeepsWitness,
         Some(Scenario::FaultPairs),
-        0,
+        52,
     ),
     (Bug::AppliedIndexBehind, None, 3),
     (Bug::AppliedIndexAhead, None, 1),

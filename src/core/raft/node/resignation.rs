@@ -70,8 +70,15 @@ impl Node {
     }
 
     /// Records a request for a pre-vote.
-    pub(super) fn note_pre_vote(&mut self, sender: u64) {
-        if self.raw.raft.prs().get(sender).is_some() && self.is_leader() {
+    ///
+    /// A leader that has stepped down counts as stopped until its next message. Otherwise its
+    /// successor would wait for it before it relies on the witness.
+    pub(super) fn note_pre_vote(&mut self, request: &Message) {
+        let sender = request.from;
+        let is_resignation = sender == self.raw.raft.leader_id && request.index == 0;
+        if is_resignation {
+            self.last_contact.record_stop(sender);
+        } else if self.is_leader() && self.raw.raft.prs().get(sender).is_some() {
             self.resignation.pre_votes.record(sender);
         }
     }

@@ -147,7 +147,7 @@ impl Node {
     }
 
     fn order_pre_candidates(&mut self, request: &Message) -> bool {
-        self.note_pre_vote(request.from);
+        self.note_pre_vote(request);
         // A leader that campaigns has restarted or stepped down.
         let is_from_leader = request.from == self.raw.raft.leader_id;
         if self.follows_leader() && (is_from_leader || self.was_leader_reported()) {
