@@ -23,6 +23,8 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     let mut config = prost_build::Config::new();
     config.bytes(["."]);
+    // Few messages have it, and each is copied several times.
+    config.boxed(".quorate.peer.Message.history");
     config.disable_comments(["."]);
     config.enable_type_names();
     let packages: BTreeSet<_> = descriptors

@@ -164,6 +164,7 @@ impl Member {
             index: START,
             term: 1,
             configuration,
+            ..AppliedState::default()
         };
         start_after_repair(&*log, &applied, 1).unwrap();
         Self {
@@ -245,6 +246,7 @@ impl Member {
                     index: point.index,
                     term: point.term,
                     configuration: self.node.configuration(),
+                    ..AppliedState::default()
                 };
                 announce_snapshot(&*self.log, point.index).unwrap();
                 self.node.snapshot_installed(self.applied.clone());

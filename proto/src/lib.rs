@@ -116,6 +116,9 @@ pub mod metadata {
     /// In the `Status` response of a standby: it has all writes that were acknowledged up to this
     /// many milliseconds ago.
     pub const LAG_MILLIS: &str = "quorate-lag-millis";
+    /// In a `Status` response, one text for each other history that claims to be this store. It names
+    /// both sides, and the commands that keep either.
+    pub const CONFLICT: &str = "quorate-conflict-bin";
     /// Present in the `Status` response of a preferred leader.
     pub const PREFERRED: &str = "quorate-preferred";
     /// The beginning of the error with which `EndEtcdMode` is refused until all members run

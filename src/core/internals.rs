@@ -19,6 +19,7 @@ pub use quorate_offline::recovery::force_new_cluster;
 pub use quorate_peer::{
     Detour, EtcdCluster, Inbound, LeaderFuture, LeaderLink, Routes, SnapshotReceiver,
     SnapshotSender, SnapshotSource, StreamDecoder, StreamKind, Transport,
+    history::Meetings,
     join::{KnownMember, MemberReport, NewcomerReport, Query, Report, Standing, Stopping},
     message_type,
 };
@@ -37,6 +38,10 @@ pub use quorate_server::{
         node_loop::{LoopOptions, Turn},
     },
     first_proposal_id,
+    history::{
+        guard::{Findings, Guard, Network},
+        rules::{conflicts::Duty, recovery::Prospect},
+    },
     join::{
         link::{JoinLink, Participant},
         manager::Manager,

@@ -43,6 +43,7 @@ mod etcd_quirks;
 mod expensive;
 mod faults;
 mod gateway;
+mod history;
 mod installers;
 mod joining;
 mod kubernetes;

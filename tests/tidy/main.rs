@@ -83,9 +83,11 @@ const LAYERS: &[(&str, &[&str])] = &[
 /// outputs. [`IMPURE_FILES`] are exceptions: they access the disk for their folder.
 const PURE: &[&str] = &[
     "src/core/config/limits.rs",
+    "src/core/peer/history/verdict/",
     "src/core/peer/routing/routes/",
     "src/core/planner/",
     "src/core/raft/",
+    "src/core/server/history/rules/",
     "src/core/server/join/rules/",
     "src/core/state/",
     "src/core/storage/backend/",

@@ -75,6 +75,13 @@ impl Client {
         Ok(())
     }
 
+    /// Returns when a member has said why it serves no clients yet. [`Self::last_error`] has the reason.
+    pub async fn found_waiting_member(&self) {
+        while self.state.lock().waiting.is_empty() {
+            sleep(ASK_REASON_AFTER / 10).await;
+        }
+    }
+
     /// Keeps asking the member at an endpoint why it does not begin HTTP/2, and records its reason.
     pub(super) async fn follow_waiting_member(&self, at: usize) -> ! {
         let endpoint = &self.options.endpoints[at];

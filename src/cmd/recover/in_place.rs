@@ -27,20 +27,22 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// - on a stale member, which the witness keeps from leading;
 ///
-/// - with --join, on the member with the newest data after the loss of the quorum.
+/// - on the member with the newest data after the loss of the quorum;
+///
+/// - on a member that keeps a history which its cluster lacks.
 ///
 /// All other members refuse. Without --without-silent, the command only reports which members do
 /// not answer, and which writes may be lost.
 ///
 /// The result is that of `recover apply`. The old data stays in the folder set-aside of the data
-/// directory, so the disk needs space for a second copy. If the old cluster had a witness or a
-/// standby, its members stop as soon as they reach the new one.
+/// directory, so the disk needs space for a second copy. The members of the old cluster stop as
+/// soon as they reach the new one, or a member that knows of it.
 #[derive(clap::Args, Debug)]
 pub(crate) struct Args {
     /// Data directory of the running member
     #[arg(value_name = "DIR")]
     data_dir: PathBuf,
-    /// Continue although some members do not answer; they must never run with their data again
+    /// Continue although some members do not answer
     #[arg(long)]
     without_silent: bool,
 }
@@ -49,10 +51,12 @@ impl Args {
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let unmet = |text: &str| CliError::new(Kind::Unmet, text);
         let Some(recovery) = InPlace::offered(&self.data_dir).map_err(failure)? else {
-            return Err(unmet("no running member offers a recovery in this directory").hint(
-                "A standby, a stale member, or with --join the best survivor does, a few election \
+            return Err(
+                unmet("no running member offers a recovery in this directory").hint(
+                    "A standby, a stale member, or the best survivor does, a few election \
                  timeouts after the loss of the quorum. See the members' logs.",
-            ));
+                ),
+            );
         };
         let offer = &recovery.offer;
         if !offer.loss.is_empty() {

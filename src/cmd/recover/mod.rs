@@ -23,8 +23,8 @@ use super::support::error::CliError;
 /// Recover a cluster that has lost its quorum, from the data directories that are left
 ///
 /// Without a quorum, the remaining members cannot accept writes. If the lost members never return,
-/// make a new cluster from the data of one that is left. If the members run with --join,
-/// `quorate recover in-place` does that in one step. Otherwise:
+/// make a new cluster from the data of one that is left. If that member runs,
+/// `quorate recover in-place` does so in one step. Otherwise:
 ///
 /// 1. Stop all members that still run.
 ///
@@ -35,8 +35,8 @@ use super::support::error::CliError;
 ///    If it is interrupted, run it again.
 ///
 /// 4. Run `quorate serve` with the new directory. This is a cluster of one member. Add others with
-///    `quorate member add`, each with an empty data directory. The old directories do not work in
-///    the new cluster.
+///    `quorate member add`, each with an empty data directory. Old members that return stop as
+///    soon as they reach the new cluster.
 ///
 /// The new cluster has all writes in the log of that member, also those that it does not know to be
 /// committed. Writes that never reached it are lost. The revision is raised far above the old one,
@@ -44,8 +44,8 @@ use super::support::error::CliError;
 /// client reads all keys again. Leases start with their full time. Alarms are removed.
 ///
 /// `quorate serve --force-new-cluster` changes the directory in place and keeps the ids of the
-/// cluster and the member. Prefer this command: with the old ids, a lost member that returns with
-/// its old data can mix both clusters. If you use the flag, remove it after the first start.
+/// cluster and the member. Prefer this command: with the old ids, lost members that return with
+/// their old data can form a second cluster. If you use the flag, remove it after the first start.
 /// Otherwise the next start removes the members that joined since, and raises the revision again.
 #[derive(Parser, Debug)]
 #[command(

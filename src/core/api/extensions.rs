@@ -119,8 +119,13 @@ impl ExtensionsService {
                 damaged.peer_urls.join(",")
             )));
         }
+        let mut conflicts = self.server.conflicts().into_iter();
+        if let Some(conflict) = conflicts.find(|it| it.diverged == Some(member)) {
+            let text = format!("quorate: a repair would overwrite data: {}", conflict.text);
+            return Err(Status::failed_precondition(text));
+        }
         if self.server.state.members.read().witness().is_some() {
-            self.check_repair_beside_witness(member).await?;
+            self.check_repair_target(member).await?;
         }
         let server = self.server.clone();
         Comparison { server }.check_before_repair(member).await;
@@ -131,8 +136,8 @@ impl ExtensionsService {
         }
     }
 
-    /// Refuses to repair the witness, or the member that has the only copy of the last writes.
-    async fn check_repair_beside_witness(&self, member: u64) -> Result<(), Status> {
+    /// Refuses to repair the witness, or a member that has the only copy of some writes.
+    async fn check_repair_target(&self, member: u64) -> Result<(), Status> {
         if is_witness(member) {
             return Err(Status::failed_precondition(
                 "quorate: a witness has no data to repair; use `quorate member replace`",

@@ -141,6 +141,7 @@ fn write_log(
         index: log.start.index,
         term: log.start.term,
         configuration: members.configuration(),
+        ..AppliedState::default()
     };
     if applied.index > 0 {
         let snapshot = snapshot::encode(&applied, v2_store(members));

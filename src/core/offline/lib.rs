@@ -28,4 +28,6 @@ mod tests;
 pub use error::OfflineError;
 pub use support::data_paths::DataPaths;
 pub use support::disk_space::needed as space_for_directory;
-pub use support::own_files::{check_origin, commit_for_repair, log_lost, scan_log};
+pub use support::own_files::{
+    check_origin, commit_for_repair, log_lost, readable_history, scan_log,
+};

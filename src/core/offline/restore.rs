@@ -26,6 +26,7 @@ use super::{
     },
     new_cluster::NewCluster,
     support::{
+        ancestors::descend_by_restore,
         data_paths::DataPaths,
         disk_space,
         first_revision::FirstRevision,
@@ -116,6 +117,7 @@ fn restore_records(
         if !etcd.entries.is_empty() {
             apply_log(&etcd, state)?;
         }
+        descend_by_restore(state.as_ref(), extensions.origin)?;
         // The extensions are added last, so that they refuse no entry that etcd has accepted.
         Ok(extensions.add_to(&(state.clone() as _))?)
     })
@@ -142,11 +144,12 @@ fn restore_native(
             .map_err(at(path))?;
         let disk = state.read()?;
         // This refuses a format that the build does not know, whose index would look damaged.
-        Membership::load(disk.as_ref())?;
+        let origin = Membership::load(disk.as_ref())?.origin();
         check_index(disk.as_ref())?;
         drop(disk);
         Extensions::count_quotas_again(&(state.clone() as _))?;
         clear_lease_checkpoints(state)?;
+        descend_by_restore(state.as_ref(), origin)?;
         forget_old_cluster(state)
     })
 }

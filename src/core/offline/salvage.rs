@@ -18,7 +18,6 @@ use quorate_server::corruption::DIFFERS_FROM_PEERS;
 use quorate_state::{
     apply::read_applied,
     etcd::{add_empty_record, export},
-    membership::Membership,
     mvcc::StoredRevisions,
 };
 use quorate_storage::{
@@ -153,8 +152,8 @@ impl Base {
         rebuild_index(&base.state, scratch, &mut base.rows)?;
         base.losses = table_losses(&base.rows);
 
-        let members = Membership::load(base.state.read()?.as_ref()).unwrap_or_default();
-        if let Err(error @ DataDirError::OtherOrigin { .. }) = check_origin(from, &members) {
+        let checked = check_origin(from, base.state.read()?.as_ref());
+        if let Err(error @ DataDirError::OtherOrigin { .. }) = checked {
             base.is_foreign = true;
             base.losses.push(format!(
                 "state: {}; if that is the second file, move it away and salvage again",

@@ -10,8 +10,7 @@
 //!
 //! - If both agree, or meet for the first time, each saves the id of the other. Messages may
 //!   follow.
-//! - If one has another directory than before, no messages follow.
-//!   `Inbound::directories_compared` decides whether this member stops.
+//! - If one has another directory than before, no messages follow. Their histories are foreign.
 //!
 //! Three rules make this safe:
 //!
@@ -49,8 +48,6 @@ const MEMBERS_MAX: usize = 4096;
 pub struct DirectoryMismatch {
     /// The members in question, or 0 for the cluster. Never empty.
     pub about: Vec<u64>,
-    /// Whether the peer knows this member with another data directory.
-    pub knew_this_member: bool,
 }
 
 fn describe(about: &[u64]) -> String {
@@ -109,6 +106,21 @@ impl Directories {
             .iter()
             .map(|(&member, &id)| wire::Directory { member, id })
             .collect()
+    }
+
+    /// Adds the ids of this member and of the members that a history lists.
+    ///
+    /// After a crash, the entry with the origin may wait in the log for a quorum that never returns.
+    /// The saved origin then takes its place. That does not apply to a member without a revision,
+    /// for which even an ancestor would count as a successor.
+    pub(crate) fn add_to(&self, history: &mut wire::ClusterAnswer) {
+        let is_listed = |id| history.members.iter().any(|member| member.id == id);
+        let mut known = self.announced();
+        known.retain(|it| [CLUSTER, self.own].contains(&it.member) || is_listed(it.member));
+        history.directories = known;
+        if history.origin == 0 && history.revision != 0 && !history.members.is_empty() {
+            history.origin = self.origin().unwrap_or_default();
+        }
     }
 
     /// The random id of this member's data directory. 0 if it has none.
@@ -184,10 +196,7 @@ impl Directories {
         };
         let about: Vec<u64> = theirs.iter().filter_map(differs).collect();
         if !about.is_empty() {
-            return Err(DirectoryMismatch {
-                knew_this_member: about.contains(&self.own),
-                about,
-            });
+            return Err(DirectoryMismatch { about });
         }
         let news: Vec<_> = theirs
             .iter()
@@ -269,17 +278,11 @@ mod tests {
         let (two, _) = member(2, &[(1, 11), (2, 21)]);
         assert_eq!(
             compare(&one, &two).await,
-            Err(DirectoryMismatch {
-                about: vec![1],
-                knew_this_member: true
-            })
+            Err(DirectoryMismatch { about: vec![1] })
         );
         assert_eq!(
             compare(&two, &one).await,
-            Err(DirectoryMismatch {
-                about: vec![1],
-                knew_this_member: false
-            })
+            Err(DirectoryMismatch { about: vec![1] })
         );
         assert!(
             saved.lock().is_empty(),
@@ -299,8 +302,7 @@ mod tests {
         assert_eq!(
             mismatch,
             DirectoryMismatch {
-                about: vec![CLUSTER],
-                knew_this_member: false
+                about: vec![CLUSTER]
             }
         );
         assert!(

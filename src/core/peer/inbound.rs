@@ -8,7 +8,6 @@ use quorate_state::auth::Author;
 
 use super::{
     calls::traits::{HashScope, LeaderFuture, RepairStep},
-    directories::DirectoryMismatch,
     join::JoinPage,
     snapshot::traits::SnapshotSink,
 };
@@ -31,9 +30,6 @@ pub trait Inbound: Send + Sync + 'static {
     /// Called when another member reports that this member was removed. `by_voter` is whether the
     /// reporting member is a voter.
     fn removal_reported(&self, by: u64, by_voter: bool);
-    /// Called when a connection to `member` was made and the data directory ids were compared.
-    /// After a mismatch, no messages are exchanged.
-    fn directories_compared(&self, member: u64, verdict: Result<(), &DirectoryMismatch>);
     /// Called when a message to `member` could not be delivered. Also called when the stream of
     /// entries to it has moved to a new route, because entries on the old one may be lost.
     fn unreachable(&self, member: u64);
@@ -90,6 +86,11 @@ pub trait Inbound: Send + Sync + 'static {
     fn repair_step(&self, member: u64, step: RepairStep) -> LeaderFuture<bool>;
     /// Returns the cluster as this member knows it, and whether `member` was removed from it.
     fn cluster(&self, member: u64) -> wire::ClusterAnswer;
+
+    /// Returns the history of this member, without what its links know.
+    fn history(&self) -> wire::ClusterAnswer {
+        wire::ClusterAnswer::default()
+    }
 
     /// Tests whether enough of certain members acknowledge a new entry. Returns `None` if this member
     /// does not lead, or the entry is not committed.

@@ -24,8 +24,8 @@
 //! - Each member connects to every other member. If only one of two members can connect, messages
 //!   flow in both directions over its connections.
 //! - [`routing`] notices a cut link, and connects its two members through a third one.
-//! - Before the first message, both sides compare the ids of their data directories:
-//!   [`Directories`].
+//! - Before the first message, both sides compare their [`history`], and save the ids of their data
+//!   directories: [`Directories`].
 //! - [`ask_cluster`] asks a peer URL about its cluster. A new member needs this before it has ids.
 //! - [`join`] exchanges the reports of members with `--join`.
 //! - [`etcd`] speaks etcd's protocol with the members that run etcd.
@@ -45,6 +45,7 @@ mod calls;
 mod compression;
 mod directories;
 pub(crate) mod etcd;
+pub mod history;
 mod inbound;
 mod introduction;
 pub mod join;
@@ -66,7 +67,7 @@ pub use calls::{
     repair::RepairClient,
     traits::{HashScope, RepairStep},
 };
-pub use directories::{CLUSTER, Directories, DirectoryIds, DirectoryMismatch};
+pub use directories::{CLUSTER, Directories, DirectoryIds};
 pub use etcd::codec::{StreamDecoder, StreamKind};
 pub use inbound::{EtcdCluster, Inbound};
 pub use inbound::{LinkEvent, SnapshotTransferEvent};

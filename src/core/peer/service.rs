@@ -30,6 +30,7 @@ use super::{
     },
     directories::CompareError,
     etcd::serve::EtcdService,
+    history::Verdict,
     inbound::Inbound,
     introduction::{Ids, Mismatch, check, dialled_url, relay_of},
     keep_alive::PING_TIMEOUT,
@@ -480,14 +481,16 @@ impl Peer for PeerService {
             version,
             directories,
             delete_bytes_max,
+            history,
         } = request.into_inner();
         let mut known = Vec::new();
         if let Some(outbox) = &self.outbox {
-            match outbox.directories().compare(from, &directories).await {
+            let verdict = history.map(|history| outbox.meetings().meet(history));
+            let is_refused = verdict.and_then(Verdict::refusal).is_some();
+            let directories = if is_refused { &[] } else { &directories[..] };
+            match outbox.directories().compare(from, directories).await {
                 Ok(()) => {}
-                // The caller sees the mismatch in the response and sends no messages. This member
-                // does not act on it now, because a caller could claim any id. It detects the
-                // mismatch itself when it connects back.
+                // The caller sees the mismatch in the response and sends no messages.
                 Err(CompareError::DirectoryMismatch(disagreement)) => {
                     debug!(
                         peer = %format_args!("{from:x}"),
@@ -523,6 +526,7 @@ impl Peer for PeerService {
                 .outbox
                 .as_ref()
                 .map_or(0, |it| it.dialer.delete_bytes_max),
+            history: self.outbox.as_ref().map(|it| it.meetings().own()),
         }))
     }
 
@@ -530,9 +534,15 @@ impl Peer for PeerService {
         &self,
         request: Request<wire::ClusterQuery>,
     ) -> Result<Response<wire::ClusterAnswer>, Status> {
-        Ok(Response::new(
-            self.inbound.cluster(request.into_inner().member_id),
-        ))
+        let wire::ClusterQuery { member_id, history } = request.into_inner();
+        let (Some(history), Some(outbox)) = (history, &self.outbox) else {
+            return Ok(Response::new(self.inbound.cluster(member_id)));
+        };
+        outbox.meetings().meet(history);
+        Ok(Response::new(wire::ClusterAnswer {
+            was_removed: self.inbound.is_removed(member_id),
+            ..outbox.meetings().own()
+        }))
     }
 }
 

@@ -96,6 +96,8 @@ pub struct MemberStatus {
     pub has_single_copy: bool,
     /// Whether the witness keeps it from leading, because it lacks entries.
     pub is_stale: bool,
+    /// Describes each other history that claims to be this store.
+    pub conflicts: Vec<String>,
     /// Whether it is a preferred leader.
     pub is_preferred: bool,
     /// For a standby, the time for which it may lack writes.

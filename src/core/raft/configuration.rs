@@ -2,7 +2,7 @@
 
 use quorate_proto::peer as wire;
 
-use super::{LogPoint, MembershipChange};
+use super::{LogPoint, MembershipChange, Terms};
 
 /// The voters and learners of a cluster, as stored with the applied index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -63,6 +63,8 @@ pub struct AppliedState {
     pub index: u64,
     pub term: u64,
     pub configuration: Configuration,
+    /// The terms up to here. Empty in a state that etcd or version 0.1.0 has written.
+    pub terms: Terms,
 }
 
 impl AppliedState {
@@ -71,6 +73,24 @@ impl AppliedState {
         LogPoint {
             index: self.index,
             term: self.term,
+        }
+    }
+
+    /// Returns the history up to this position, all of which is committed.
+    pub fn history(&self) -> wire::LogHistory {
+        wire::LogHistory {
+            terms: self.known_terms().to_vec(),
+            committed: self.index,
+            last_index: self.index,
+        }
+    }
+
+    /// Returns the terms up to this position. Of a state without them, only the last is known.
+    pub fn known_terms(&self) -> Terms {
+        if self.terms.get(self.index) == Some(self.term) {
+            self.terms.clone()
+        } else {
+            Terms::ending_at(self.point())
         }
     }
 }
@@ -92,6 +112,7 @@ impl From<AppliedState> for wire::Snapshot {
             voters_outgoing,
             learners_next,
             auto_leave,
+            terms: state.terms.to_vec(),
         }
     }
 }
@@ -106,6 +127,7 @@ impl From<wire::Snapshot> for AppliedState {
             voters_outgoing,
             learners_next,
             auto_leave,
+            terms,
         } = snapshot;
         Self {
             index,
@@ -117,6 +139,7 @@ impl From<wire::Snapshot> for AppliedState {
                 learners_next,
                 auto_leave,
             },
+            terms: terms.into(),
         }
     }
 }

@@ -19,6 +19,7 @@
 //! | its output | [`Effects`], [`Committed`], [`ReadReady`], [`Leadership`] |
 //! | the log | [`LogStore`], [`LogWrite`], [`LogEntry`], [`HardState`], [`LogFault`] |
 //! | membership | [`MembershipChange`], [`Configuration`], [`AppliedState`] |
+//! | telling two histories apart | [`Terms`], [`History`], [`find_fork`] |
 //! | a voter without entries | [`Witness`], [`WitnessState`], [`WitnessStatus`] |
 //! | preparing a log for a node | [`bootstrap`], [`recover()`], [`start_after_repair`] |
 //!
@@ -33,6 +34,7 @@ mod convert;
 mod deferred_messages;
 mod effects;
 mod election_timeouts;
+mod fork;
 mod last_contact;
 mod log_growth;
 mod log_store;
@@ -58,14 +60,16 @@ pub use effects::{
     Committed, Effects, EntryKind, Followers, Leadership, ProposeError, ReadReady, Role, Status,
     WitnessStatus,
 };
+pub use fork::find_fork;
 pub use log_store::{
-    HardState, LogEntry, LogFault, LogKind, LogPoint, LogState, LogStore, LogWrite,
+    FORKED, HardState, LogEntry, LogFault, LogKind, LogPoint, LogState, LogStore, LogWrite,
 };
-pub use message_checks::{DIVERGED, OLDER_COPY, term_max};
+pub use message_checks::{OLDER_COPY, term_max};
 pub use messages::APPEND_BYTES_MAX;
-pub use node::{Node, NodeOptions};
+pub use node::{History, Node, NodeOptions};
 pub use recover::{
     announce_snapshot, bootstrap, change_entry, is_logged, recover, recovered_state,
     start_after_repair,
 };
+pub use terms::Terms;
 pub use witness::{OutdatedWitness, Witness, WitnessState};

@@ -220,6 +220,9 @@ pub enum LogFault {
          foreign ones away, and {REMEDY}"
     )]
     Foreign { place: String, detail: String },
+    /// The leader has another history. Both sides keep their data, and an operator chooses one.
+    #[error("{FORKED}, from entry {index} on")]
+    Forked { index: u64 },
     /// The file system failed a read, write or sync.
     #[error("raft log {place}: {detail}")]
     Io { place: String, detail: String },
@@ -236,10 +239,15 @@ impl LogFault {
             | Self::Missing { .. }
             | Self::Gap { .. }
             | Self::Behind { .. } => true,
-            Self::Foreign { .. } | Self::Io { .. } | Self::Failed { .. } => false,
+            Self::Foreign { .. } | Self::Forked { .. } | Self::Io { .. } | Self::Failed { .. } => {
+                false
+            }
         }
     }
 }
+
+/// The beginning of the text of [`LogFault::Forked`].
+pub const FORKED: &str = "its leader has another history";
 
 /// What an operator can do about an unusable log.
 const REMEDY: &str = "remove this member and add it again (`quorate member replace`); if no \

@@ -17,7 +17,7 @@ use std::{
 
 use raft::{
     GetEntriesContext, RaftState, Storage, StorageError,
-    eraftpb::{Entry, HardState as RaftHardState, Snapshot},
+    eraftpb::{Entry, EntryType, HardState as RaftHardState, Snapshot},
     util::entry_approximate_size,
 };
 
@@ -65,6 +65,8 @@ struct UnsyncedWrite {
 }
 
 impl RaftStorage {
+    /// # Panics
+    /// If the entries after `applied` cannot be read.
     pub(crate) fn new(
         log: Arc<dyn LogStore>,
         state: &LogState,
@@ -76,11 +78,12 @@ impl RaftStorage {
         hard_state.vote = state.hard_state.vote;
         hard_state.commit = state.hard_state.commit;
         let configuration = convert::conf_state(&applied.configuration);
+        let terms = Terms::read(&*log, state, &applied).unwrap_or_else(|fault| panic!("{fault}"));
         Self {
             log,
             start: state.start,
             last: state.last,
-            terms: RefCell::new(Terms::new(state.last)),
+            terms: RefCell::new(terms),
             window: VecDeque::new(),
             window_bytes: 0,
             window_bytes_max,
@@ -133,7 +136,9 @@ impl RaftStorage {
                 index: entry.index,
                 term: entry.term,
             };
-            self.terms.get_mut().append(self.last);
+            let is_proposal = entry.get_entry_type() == EntryType::EntryNormal;
+            let proposal = is_proposal.then_some(&entry.data[..]);
+            self.terms.get_mut().append(self.last, proposal);
             self.window.push_back(entry);
         }
         self.unwritten.push_back(UnsyncedWrite {
@@ -149,7 +154,7 @@ impl RaftStorage {
         self.window_bytes = 0;
         self.start = point;
         self.last = point;
-        *self.terms.get_mut() = Terms::new(point);
+        *self.terms.get_mut() = Terms::ending_at(point);
         self.unwritten.push_back(UnsyncedWrite {
             number,
             first_index: point.index + 1,
@@ -209,7 +214,6 @@ impl RaftStorage {
         {
             self.pop_front();
         }
-        self.terms.get_mut().cut(point.index);
         self.start = point;
     }
 
@@ -218,6 +222,27 @@ impl RaftStorage {
         if state.index >= self.durable_state.index {
             self.durable_state = state;
         }
+    }
+
+    /// Records the state of an installed snapshot, with the terms before it.
+    pub(crate) fn set_installed_state(&mut self, state: AppliedState) {
+        self.terms.get_mut().prepend(&state.known_terms());
+        self.set_durable_state(state);
+    }
+
+    /// The terms of the log, also of the entries that were cut.
+    pub(crate) fn terms(&self) -> Terms {
+        self.terms.borrow().clone()
+    }
+
+    /// Whether an entry is known to have this term. It reads no entry.
+    pub(crate) fn has_term(&self, index: u64, term: u64) -> bool {
+        self.terms.borrow().get(index) == Some(term)
+    }
+
+    /// The index of the last entry.
+    pub(crate) fn last(&self) -> u64 {
+        self.last.index
     }
 
     /// The position before the first entry of the log.

@@ -44,10 +44,7 @@ use super::{
     },
     handle::{AdmissionParts, DiskParts, Identity, QuorumParts, ServerHandle, ServerParts},
     leases::clock::LeaseClock,
-    members::{
-        directory_conflicts::DirectoryConflicts,
-        removal::{OnRemoved, RemovalConfirmations},
-    },
+    members::removal::{OnRemoved, RemovalConfirmations},
     metrics::Metrics,
     peer_handler::PeerHandler,
     watch::{handle::WatchHandle, history::StoreHistory, watch_loop::WatchLoop},
@@ -228,7 +225,7 @@ impl Assembly {
                 identity.member_id,
                 mark_removed(removed, on_removed),
             ),
-            directory_conflicts: DirectoryConflicts::default(),
+            last_index_at_start: log.state()?.last.index,
             join_page: Default::default(),
         });
 

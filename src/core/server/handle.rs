@@ -46,6 +46,7 @@ use super::{
     },
     corruption::compact_hashes::CompactHashes,
     disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress},
+    history::rules::conflicts::Conflict,
     leases::clock::LeaseClock,
     metrics::{Metrics, stages::Stage},
     unavailable::Unavailable,
@@ -151,6 +152,8 @@ pub(crate) struct QuorumParts {
     pub removed: Arc<AtomicBool>,
     /// See [`ServerHandle::up_to_date`].
     pub up_to_date: Mutex<Option<UpToDate>>,
+    /// See [`ServerHandle::conflicts`].
+    pub conflicts: Mutex<Vec<Conflict>>,
 }
 
 /// The entry point for requests. It is cheap to clone, and dereferences to its [`ServerParts`].

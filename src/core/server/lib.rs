@@ -19,6 +19,7 @@
 //! | [`watch`] | `watch` | sends revisions to watchers |
 //! | [`corruption`] | `hash`, `scrub` | compares hashes between members, and verifies checksums |
 //! | [`leases`], [`members`] | | expiry and renewal of leases; changes of membership |
+//! | [`history`] | | what follows when two processes have different histories |
 //! | [`join`] | | with `--join`: founding, joining, replacing and stopping without an operator |
 //! | [`metrics`] | | what `/metrics` reports |
 //!
@@ -49,6 +50,7 @@ pub mod consensus;
 pub mod corruption;
 pub mod disk;
 mod handle;
+pub mod history;
 #[cfg(all(test, feature = "shuttle"))]
 mod interleavings;
 pub mod join;

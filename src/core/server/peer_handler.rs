@@ -9,8 +9,8 @@ use futures_util::future::BoxFuture;
 use prost::Message;
 use quorate_config::limits::SERVER_VERSION;
 use quorate_peer::{
-    DirectoryMismatch, EtcdCluster, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows,
-    RepairStep, SnapshotSink, SnapshotTransferEvent, join::JoinPage,
+    EtcdCluster, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows, RepairStep, SnapshotSink,
+    SnapshotTransferEvent, join::JoinPage,
 };
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, is_witness, peer as wire};
 use quorate_raft::AppliedState;
@@ -27,7 +27,6 @@ use super::{
     members::{
         changes::{ChangeError, promote_member_here},
         current,
-        directory_conflicts::DirectoryConflicts,
         removal::RemovalConfirmations,
     },
     unavailable::Unavailable,
@@ -39,7 +38,7 @@ pub struct PeerHandler {
     pub log: Arc<dyn LogStore>,
     pub received: Arc<ReceivedSnapshots>,
     pub removal: RemovalConfirmations,
-    pub directory_conflicts: DirectoryConflicts,
+    pub last_index_at_start: u64,
     /// With `--join`, it is set before the peer port is served.
     pub join_page: OnceLock<JoinPage>,
 }
@@ -76,21 +75,6 @@ impl Inbound for PeerHandler {
             &self.server.state.members.read(),
             self.server.clock.now(),
         );
-    }
-
-    fn directories_compared(&self, member: u64, verdict: Result<(), &DirectoryMismatch>) {
-        let Err(disagreement) = verdict else {
-            return self.directory_conflicts.agrees(member);
-        };
-        let must_stop = {
-            let members = self.server.state.members.read();
-            let own = self.server.identity.member_id;
-            self.directory_conflicts
-                .disagrees(member, disagreement.knew_this_member, own, &members)
-        };
-        if let Some(reason) = must_stop {
-            (self.server.on_fault)(reason);
-        }
     }
 
     fn unreachable(&self, member: u64) {
@@ -222,6 +206,7 @@ impl Inbound for PeerHandler {
             peer_urls: member.peer_urls.clone(),
             client_urls: member.client_urls.clone(),
             is_learner: member.is_learner,
+            is_connected: self.server.is_connected_to(member.id),
         });
         wire::ClusterAnswer {
             cluster_id: self.server.identity.cluster_id,
@@ -234,6 +219,25 @@ impl Inbound for PeerHandler {
             last_index: last.index,
             origin: known.origin().unwrap_or_default(),
             revision,
+            ..wire::ClusterAnswer::default()
+        }
+    }
+
+    fn history(&self) -> wire::ClusterAnswer {
+        let server = &self.server;
+        let status = server.node.status();
+        // A learner never forgets a lost leader.
+        let hears_leader = !status.is_cut_off && server.is_connected_to(status.leader);
+        let has_replayed = server.progress.index() >= self.last_index_at_start.max(1);
+        let cluster = self.cluster(0);
+        wire::ClusterAnswer {
+            member_id: server.identity.member_id,
+            leader: if hears_leader { status.leader } else { 0 },
+            log: Some(server.node.history().into()),
+            ancestors: server.state.members.read().ancestors().to_vec(),
+            is_empty: has_replayed && cluster.revision <= 1,
+            is_stale: status.is_stale,
+            ..cluster
         }
     }
 }

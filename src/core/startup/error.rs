@@ -80,7 +80,12 @@ pub enum ServeError {
     )]
     Removed { member: u64, path: String },
     /// The directory is marked as part of a cluster that a recovery has replaced.
-    #[error("{0}")]
+    #[error(
+        "{0}. This member must not serve again. Its data directory may have writes that the new \
+         cluster lacks, so keep it. To join the new cluster, move it away. Then start with that URL \
+         in --join, or use `quorate member add`. If the new cluster was a mistake, stop it for good, \
+         and delete member/replaced in this directory"
+    )]
     Replaced(String),
     #[error(
         "{path} belongs to a witness, which cannot get data; start it with --witness. To run a \
@@ -122,6 +127,19 @@ pub enum ServeError {
         name: String,
         peer_urls: Vec<String>,
         reason: String,
+    },
+    #[error(
+        "this member was not repaired, because the cluster lacks entries that it has committed, \
+         from entry {index} on. To keep them, stop the other members, and restore the cluster from \
+         `quorate recover salvage`. To give them up, move this member's data directory away, and \
+         run `quorate member replace {id:x} {name} --peer-urls={}`",
+        .peer_urls.join(",")
+    )]
+    RepairWouldOverwrite {
+        id: u64,
+        name: String,
+        peer_urls: Vec<String>,
+        index: u64,
     },
     /// A thread reported a fault.
     #[error("this member cannot continue: {0}")]

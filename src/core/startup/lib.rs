@@ -12,25 +12,23 @@
 //! 5. The member publishes its name and URLs through Raft, and then serves clients. `upkeep`
 //!    checks its data.
 //!
-//! A `witness` takes only the first three steps. While a member runs, `offers` and `recovery` let an
-//! operator replace a lost cluster, and `fence` stops the members of the cluster that was replaced.
+//! A `witness` takes only the first three steps. While a process runs, `history` keeps it from serving
+//! beside another history. It also offers a `recovery`, with which an operator replaces a lost cluster.
 //!
 //! To stop, it ends watches and hands leadership over, completes requests, closes the connections
 //! of the other members, and flushes the state. [`run()`] does all of this.
 
 pub mod discovery;
 
-mod asker;
 mod conversion;
 mod directories;
 mod error;
-mod fence;
+mod history;
 mod initial_users;
 mod joining;
 mod last_run_file;
 mod managed;
 mod new_member;
-mod offers;
 mod opening;
 mod ports;
 mod preload;

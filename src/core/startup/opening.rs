@@ -173,7 +173,7 @@ fn open_used(
         Err(other) => return Err(other.into()),
     };
     let (state, applier) = load_or_repair(config, &dir, &scan)?;
-    check_origin(&paths, &state.members.read())?;
+    check_origin(&paths, &*state.store.backend().state().durable.read()?)?;
     check_same_member(config, stored, &state.members.read())?;
 
     let applied = applier.applied();

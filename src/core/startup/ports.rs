@@ -22,6 +22,7 @@ use quorate_peer::{
     self as peer, Outbox,
     join::{JoinPage, serve_newcomer},
 };
+use quorate_proto::peer::ClusterAnswer;
 use quorate_runtime::background::all_ended;
 use quorate_server::{MemoryBudget, Waiting, metrics::Metrics};
 use tokio::{runtime::Handle, sync::watch, task::JoinSet, time::timeout};
@@ -201,15 +202,16 @@ impl BoundPorts {
             .collect()
     }
 
-    /// Serves `page` to other members, until the future is dropped. `on_call` is called when a
+    /// Serves `history` and `page` to other members, until the future is dropped. `on_call` is called when a
     /// member tries to connect.
     pub(crate) async fn serve_newcomer(
         &self,
-        page: JoinPage,
+        history: ClusterAnswer,
+        page: Option<JoinPage>,
         on_call: impl Fn() + Clone + Send + Sync + 'static,
     ) -> ServeError {
         let peers = self.peers.iter().map(|listener| listener.socket.clone());
-        let Err(error) = serve_newcomer(peers.collect(), page, on_call).await;
+        let Err(error) = serve_newcomer(peers.collect(), history, page, on_call).await;
         ServeError::Runtime(error)
     }
 

@@ -10,12 +10,14 @@ use tokio::runtime::Handle;
 use super::{
     conversion,
     error::ServeError,
+    history::replaced::{ANSWER_TIME, Notice},
     joining,
     managed::entering::{FetchSnapshot, enter},
     new_member::NewMember,
     opening::{blame_directory, check_unused},
     ports::BoundPorts,
     recovery, repair,
+    restart::Restart,
     threads::run_blocking,
     tls_files::MemberTls,
 };
@@ -32,22 +34,60 @@ pub(super) struct Prepared {
 /// Converts or repairs the data directory if that is needed, or finds the cluster if the directory
 /// is new. In `config`, advertised URLs with port 0 get the port that the system has chosen.
 ///
-/// With `--join`, `unusable` is the reason why an earlier start could not use the data.
+/// `cause` is the reason why an earlier member of this process has stopped.
 /// From the first step on, `runtime` answers probes with the reasons in `waiting`.
 pub(super) async fn prepare(
     config: &mut ServerConfig,
     tls: &MemberTls,
-    unusable: Option<String>,
+    cause: Option<Restart>,
     snapshot: Option<FetchSnapshot>,
     waiting: &Waiting,
     runtime: &Handle,
 ) -> Result<Prepared, ServeError> {
-    if unusable.is_none() {
-        check_directory(config)?;
+    let is_just_replaced = matches!(cause, Some(Restart::Replaced(_)));
+    let unusable = match cause {
+        Some(Restart::AsNewcomer(reason)) => Some(reason),
+        _ => {
+            check_kind(config)?;
+            None
+        }
+    };
+    let replaced = Notice::of_mark(config)?;
+    if let Some(notice) = &replaced
+        && !is_just_replaced
+        && !notice.may_rejoin(config)
+    {
+        return Err(ServeError::Replaced(notice.reason.clone()));
     }
     let mut ports = BoundPorts::bind(config, tls, waiting.clone(), runtime)?;
-    let new_member = prepare_directory(config, tls, &mut ports, unusable, snapshot).await?;
+    let new_member = match replaced {
+        Some(notice) => follow_successor(config, tls, &mut ports, notice).await?,
+        None => prepare_directory(config, tls, &mut ports, unusable, snapshot).await?,
+    };
     Ok(Prepared { ports, new_member })
+}
+
+/// Tells the other members that their cluster was replaced. Then it joins the new one, or fails.
+async fn follow_successor(
+    config: &mut ServerConfig,
+    tls: &MemberTls,
+    ports: &mut BoundPorts,
+    notice: Notice,
+) -> Result<Option<NewMember>, ServeError> {
+    ports.bind_peers(config, tls)?;
+    let _reason = ports.waiting.because("its cluster was replaced");
+    let reason = notice.reason.clone();
+    if let Some(join) = config.join.as_ref().filter(|_| notice.may_rejoin(config)) {
+        return tokio::select! {
+            entered = enter(config, join, tls, ports, Some(reason), None) => entered,
+            never = notice.tell(config, tls) => match never {},
+        };
+    }
+    let exiting = async {
+        tokio::time::sleep(ANSWER_TIME).await;
+        Err(ServeError::Replaced(reason))
+    };
+    notice.spread_during(config, tls, ports, exiting).await
 }
 
 /// Does the work that the directory needs, and binds the peer ports at the right moment of it.
@@ -67,8 +107,10 @@ async fn prepare_directory(
     if let Some(source) = recovery::unfinished(config) {
         ports.bind_peers(config, tls)?;
         let _reason = ports.waiting.because("it completes a recovery");
-        let config = config.clone();
-        run_blocking(move || recovery::finish(&config, &source)).await?;
+        let notice = Notice::of_recovery(config, &source)?;
+        let own = config.clone();
+        let finishing = run_blocking(move || recovery::finish(&own, &source));
+        notice.spread_during(config, tls, ports, finishing).await?;
         return Ok(None);
     }
     repair::review_mark(config)?;
@@ -91,8 +133,8 @@ async fn prepare_directory(
     prepare_new_member(config, tls, ports).await.map(Some)
 }
 
-/// Refuses a directory of another kind of member, or of a cluster that was replaced.
-fn check_directory(config: &ServerConfig) -> Result<(), ServeError> {
+/// Refuses a directory of another kind of member.
+fn check_kind(config: &ServerConfig) -> Result<(), ServeError> {
     let root = &config.data_dir;
     let path = root.display().to_string();
     let is_witness = config.kind == MemberKind::Witness;
@@ -102,10 +144,7 @@ fn check_directory(config: &ServerConfig) -> Result<(), ServeError> {
     if is_witness && state_file(root).exists() {
         return Err(ServeError::NoWitnessDirectory { path });
     }
-    match notes::replacement(root)? {
-        Some(reason) => Err(ServeError::Replaced(reason)),
-        None => Ok(()),
-    }
+    Ok(())
 }
 
 async fn prepare_new_member(

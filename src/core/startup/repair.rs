@@ -6,6 +6,8 @@
 //! 4. It replaces the state and the log, has the alarm disarmed, and removes the mark. After a
 //!    crash before that, it repeats from step 2.
 //!
+//! A snapshot that lacks entries which the member has committed is refused, and the member exits.
+//!
 //! In etcd mode there is no repair: the log must not have these alarms, and etcd sends no snapshot
 //! on request. A witness has no data to repair. Both exit in step 2, and the operator replaces them.
 //!
@@ -15,12 +17,16 @@
 //! - Each entry that the member has confirmed is before that entry, or can never be committed.
 //! - A candidate that got its vote lacks that entry, so it cannot win with that vote any more.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use quorate_config::{MemberKind, ServerConfig};
+use quorate_offline::{DataPaths, readable_history};
 use quorate_peer::{Ids, PackedRows, RepairClient, SnapshotSink};
-use quorate_proto::is_witness;
-use quorate_raft::{LogFault, OLDER_COPY, start_after_repair};
+use quorate_proto::{is_witness, peer::LogHistory};
+use quorate_raft::{LogFault, OLDER_COPY, find_fork, start_after_repair};
 use quorate_runtime::clock::now;
 use quorate_server::{NewStateFile, Reason, Waiting, corruption::REPAIR_REQUESTED};
 use quorate_state::{apply::read_applied, membership::Membership};
@@ -171,6 +177,8 @@ pub(crate) async fn repair_if_damaged(
     let mut repair = Repair {
         dir,
         owner: identity.log_owner(),
+        own_history: readable_history(&DataPaths::of_member(config)),
+        fork: Arc::default(),
         waiting,
         reason: waiting.because(awaited),
         // `alarm disarm` may have removed the request from the cluster meanwhile.
@@ -192,7 +200,16 @@ pub(crate) async fn repair_if_damaged(
                 directories.clone(),
             );
             let attempt = async { repair.attempt(client?).await };
-            match attempt.await {
+            let result = attempt.await;
+            if let Some(&index) = repair.fork.get() {
+                return Err(ServeError::RepairWouldOverwrite {
+                    id: ids.member_id,
+                    name: config.name.clone(),
+                    peer_urls: own_peer_urls,
+                    index,
+                });
+            }
+            match result {
                 Ok(true) => return Ok(notes::mark_repaired(&config.data_dir)?),
                 Ok(false) => answered = now(),
                 Err(error) => failure = format!("{url}: {error}"),
@@ -206,6 +223,9 @@ pub(crate) async fn repair_if_damaged(
 struct Repair<'a> {
     dir: Arc<DataDir>,
     owner: LogOwner,
+    own_history: LogHistory,
+    /// Set if a fetched snapshot has another history, from this index on.
+    fork: Arc<OnceLock<u64>>,
     waiting: &'a Waiting,
     /// What the probes report.
     reason: Reason,
@@ -230,6 +250,8 @@ impl Repair<'_> {
             file,
             dir: Arc::clone(&self.dir),
             owner: self.owner,
+            own_history: self.own_history.clone(),
+            fork: Arc::clone(&self.fork),
         };
         let index = peer.fetch(Box::new(sink)).await?;
         peer.report_repaired().await?;
@@ -244,6 +266,8 @@ struct RepairSink {
     file: NewStateFile,
     dir: Arc<DataDir>,
     owner: LogOwner,
+    own_history: LogHistory,
+    fork: Arc<OnceLock<u64>>,
 }
 
 impl SnapshotSink for RepairSink {
@@ -257,6 +281,15 @@ impl SnapshotSink for RepairSink {
     }
 
     fn finish(self: Box<Self>) -> Result<u64, String> {
+        let fetched = self.state.read().and_then(|disk| read_applied(&*disk));
+        let fetched = fetched.map_err(text)?.history();
+        // The snapshot has an entry from after this member's stop, so a longer own log has forked too.
+        let is_longer = self.own_history.committed > fetched.last_index;
+        let fork = find_fork(&self.own_history, &fetched);
+        if let Some(index) = fork.or(is_longer.then_some(fetched.last_index + 1)) {
+            self.fork.get_or_init(|| index);
+            return Err("the snapshot has another history".into());
+        }
         replace_state_and_log(&self.dir, self.file, &*self.state, self.owner).map_err(text)
     }
 }

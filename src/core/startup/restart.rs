@@ -1,6 +1,7 @@
 //! The reasons why one process runs several members, one after another.
 
-use quorate_raft::DIVERGED;
+use quorate_peer::history::Met;
+use quorate_raft::FORKED;
 use quorate_storage::data_dir::DataDirError;
 
 use crate::error::ServeError;
@@ -11,16 +12,27 @@ pub(crate) enum Restart {
     AsNewcomer(String),
     /// An operator has requested a recovery.
     Recovered,
-    /// The cluster at these URLs has precedence. The restart ends the connections of all clients,
+    /// Its cluster was replaced, for this reason. The next start tells the other members.
+    Replaced(String),
+    /// Another history has precedence. The restart ends all links and the connections of all clients,
     /// and the next member waits before it accepts new ones.
-    Displaced(Vec<String>),
+    GaveWay,
+}
+
+/// What a process remembers of the members that it has run.
+#[derive(Default)]
+pub(crate) struct Memory {
+    pub met: Met,
+    /// No later entry was written for a client of this process. `None` before its data is opened.
+    pub served_until: Option<u64>,
 }
 
 impl Restart {
-    /// Returns the restart that overcomes an error with `--join`, if there is one.
-    pub(crate) fn after(error: &ServeError) -> Option<Self> {
-        if matches!(error, ServeError::Fault(fault) if fault.contains(DIVERGED)) {
-            return Some(Self::AsNewcomer(DIVERGED.into()));
+    /// Returns the restart that overcomes an error, if there is one. Only a member that `may_rejoin`
+    /// can give up its data.
+    pub(crate) fn after(error: &ServeError, may_rejoin: bool) -> Option<Self> {
+        if matches!(error, ServeError::Fault(fault) if fault.starts_with(FORKED)) {
+            return Some(Self::GaveWay);
         }
         let is_unusable = matches!(
             error,
@@ -32,6 +44,6 @@ impl Restart {
             ) | ServeError::NotRepaired { .. }
                 | ServeError::OutdatedWitness { .. }
         );
-        is_unusable.then(|| Self::AsNewcomer(error.to_string()))
+        (is_unusable && may_rejoin).then(|| Self::AsNewcomer(error.to_string()))
     }
 }

@@ -12,26 +12,27 @@ use quorate_listener::{
 use quorate_peer::{Outbox, Transport};
 use quorate_runtime::{background::return_free_memory, clock::now};
 use quorate_server::{
-    ServerHandle, Waiting, agree_on_origin, join::manager::Manager, metrics::Metrics, peers_of,
-    publish, publishing_obstacle, run_auto_compaction, run_background_jobs,
+    ServerHandle, Waiting, agree_on_origin,
+    history::{guard::Guard, report_conflicts},
+    join::manager::Manager,
+    metrics::Metrics,
+    peers_of, publish, publishing_obstacle, run_auto_compaction, run_background_jobs,
 };
 use quorate_storage::data_dir::{DataDir, check_layout, notes};
 use tokio::{runtime::Handle, sync::watch, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    asker::Asker,
     error::ServeError,
-    fence::Fence,
+    history::{self, Ending, Offers},
     initial_users, joining,
     managed::{entering::FetchSnapshot, network::participant, running::Managed},
-    offers::Offers,
     opening::open_unless_stopped,
     ports::{Monitoring, ServingPorts},
     preload::preload_state,
     preparation::{Prepared, prepare},
     recovery, repair,
-    restart::Restart,
+    restart::{Memory, Restart},
     running_member::RunningMember,
     threads::{RuntimeThreads, Runtimes},
     tls_files::MemberTls,
@@ -109,36 +110,32 @@ pub fn run(
         config.advertise_client_urls.clear();
     }
     let hooks = SharedHooks::from(hooks);
-    let mut unusable = None;
-    let mut rivals = Vec::new();
-    // Each further start sets data aside, which has a limit, or follows a time in which the member
-    // has served clients.
+    let mut cause = None;
+    let mut memory = Memory::default();
+    // Each further start sets data aside, which has a limit, or follows a meeting with another history.
     loop {
         let mut threads = RuntimeThreads::default();
         let runtimes = threads.start_all().map_err(ServeError::Runtime)?;
-        let may_rejoin = config.join.is_some() && unusable.is_none();
-        let ended = serve(
-            &mut config,
-            &stop,
-            &hooks,
-            &runtimes,
-            unusable.take(),
-            &rivals,
-        );
+        let may_rejoin = config.join.is_some() && !matches!(cause, Some(Restart::AsNewcomer(_)));
+        let ended = serve(&mut config, &stop, &hooks, &runtimes, cause, &mut memory);
         drop(threads);
         let restart = match ended {
-            Ok(Some(restart)) if !stop.is_cancelled() => restart,
-            Ok(_) => return Ok(()),
-            Err(error) => Restart::after(&error)
-                .filter(|_| may_rejoin)
+            Ok(Some(restart)) => restart,
+            Ok(None) => return Ok(()),
+            Err(error) => Restart::after(&error, may_rejoin)
                 .ok_or_else(|| repair::mark_if_damaged(&config, error))?,
         };
         wait_until_closed(&config.data_dir);
-        match restart {
-            Restart::AsNewcomer(reason) => unusable = Some(reason),
+        match &restart {
+            Restart::Replaced(reason) => notes::mark_replaced(&config.data_dir, reason)?,
+            _ if stop.is_cancelled() => return Ok(()),
             Restart::Recovered => recovery::begin(&config)?,
-            Restart::Displaced(urls) => rivals = urls,
+            Restart::AsNewcomer(_) | Restart::GaveWay => {}
         }
+        if !matches!(restart, Restart::GaveWay) {
+            memory = Memory::default();
+        }
+        cause = Some(restart);
     }
 }
 
@@ -160,8 +157,8 @@ fn serve(
     told_to_stop: &CancellationToken,
     hooks: &SharedHooks,
     runtimes: &Runtimes,
-    unusable: Option<String>,
-    rivals: &[String],
+    cause: Option<Restart>,
+    memory: &mut Memory,
 ) -> Result<Option<Restart>, ServeError> {
     let Runtimes { jobs, peers, .. } = runtimes;
     let _inside = jobs.enter();
@@ -174,7 +171,7 @@ fn serve(
     let preparing = prepare(
         config,
         &member_tls,
-        unusable,
+        cause,
         hooks.initial_snapshot.clone(),
         &waiting,
         &runtimes.clients[0],
@@ -201,6 +198,7 @@ fn serve(
             metrics,
             runtimes,
             told_to_stop,
+            memory,
             ready,
         );
     }
@@ -217,10 +215,13 @@ fn serve(
     // A fault or a removal cancels this too.
     let stop = &CancellationToken::new();
     let member = RunningMember::start(config, opened, stop, &metrics, peers, &member_tls)?;
+    let participant = join.as_ref().map(|(_, participant)| participant);
+    let met = std::mem::take(&mut memory.met);
+    let guard = history::new_guard(config, &member_tls, member.outbox(), participant, met);
     let managed = join.map(|(join, participant)| Managed::new(join, participant, &member));
-    if let Some(managed) = &managed {
-        managed.manager.suspect_rivals_at(rivals.to_vec());
-    }
+    let served_until = *memory
+        .served_until
+        .get_or_insert(member.inbound().0.last_index_at_start);
     let server = member.server().clone();
     preload_state(&server);
     jobs.spawn(run_background_jobs(server.clone()).boxed());
@@ -252,38 +253,34 @@ fn serve(
     .concat();
     let open = move || announce_ready(&stopping, &opened, &listening, || on_ready(grpc_urls));
     let manager = managed.as_ref().map(|it| Arc::clone(&it.manager));
-    let asker = Asker::new(config, &member_tls);
-    let offers = Offers::new(asker.clone(), &member);
-    let mut fence = start_fence(asker, &member, jobs);
-    let opening = open_for_clients(
-        config.clone(),
-        server,
-        outbox,
+    let guarding = Arc::clone(&guard);
+    jobs.spawn(async move { guarding.run().await }.boxed());
+    jobs.spawn(report_conflicts(server.clone(), guard.findings()).boxed());
+    let gates = Gates {
+        guard: Arc::clone(&guard),
         manager,
-        is_restart,
-        waiting.clone(),
-        open,
-    );
-    let opening = async move {
-        // The sender is dropped if the cluster was replaced.
-        if fence.wait_for(|is_checked| *is_checked).await.is_ok() {
-            opening.await;
-        }
+        waiting: waiting.clone(),
     };
+    let opening = open_for_clients(config.clone(), server, outbox, gates, is_restart, open);
     jobs.spawn(opening.boxed());
 
     return_free_memory();
     let running = async {
+        let guarded = guard_history(member.server(), &guard, &waiting, &is_open, served_until);
         match &managed {
-            Some(managed) => managed.run(config, offers, &waiting, told_to_stop).await,
-            None => {
-                let requested = told_to_stop.run_until_cancelled(offers.wait_for_request());
-                requested.await.map(|()| Restart::Recovered)
-            }
+            Some(managed) => tokio::select! {
+                restart = guarded => restart,
+                restart = managed.run(&waiting, told_to_stop) => restart,
+            },
+            None => told_to_stop.run_until_cancelled(guarded).await.flatten(),
         }
     };
     let restart = jobs.block_on(stop.run_until_cancelled(running)).flatten();
     stop.cancel();
+    memory.met = member.outbox().meetings().met().clone();
+    if *is_open.borrow() {
+        memory.served_until = Some(u64::MAX);
+    }
     // A member that is removed while it serves ends. Otherwise `member remove` would be undone.
     let has_outdated_data = managed.is_some() && member.has_left() && !*is_open.borrow();
     let ended = shut_down(member, serving, jobs);
@@ -295,29 +292,44 @@ fn serve(
             let reason = "the cluster has removed this member";
             Ok(Some(Restart::AsNewcomer(reason.into())))
         }
+        Err(ServeError::Fault(_)) if matches!(restart, Some(Restart::Replaced(_))) => Ok(restart),
         ended => ended.map(|()| restart),
     }
 }
 
-/// Starts the task that stops the member if its cluster was replaced. The result becomes true after
-/// the first check.
-fn start_fence(asker: Asker, member: &RunningMember, jobs: &Handle) -> watch::Receiver<bool> {
-    let (inbound, ids) = member.inbound();
-    let fence = Fence {
-        asker,
-        ids,
-        inbound: inbound.clone(),
-        outbox: Arc::clone(member.outbox()),
+/// Waits until the history of a member, or an operator's request for a recovery, makes it stop.
+async fn guard_history(
+    server: &ServerHandle,
+    guard: &Guard,
+    waiting: &Waiting,
+    is_open: &watch::Receiver<bool>,
+    served_until: u64,
+) -> Option<Restart> {
+    // A copy from the time as the only member elects itself at once. Its own entries have no data.
+    let is_idle_copy = |fork: Option<u64>| {
+        let is_sole_voter = server.voter_ids() == [server.identity.member_id];
+        let has_served = *is_open.borrow() || fork.is_none_or(|index| index <= served_until);
+        server.config.join.is_some() && is_sole_voter && !has_served
     };
-    let server = member.server().clone();
-    let (checked, is_checked) = watch::channel(false);
-    let task = async move {
-        let peers = || upkeep::last_run(&server).peers;
-        let fault = fence.wait_until_replaced(peers, checked).await;
-        (server.on_fault)(fault);
-    };
-    jobs.spawn(task.boxed());
-    is_checked
+    let must_restart = |fork| *is_open.borrow() || is_idle_copy(fork);
+    let offers = Some(Offers::new(server.clone()));
+    let own = server.identity.member_id;
+    // After a fault, the member ends its requests without a time of grace.
+    match history::act(guard, own, waiting, offers, must_restart).await {
+        Ending::Recover => Some(Restart::Recovered),
+        Ending::GiveWay { fork } if is_idle_copy(fork) => Some(Restart::AsNewcomer(
+            "its data is an old copy, from the time when it was the only member".into(),
+        )),
+        Ending::GiveWay { .. } => Some(Restart::GaveWay),
+        Ending::Replaced(reason) => {
+            (server.on_fault)(reason.clone());
+            Some(Restart::Replaced(reason))
+        }
+        Ending::Leave { reason } => {
+            (server.on_fault)(reason);
+            None
+        }
+    }
 }
 
 /// Stops serving, and then the member. Returns the fault that stopped it, if there was one.
@@ -413,16 +425,27 @@ async fn update_peers(config: ServerConfig, server: ServerHandle, outbox: Arc<Ou
     }
 }
 
+/// What must agree before a member serves clients, and where it shows why it waits.
+struct Gates {
+    guard: Arc<Guard>,
+    manager: Option<Arc<Manager>>,
+    waiting: Waiting,
+}
+
 /// Publishes the member and checks its data, then opens the client ports.
 async fn open_for_clients(
     config: ServerConfig,
     server: ServerHandle,
     outbox: Arc<Outbox>,
-    manager: Option<Arc<Manager>>,
+    gates: Gates,
     is_restart: bool,
-    waiting: Waiting,
     open: impl FnOnce(),
 ) {
+    let Gates {
+        guard,
+        manager,
+        waiting,
+    } = gates;
     let catching_up = waiting.because(publishing_obstacle(server.clone()));
     publish(
         &server,
@@ -439,6 +462,9 @@ async fn open_for_clients(
     if let Some(manager) = manager {
         manager.wait_until_established(&waiting).await;
     }
+    let comparing = waiting.because("it checks that no other history has precedence");
+    guard.wait_until_clear().await;
+    drop(comparing);
     if let Err(error) = initial_users::create(&server, &config.initial_users).await {
         return (server.on_fault)(format!("--initial-users-file: {error}"));
     }

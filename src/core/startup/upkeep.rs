@@ -11,6 +11,7 @@ use std::{
 use quorate_config::ServerConfig;
 use quorate_offline::space_for_directory;
 use quorate_peer::Outbox;
+use quorate_proto::peer::LogHistory;
 use quorate_proto::{is_standby, is_witness};
 use quorate_runtime::background::spawn_task;
 use quorate_server::{
@@ -185,7 +186,8 @@ pub(crate) fn last_run(server: &ServerHandle) -> LastRun {
         .into_iter()
         .partition(|member| member.id == server.identity.member_id);
     let wal_dir = server.config.wal_dir.as_ref();
-    LastRun {
+    let mut last_run = LastRun {
+        origin: server.state.members.read().origin().unwrap_or_default(),
         own_peer_urls: own
             .into_iter()
             .flat_map(|member| member.peer_urls)
@@ -197,5 +199,11 @@ pub(crate) fn last_run(server: &ServerHandle) -> LastRun {
         is_etcd_mode: server.state.etcd_mode().replaces_damaged_members,
         separate_log: wal_dir.and_then(|it| SeparateLog::new(&server.config.data_dir, it)),
         ..LastRun::default()
-    }
+    };
+    // With the beginning of the last committed term, the file changes only once in each term.
+    let log = LogHistory::from(server.node.history());
+    let mut beginnings = log.terms.iter().map(|term| term.first_index);
+    let committed = beginnings.rfind(|index| *index <= log.committed);
+    last_run.set_log(&log.terms, committed.unwrap_or_default());
+    last_run
 }

@@ -42,11 +42,15 @@ impl Connections {
             return Ok(client);
         }
         let client = self.client_of(url).map_err(|error| error.to_string())?;
-        let Ok(Some(_)) = timeout_at(deadline, client.connect_once()).await else {
+        let connection = tokio::select! {
+            connection = timeout_at(deadline, client.connect_once()) => connection.ok().flatten(),
+            () = client.found_waiting_member() => None,
+        };
+        if connection.is_none() {
             return Err(client
                 .last_error()
                 .unwrap_or_else(|| format!("{url}: no answer in time")));
-        };
+        }
         if let Some(kept) = &self.kept {
             kept.lock().insert(url.to_owned(), client.clone());
         }

@@ -79,6 +79,14 @@ pub fn alarms(view: &View) -> BTreeSet<(String, String)> {
     alarms.collect()
 }
 
+/// Describes each other history that claims to be this store. The leader's texts stand for all.
+pub fn conflicts(view: &View) -> BTreeSet<&String> {
+    let members = view.members.iter();
+    let reporters = members.filter(|it| view.leader().is_none_or(|leader| leader == it.id));
+    let statuses = reporters.filter_map(|member| member.status());
+    statuses.flat_map(|status| &status.conflicts).collect()
+}
+
 /// Describes what the members that answer run, such as `quorate 0.1.0`, or during an upgrade
 /// `quorate 0.1.0 on a, b; quorate 0.2.0 on c`.
 pub fn releases(view: &View) -> String {

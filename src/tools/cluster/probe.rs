@@ -9,8 +9,8 @@ use quorate_proto::{
     CANNOT_COMMIT,
     etcdserverpb::{Member, RangeRequest, StatusRequest},
     metadata::{
-        DETOUR, ETCD_MODE, FULL_DISK, LAG_MILLIS, PREFERRED, QUORATE, REACHES_WITNESS, SINGLE_COPY,
-        SLOW_DISK, STALE, SYNCED,
+        CONFLICT, DETOUR, ETCD_MODE, FULL_DISK, LAG_MILLIS, PREFERRED, QUORATE, REACHES_WITNESS,
+        SINGLE_COPY, SLOW_DISK, STALE, SYNCED,
     },
 };
 use tokio::time::Instant;
@@ -109,6 +109,10 @@ pub(super) async fn probe_endpoint(
     let synced = synced
         .filter_map(|text| parse_synced(text.to_str().ok()?))
         .collect();
+    let conflicts = metadata.get_all_bin(CONFLICT).into_iter();
+    let conflicts = conflicts
+        .filter_map(|text| Some(String::from_utf8_lossy(&text.to_bytes().ok()?).into_owned()))
+        .collect();
     let header = status.header.unwrap_or_default();
 
     let read_error = match role {
@@ -142,6 +146,7 @@ pub(super) async fn probe_endpoint(
             read_error,
             detours,
             synced,
+            conflicts,
             has_slow_disk: metadata.contains_key(SLOW_DISK),
             has_full_disk: metadata.contains_key(FULL_DISK),
             reaches_witness: metadata.contains_key(REACHES_WITNESS),

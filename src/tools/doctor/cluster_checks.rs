@@ -35,6 +35,12 @@ pub(crate) fn run(view: &View, members: &[Facts]) -> Vec<Finding> {
     findings.extend(
         overview::etcd_mode(view).map(|mode| Verdict::ok(mode).note(remedy).of("mode", None)),
     );
+    findings.extend(overview::conflicts(view).into_iter().map(|conflict| {
+        let remedy = "Choose the side to keep. A repair or a restart changes nothing.";
+        Verdict::ok(conflict.clone())
+            .critical(remedy)
+            .of("history", None)
+    }));
     findings.extend(sites::run(view));
     findings.extend(settings::differences(members));
     findings.extend(
@@ -362,6 +368,10 @@ fn alarms(view: &View) -> Verdict {
     } else {
         each.join(", ")
     })
+    .critical_if(
+        !alarms.is_empty() && !overview::conflicts(view).is_empty(),
+        "Do what the check \"history\" advises.",
+    )
     .critical_if(
         alarms.iter().any(|(kind, _)| kind == "CORRUPT"),
         "If a member waits for its repair, run `quorate member repair NAME`. Otherwise replace \

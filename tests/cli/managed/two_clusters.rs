@@ -7,7 +7,7 @@ use tokio::process::Command;
 use super::group::Group;
 use crate::common::command::{etcdctl, output, put_with_retries, stdout};
 
-const GIVES_WAY: &str = "another cluster is behind its list";
+const GIVES_WAY: &str = "This member serves no clients";
 
 /// Lets the first of three members lose its data, found a cluster alone, and write a key there.
 /// The other two are stopped.

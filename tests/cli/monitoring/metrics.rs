@@ -27,6 +27,8 @@ const MAY_BE_ZERO: &[&str] = &[
     // `logs.rs` and `robust/little_memory.rs` have the tests of these.
     "snapshots_to_clients",
     "lease_memory",
+    // `history/` has the test of this.
+    "history_conflicts",
     // `sites/` has the tests of these.
     "single_copy",
     "witness_down",

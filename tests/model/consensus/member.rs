@@ -96,6 +96,7 @@ impl Member {
             index: START.index,
             term: START.term,
             configuration,
+            ..AppliedState::default()
         };
         let log = Arc::new(MemoryLog::default());
         let first = LogWrite {

@@ -58,10 +58,6 @@ impl JoinLink for Link {
             .push((position_of(url).unwrap(), query.clone(), reply));
         Box::pin(async { answer.await.map_err(|_| "silent".into()) })
     }
-
-    fn lookup_error<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Option<String>> {
-        Box::pin(async { None })
-    }
 }
 
 enum Role {
@@ -238,11 +234,7 @@ impl Machine {
                 while !matches!(manager.next_round().await, Some(Diagnosis::Outdated(_))) {}
                 results.is_outdated.set(true);
             };
-            let searching = async {
-                manager.wait_until_displaced().await;
-                panic!("a member gives way, although there is only one cluster");
-            };
-            futures_util::future::join3(opening, managing, searching).await;
+            futures_util::future::join(opening, managing).await;
         });
     }
 }

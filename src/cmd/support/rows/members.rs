@@ -27,7 +27,8 @@ pub(crate) fn problems(view: &View) -> Vec<String> {
     let alarms = overview::alarms(view)
         .into_iter()
         .map(|(kind, member)| format!("alarm {kind} of member {member}"));
-    of_members.chain(alarms).collect()
+    let conflicts = overview::conflicts(view).into_iter().cloned();
+    of_members.chain(alarms).chain(conflicts).collect()
 }
 
 /// Returns a line for the preferred leaders, and one for the lag of each standby.

@@ -5,10 +5,12 @@ use std::{collections::BTreeMap, time::Duration};
 use quorate_proto::metadata;
 use quorate_server::ServerHandle;
 use quorate_state::membership::ORIGIN_IN_ETCD;
-use tonic::metadata::MetadataMap;
+use tonic::metadata::{MetadataMap, MetadataValue};
 
 /// A `Status` request waits at most this long for the raft thread.
 const FOLLOWERS_TIMEOUT: Duration = Duration::from_millis(250);
+/// Further conflicts are left out, because some clients accept only 8 KiB of metadata.
+const CONFLICTS_MAX: usize = 3;
 
 /// Returns the metadata of this member's `Status` response.
 pub(super) async fn status_metadata(server: &ServerHandle) -> MetadataMap {
@@ -52,6 +54,12 @@ pub(super) async fn status_metadata(server: &ServerHandle) -> MetadataMap {
         if is_set {
             add(key, "1");
         }
+    }
+    for conflict in server.conflicts().iter().take(CONFLICTS_MAX) {
+        map.append_bin(
+            metadata::CONFLICT,
+            MetadataValue::from_bytes(conflict.text.as_bytes()),
+        );
     }
     map
 }

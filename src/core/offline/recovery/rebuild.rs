@@ -9,16 +9,10 @@
 use std::path::Path;
 
 use quorate_config::InitialMember;
-use quorate_state::{
-    membership::{Membership, has_several_sites, inherited_origin, successor_id},
-    mvcc::REVISION_MARGIN,
-};
-use quorate_storage::{
-    backend::{self, Durable, Table, table::meta},
-    data_dir::{
-        DataDir, DataDirError, is_unfinished,
-        unchanged::{ReadOnlyDir, is_vacant},
-    },
+use quorate_state::mvcc::REVISION_MARGIN;
+use quorate_storage::data_dir::{
+    DataDir, DataDirError, is_unfinished,
+    unchanged::{ReadOnlyDir, is_vacant},
 };
 
 use super::contents::Facts;
@@ -26,6 +20,7 @@ use crate::{
     error::OfflineError,
     new_cluster::NewCluster,
     support::{
+        ancestors::descend_by_recovery,
         data_paths::DataPaths,
         disk_space,
         first_revision::FirstRevision,
@@ -120,17 +115,13 @@ pub(super) fn rebuild_in_steps(
     // Applies the log in memory first, so that errors appear before anything is written.
     let facts = Facts::of(&survivor)?;
     let token = wanted.token.clone().unwrap_or_else(|| token(&facts));
-    let mut cluster = NewCluster::of(
+    let cluster = NewCluster::of(
         &wanted.name,
         &wanted.advertise_peer_urls,
         &wanted.initial_cluster,
         &token,
     )?;
     refuse_old_ids(&cluster, &facts)?;
-    if has_several_sites(facts.members.iter().map(|member| member.id)) {
-        // The old members stop when they meet this id; see `startup/fence.rs`.
-        cluster.cluster_id = successor_id(facts.identity.cluster_id, facts.identity.member_id);
-    }
     let state_bytes = new_state_bytes(&facts);
     let is_limited_to_etcd = facts.is_limited_to_etcd;
     let first_revision = |data| wanted.first_revision(data, &cluster, is_limited_to_etcd);
@@ -157,7 +148,7 @@ pub(super) fn rebuild_in_steps(
 
     let write_data = |path: &Path| {
         let data = NewState::of(survivor.copy_state(path)?, path)?;
-        pass_origin_on(&data, rebuilt.facts.identity.cluster_id)?;
+        descend_by_recovery(data.state.as_ref(), rebuilt.facts.identity.cluster_id)?;
         let revision = first_revision(data.revision()?)?;
         Ok((FirstState { data, revision }, revision.revision))
     };
@@ -188,20 +179,6 @@ impl Rebuild {
             return FirstRevision::bumped(data, REVISION_MARGIN, true);
         }
         Ok(raised)
-    }
-}
-
-/// Sets the origin by which the old members recognize this cluster, also after further recoveries.
-/// In etcd mode the origin stays, because members that are converted later must have the same one.
-fn pass_origin_on(data: &NewState, old_cluster: u64) -> backend::Result<()> {
-    let members = Membership::load(data.state.read()?.as_ref())?;
-    match members.origin() {
-        Some(origin) if !members.etcd_mode().may_have_etcd_members => {
-            let origin = inherited_origin(origin, old_cluster).to_le_bytes();
-            data.state
-                .commit(&mut |batch| batch.put(Table::Meta, meta::CLUSTER_ORIGIN, &origin))
-        }
-        _ => Ok(()),
     }
 }
 

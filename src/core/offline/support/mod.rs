@@ -11,6 +11,7 @@
 //! | [`data_paths`] | names the directories of a member |
 //! | [`files`] | writes files durably |
 
+pub(super) mod ancestors;
 pub(super) mod data_paths;
 pub(super) mod disk_space;
 pub(super) mod files;

@@ -9,6 +9,7 @@ use std::{
     sync::Arc,
 };
 
+use quorate_proto::peer::Term;
 use quorate_raft::{
     AppliedState, Configuration, HardState, LogFault, LogPoint, LogStore, LogWrite,
 };
@@ -105,7 +106,14 @@ impl NewDirectory<'_> {
         clear(state, Table::Alarm)?;
         clear(state, Table::Member)?;
 
+        // No entry shows from which data the cluster began. Its first revision does.
+        let first_term = Term {
+            number: self.log_start.term,
+            first_index: self.log_start.index,
+            checksum: crc32c::crc32c(&first.revision.revision.to_le_bytes()),
+        };
         let applied = AppliedState {
+            terms: vec![first_term].into(),
             index: self.log_start.index,
             term: self.log_start.term,
             configuration: Configuration {

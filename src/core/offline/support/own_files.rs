@@ -2,12 +2,17 @@
 //! salvage share these rules.
 
 use quorate_peer::CLUSTER;
-use quorate_state::{apply::decode_applied, membership::Membership};
+use quorate_proto::peer::LogHistory;
+use quorate_raft::{LogStore, Terms, find_fork};
+use quorate_state::{
+    apply::{decode_applied, read_applied},
+    membership::Membership,
+};
 use quorate_storage::{
-    backend::{CheckExtent, IntactCommit},
+    backend::{CheckExtent, DurableRead, IntactCommit},
     data_dir::{
         DataDirError, StoredIdentity,
-        notes::has_crashed,
+        notes::{LastRun, has_crashed},
         paths::{LogPaths, log_files, state_file},
         read_directories,
     },
@@ -65,17 +70,49 @@ pub fn log_lost(place: &DataPaths) -> DataDirError {
     }
 }
 
-/// Refuses the state of another cluster than the one that the directory has served. The log would
-/// otherwise be applied to it, because the indexes and terms of two clusters are often equal.
+/// Refuses the state of another cluster or history than the one that the directory has served. The
+/// log would otherwise be applied to it, because the indexes and terms of the two are often equal.
 ///
 /// # Errors
-/// [`DataDirError::OtherOrigin`], and those of [`read_directories`].
-pub fn check_origin(place: &DataPaths, members: &Membership) -> Result<(), DataDirError> {
+/// [`DataDirError::OtherOrigin`], those of [`read_directories`], and if the state cannot be read.
+pub fn check_origin(place: &DataPaths, state: &dyn DurableRead) -> Result<(), DataDirError> {
     let directories = read_directories(&place.data_dir)?.unwrap_or_default();
-    match (members.origin(), directories.get(&CLUSTER)) {
-        (Some(found), Some(own)) if found != *own => Err(DataDirError::OtherOrigin {
-            path: place.data_dir.display().to_string(),
-        }),
-        _ => Ok(()),
+    let Some(&own) = directories.get(&CLUSTER) else {
+        return Ok(());
+    };
+    let is_of_other_cluster = Membership::load(state)?
+        .origin()
+        .is_some_and(|it| it != own);
+    let history = read_applied(state)?.history();
+    let last_run = LastRun::read(&place.data_dir);
+    let has_forked = last_run.origin == own && find_fork(&history, &last_run.log()).is_some();
+    if is_of_other_cluster || has_forked {
+        let path = place.data_dir.display().to_string();
+        return Err(DataDirError::OtherOrigin { path });
     }
+    Ok(())
+}
+
+/// Returns what can still be read of the history of a damaged member.
+pub fn readable_history(place: &DataPaths) -> LogHistory {
+    let commits = IntactCommit::find(&state_file(&place.data_dir), CheckExtent::Start);
+    let mut states = commits
+        .iter()
+        .map(|it| decode_applied(it.applied.as_deref()));
+    let applied = states.find_map(Result::ok).unwrap_or_default();
+    let with_log = || {
+        let scan = scan_log(place, None).ok()?;
+        let start = scan.state().start;
+        let log = scan.open(start).ok()?;
+        let state = log
+            .state()
+            .ok()
+            .filter(|it| it.last.index >= applied.index)?;
+        Some(LogHistory {
+            terms: Terms::read(&log, &state, &applied).ok()?.to_vec(),
+            committed: state.hard_state.commit.max(applied.index).max(start.index),
+            last_index: state.last.index,
+        })
+    };
+    with_log().unwrap_or_else(|| applied.history())
 }

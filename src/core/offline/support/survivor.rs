@@ -7,7 +7,7 @@
 use std::{fs, path::Path, sync::Arc};
 
 use quorate_raft::{AppliedState, HardState, LogState, LogStore, recovered_state};
-use quorate_state::{apply::read_applied, membership::Membership};
+use quorate_state::apply::read_applied;
 use quorate_storage::{
     backend::{Backend, BackendError, Durable, Lmdb, index::check_last_record},
     data_dir::{DataDirError, StoredIdentity, notes, unchanged::ReadOnlyDir},
@@ -62,7 +62,7 @@ impl Survivor {
         };
         check_last_record(state.read()?.as_ref())?;
         let applied = read_applied(state.read()?.as_ref())?;
-        check_origin(place, &Membership::load(state.read()?.as_ref())?)?;
+        check_origin(place, state.read()?.as_ref())?;
         let log = scan()?.open(applied.point())?;
         if log.state()?.is_empty() {
             return Err(match applied.index {

@@ -141,8 +141,11 @@ impl Outbox {
     /// # Errors
     /// `Unavailable` if it is not connected, or the link changes. The caller limits the time.
     pub fn ask_cluster(&self, member: u64) -> LeaderFuture<wire::ClusterAnswer> {
+        let query = wire::ClusterQuery {
+            member_id: self.dialer.ids.member_id,
+            history: Some(self.meetings().own()),
+        };
         self.call_until_route_changes(member, |client| async move {
-            let query = wire::ClusterQuery::default();
             Ok(client?.cluster_information(query).await?.into_inner())
         })
     }

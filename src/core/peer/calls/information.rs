@@ -24,8 +24,7 @@ pub enum AskError {
     Failed(String),
 }
 
-/// Asks the server at `url` for its cluster, and whether `member` was removed from it. Pass 0 to
-/// ask only for the cluster.
+/// Asks the server at `url` for its cluster.
 ///
 /// Each of its two requests takes at most `limit`, not counting the name lookup.
 ///
@@ -34,7 +33,7 @@ pub enum AskError {
 /// cannot be used or resolved, or the connection or the request fails.
 pub async fn ask_cluster(
     url: &str,
-    member: u64,
+    query: wire::ClusterQuery,
     limit: Duration,
     tls: Option<&Arc<ClientTls>>,
     source: Option<IpAddr>,
@@ -53,23 +52,24 @@ pub async fn ask_cluster(
         .map_err(|_| AskError::TimedOut(limit))?
     {
         Ok(Some(versions)) => tokio::time::timeout(limit, client.cluster(versions)).await,
-        _ => tokio::time::timeout(limit, ask(connector, member)).await,
+        _ => tokio::time::timeout(limit, ask(connector, query)).await,
     };
     answer
         .map_err(|_| AskError::TimedOut(limit))?
         .map_err(AskError::Failed)
 }
 
-async fn ask(connector: Connector, member: u64) -> Result<wire::ClusterAnswer, String> {
+async fn ask(
+    connector: Connector,
+    query: wire::ClusterQuery,
+) -> Result<wire::ClusterAnswer, String> {
     let endpoint = http_limits::endpoint(connector.uri(), Windows::PEER);
     let channel = endpoint
         .connect_with_connector(connector)
         .await
         .map_err(|error| causes(&error))?;
     let mut client = PeerClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
-    let answer = client
-        .cluster_information(wire::ClusterQuery { member_id: member })
-        .await;
+    let answer = client.cluster_information(query).await;
     answer
         .map(tonic::Response::into_inner)
         .map_err(|status| causes(&status))

@@ -133,6 +133,7 @@ impl HttpPeer {
             peer_urls: member.peer_urls,
             client_urls: member.client_urls,
             is_learner: member.is_learner,
+            ..wire::ClusterMember::default()
         });
         let cluster_version = if versions.cluster == "not_decided" {
             String::new()

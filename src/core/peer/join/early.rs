@@ -1,6 +1,10 @@
-//! The peer port of a newcomer. It checks connections like that of a member.
+//! The peer port of a process that is no member at present. It checks connections like that of a member.
 
-use std::{io, sync::Arc};
+use std::{
+    future::{Ready, ready},
+    io,
+    sync::Arc,
+};
 
 use futures_util::StreamExt;
 use http::{Request, StatusCode};
@@ -10,20 +14,29 @@ use hyper_util::{
     server::conn::auto,
 };
 use quorate_net::accept::Listener;
+use quorate_proto::peer::{ClusterAnswer, ClusterQuery};
 use tokio::{runtime::Handle, task::JoinSet};
-use tonic::body::Body;
+use tonic::{
+    Response, Status,
+    body::Body,
+    server::{Grpc, UnaryService},
+};
+use tonic_prost::ProstCodec;
 
 use super::page::{JoinPage, PATH, status_only};
 use crate::{accept::Incoming, introduction::is_call_of_member, link_limits::AcceptLimits};
 
-/// Serves `page` until the future is dropped, which closes all connections. Other requests are
-/// refused. `on_call` is called for those that come from a member of any cluster.
+const HISTORY_PATH: &str = "/quorate.peer.Peer/ClusterInformation";
+
+/// Serves `history` and `page` until the future is dropped, which closes all connections. Other
+/// requests are refused. `on_call` is called for those that come from a member of any cluster.
 ///
 /// # Errors
 /// If there is no listener.
 pub async fn serve_newcomer(
     listeners: Vec<Listener>,
-    page: JoinPage,
+    history: ClusterAnswer,
+    page: Option<JoinPage>,
     on_call: impl Fn() + Clone + Send + Sync + 'static,
 ) -> io::Result<!> {
     let page = Arc::new(page);
@@ -32,11 +45,15 @@ pub async fn serve_newcomer(
             on_call();
         }
         let page = Arc::clone(&page);
+        let history = HistoryService(history.clone());
         async move {
-            Ok::<_, !>(if request.uri().path() == PATH {
-                page.answer(request.map(Body::new)).await
-            } else {
-                status_only(StatusCode::SERVICE_UNAVAILABLE)
+            Ok::<_, !>(match (request.uri().path(), &*page) {
+                (PATH, Some(page)) => page.answer(request.map(Body::new)).await,
+                (HISTORY_PATH, _) => {
+                    let mut grpc = Grpc::new(ProstCodec::default());
+                    grpc.unary(history, request).await
+                }
+                _ => status_only(StatusCode::SERVICE_UNAVAILABLE),
             })
         }
     });
@@ -49,5 +66,20 @@ pub async fn serve_newcomer(
         connections.spawn(serving.into_owned());
         // A failed connection concerns only its caller, which tries again.
         while connections.try_join_next().is_some() {}
+    }
+}
+
+/// Answers callers that compare histories. A new member that searches its cluster gets no answer.
+struct HistoryService(ClusterAnswer);
+
+impl UnaryService<ClusterQuery> for HistoryService {
+    type Response = ClusterAnswer;
+    type Future = Ready<Result<Response<ClusterAnswer>, Status>>;
+
+    fn call(&mut self, request: tonic::Request<ClusterQuery>) -> Self::Future {
+        ready(match request.into_inner().history {
+            Some(_) => Ok(Response::new(self.0.clone())),
+            None => Err(Status::unavailable("this process is in no cluster")),
+        })
     }
 }

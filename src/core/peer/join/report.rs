@@ -9,9 +9,6 @@ pub struct Query {
     pub from: u64,
     /// A peer URL of the caller, if it wants to be added. The leader then calls it there.
     pub applicant_url: Option<String>,
-    /// The caller's cluster and a peer URL, if it is a member. A member of another cluster then
-    /// calls it there.
-    pub member: Option<(u64, String)>,
 }
 
 /// The state of one process.

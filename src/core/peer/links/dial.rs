@@ -32,7 +32,8 @@ use tower_service::Service;
 
 use super::moved_members::MovedMembers;
 use crate::{
-    directories::{CompareError, Directories, DirectoryMismatch},
+    directories::{CompareError, Directories},
+    history::Meetings,
     introduction::{Ids, Introduction, check_format},
     keep_alive::{IdleTimeout, KeepAlive, PING_TIMEOUT},
     link_limits::{NEXT_CONNECTION_AFTER, NEXT_URL_AFTER, RECEIVE_BYTES_MAX},
@@ -56,6 +57,7 @@ pub struct Dialer {
     /// The memory that the keys of one delete may take on this member. 0 if it has no keys.
     pub delete_bytes_max: u64,
     pub directories: Arc<Directories>,
+    pub meetings: Arc<Meetings>,
     pub moved_members: Arc<MovedMembers>,
 }
 
@@ -109,18 +111,12 @@ pub(crate) enum DialError {
     Tls { url: String, reason: String },
     #[error("{url}: no answer in time; raise --election-timeout if the network is slow")]
     TimedOut { url: String },
-    /// Another member or another cluster answered, or the peer does not know this member.
+    /// Another member, cluster or history answered, or the peer does not know this member.
     #[error("{url}: {reason}")]
     Refused { url: String, reason: String },
     /// The peer reports that this member was removed from the cluster.
     #[error("{url}: this member has been permanently removed from the cluster")]
     Removed { url: String, by_voter: bool },
-    /// The ids match, but the peer or this member has another data directory than before.
-    #[error("{url}: {disagreement}")]
-    OtherDirectories {
-        url: String,
-        disagreement: DirectoryMismatch,
-    },
 }
 
 impl DialError {
@@ -129,10 +125,7 @@ impl DialError {
     pub(crate) fn is_permanent(&self) -> bool {
         matches!(
             self,
-            Self::Refused { .. }
-                | Self::BadUrl(_)
-                | Self::Removed { .. }
-                | Self::OtherDirectories { .. }
+            Self::Refused { .. } | Self::BadUrl(_) | Self::Removed { .. }
         )
     }
 
@@ -287,7 +280,7 @@ pub(crate) async fn dial_via(
 }
 
 /// Connects to `url` and checks that member `to` of this cluster answers. Also checks the member's
-/// format and data directories.
+/// format and history.
 async fn dial_one(
     url: &str,
     dialer: &Dialer,
@@ -322,8 +315,9 @@ async fn dial_one(
         version: PEER_VERSION.to_owned(),
         directories: dialer.directories.announced(),
         delete_bytes_max: dialer.delete_bytes_max,
+        history: Some(dialer.meetings.own()),
     };
-    let identity = match client.identify(introduction).await {
+    let mut identity = match client.identify(introduction).await {
         Ok(identity) => identity.into_inner(),
         Err(status) => {
             return Err(match DialError::from_status(url, &status) {
@@ -346,20 +340,7 @@ async fn dial_one(
         url: url.to_owned(),
         reason,
     })?;
-    dialer
-        .directories
-        .compare(to, &identity.directories)
-        .await
-        .map_err(|error| match error {
-            CompareError::DirectoryMismatch(disagreement) => DialError::OtherDirectories {
-                url: url.to_owned(),
-                disagreement,
-            },
-            CompareError::NotSaved(_) => DialError::Connect {
-                url: url.to_owned(),
-                reason: error.to_string(),
-            },
-        })?;
+    compare_histories(dialer, url, &mut identity).await?;
     Ok(Dialled {
         client,
         channel,
@@ -367,6 +348,35 @@ async fn dial_one(
         url: url.to_owned(),
         version: identity.version,
         delete_bytes_max: identity.delete_bytes_max,
+    })
+}
+
+/// Checks that a peer has this member's history, and saves the id of its data directory.
+async fn compare_histories(
+    dialer: &Dialer,
+    url: &str,
+    peer: &mut wire::Identity,
+) -> Result<(), DialError> {
+    let url = url.to_owned();
+    // Version 0.1.0 reports only its directories.
+    let history = peer.history.take().unwrap_or_else(|| wire::ClusterAnswer {
+        cluster_id: peer.cluster_id,
+        member_id: peer.member_id,
+        directories: peer.directories.clone(),
+        ..wire::ClusterAnswer::default()
+    });
+    if let Some(reason) = dialer.meetings.meet(history).refusal() {
+        return Err(DialError::Refused { url, reason });
+    }
+    let saved = dialer
+        .directories
+        .compare(peer.member_id, &peer.directories);
+    saved.await.map_err(|error| {
+        let reason = error.to_string();
+        match error {
+            CompareError::DirectoryMismatch(_) => DialError::Refused { url, reason },
+            CompareError::NotSaved(_) => DialError::Connect { url, reason },
+        }
     })
 }
 

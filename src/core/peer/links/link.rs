@@ -64,9 +64,7 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
                     DialError::Removed { by_voter, .. } => {
                         inbound.removal_reported(peer.id, *by_voter);
                     }
-                    DialError::OtherDirectories { disagreement, .. } => {
-                        inbound.directories_compared(peer.id, Err(disagreement));
-                    }
+                    DialError::Refused { .. } => peer.dialer.meetings.refusal.notify_one(),
                     _ => {}
                 }
                 // A proxy that restarts closes the port too, but not the peer's own connections.
@@ -247,7 +245,6 @@ async fn measure_round_trips<T, E, F: Future<Output = Result<T, E>>>(
 }
 
 fn on_connected(peer: &Peer, stream: Route, dialled: &Dialled, inbound: &dyn Inbound) {
-    inbound.directories_compared(peer.id, Ok(()));
     if stream == Route::Control {
         peer.client.send_replace(Some(dialled.client.clone()));
     }

@@ -29,6 +29,7 @@ use crate::{
     calls::traits::{HashScope, LeaderFuture},
     directories::Directories,
     etcd,
+    history::Meetings,
     inbound::{Inbound, LinkEvent},
     introduction::Ids,
     link_limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX, attempt_timeout},
@@ -112,6 +113,7 @@ impl Outbox {
             compresses: true,
             delete_bytes_max: 0,
             directories: Arc::new(Directories::unknown()),
+            meetings: Arc::default(),
             moved_members: Arc::default(),
         };
         Self {
@@ -159,9 +161,23 @@ impl Outbox {
         self
     }
 
+    /// Sets the known ids of data directories, which completes the history of this member.
     pub fn with_directories(mut self, directories: Directories) -> Self {
-        self.dialer.directories = Arc::new(directories);
+        let directories = Arc::new(directories);
+        self.dialer.directories = Arc::clone(&directories);
+        let (inbound, own_urls) = (Arc::clone(&self.inbound), Arc::clone(&self.own_urls));
+        self.dialer.meetings = Arc::new(Meetings::new(move || {
+            let mut history = inbound.history();
+            history.peer_urls = own_urls.to_vec();
+            directories.add_to(&mut history);
+            history
+        }));
         self
+    }
+
+    /// The history of this member, and those that it has met.
+    pub fn meetings(&self) -> &Arc<Meetings> {
+        &self.dialer.meetings
     }
 
     /// The known ids of the members' data directories.

@@ -663,11 +663,10 @@ async fn members_with_mismatched_data_directories_exchange_no_messages() {
     two.connected_to(1).await;
     introduce(&[&one, &two, &old]);
     until("all have noticed", || {
-        let recorded = |member: &Member, by| member.recorded.0.lock().disagreeing.contains(&by);
-        recorded(&old, (1, false))
-            && recorded(&old, (2, false))
-            && recorded(&one, (3, true))
-            && recorded(&two, (3, true))
+        old.has_met_foreign(1)
+            && old.has_met_foreign(2)
+            && one.has_met_foreign(3)
+            && two.has_met_foreign(3)
     })
     .await;
     for (from, to) in [(&one, 3), (&two, 3), (&old, 1), (&old, 2)] {

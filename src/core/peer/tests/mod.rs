@@ -23,9 +23,12 @@ use quorate_state::auth::Author;
 use tokio::{net::TcpListener, runtime::Handle, sync::oneshot, task::JoinHandle};
 
 use super::{
-    AcceptLimits, Block, Directories, DirectoryIds, DirectoryMismatch, Ids, Inbound, LeaderFuture,
-    OpenSnapshot, Outbox, PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource,
-    SnapshotTransferEvent, Transport, links::dial::Dialer, message_type as kind, serve,
+    AcceptLimits, Block, Directories, DirectoryIds, Ids, Inbound, LeaderFuture, OpenSnapshot,
+    Outbox, PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource,
+    SnapshotTransferEvent, Transport,
+    history::{Verdict, compare},
+    links::dial::Dialer,
+    message_type as kind, serve,
 };
 
 const CLUSTER: u64 = 0xc1;
@@ -92,8 +95,7 @@ struct Recorded {
     is_learner: bool,
     /// Members that reported the removal of this one, and whether they are voters.
     removal_reported: Vec<(u64, bool)>,
-    /// Members that know other data directory ids, and whether the id of this member is among them.
-    disagreeing: Vec<(u64, bool)>,
+    history: wire::ClusterAnswer,
     /// While this is set, no further rows are stored.
     is_disk_stuck: bool,
     /// Why no snapshot may begin.
@@ -229,6 +231,10 @@ impl Inbound for Recorder {
         }
     }
 
+    fn history(&self) -> wire::ClusterAnswer {
+        self.0.lock().history.clone()
+    }
+
     fn promote_member(&self, id: u64) -> LeaderFuture<wire::PromoteVerdict> {
         Box::pin(async move {
             Ok(if id == 13 {
@@ -249,15 +255,6 @@ impl Inbound for Recorder {
 
     fn removal_reported(&self, by: u64, by_voter: bool) {
         self.0.lock().removal_reported.push((by, by_voter));
-    }
-
-    fn directories_compared(&self, member: u64, verdict: Result<(), &DirectoryMismatch>) {
-        if let Err(disagreement) = verdict {
-            self.0
-                .lock()
-                .disagreeing
-                .push((member, disagreement.knew_this_member));
-        }
     }
 }
 
@@ -382,6 +379,7 @@ fn caller(ids: Ids) -> Dialer {
         compresses: true,
         delete_bytes_max: 0,
         directories: Arc::new(Directories::unknown()),
+        meetings: Arc::default(),
         moved_members: Arc::default(),
     }
 }
@@ -449,6 +447,13 @@ impl Member {
         .await
     }
 
+    fn has_met_foreign(&self, member: u64) -> bool {
+        let meetings = self.outbox.meetings();
+        let (own, met) = (meetings.own(), meetings.met());
+        let mut histories = met.values().map(|it| &it.history);
+        histories.any(|it| it.member_id == member && compare(&own, it) == Verdict::Foreign)
+    }
+
     async fn start_on(
         ids: Ids,
         address: SocketAddr,
@@ -459,6 +464,11 @@ impl Member {
         let listener = TcpListener::bind(address).await.unwrap();
         let address = listener.local_addr().unwrap();
         let recorded = Recorder::default();
+        recorded.0.lock().history = wire::ClusterAnswer {
+            cluster_id: ids.cluster_id,
+            member_id: ids.member_id,
+            ..wire::ClusterAnswer::default()
+        };
         let own_urls =
             vec![advertised_url.map_or_else(|| format!("http://{address}"), str::to_owned)];
         let outbox = Outbox::new(

@@ -100,9 +100,7 @@ async fn relay_does_not_hide_a_lost_data_directory() {
     let _cut = triangle([&one, &two, &three], true).await;
     until("both notice the mismatch", || {
         one.outbox.send(vec![append(1, 2, 1, 10)]);
-        [&one, &two]
-            .iter()
-            .all(|member| !member.recorded.0.lock().disagreeing.is_empty())
+        one.has_met_foreign(2) && two.has_met_foreign(1)
     })
     .await;
     assert_eq!(two.recorded.0.lock().messages, []);

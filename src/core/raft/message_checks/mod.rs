@@ -10,8 +10,6 @@ use crate::{LogKind, messages::InvalidMessage};
 
 /// A part of the fault of a member whose log lacks entries that it has acknowledged.
 pub const OLDER_COPY: &str = "an older copy of its data directory may have been put back";
-/// A part of the fault of a member that has committed entries which its leader lacks.
-pub const DIVERGED: &str = "its leader lacks entries that this member has committed";
 
 /// The lowest value of [`term_max`]. It applies on a machine whose clock is not set.
 const TERM_MAX_WITHOUT_CLOCK: u64 = 1 << 40;
@@ -117,7 +115,7 @@ pub(super) fn report_of_missing_entry(
 
 /// Checks that the leader has the last entry that this member has committed. `committed` is the
 /// index and the term of that entry. Every leader has it, unless members have lost their logs (Raft
-/// paper, section 5.4).
+/// paper, section 5.4). This is all that can be checked of a leader that sends no history.
 ///
 /// # Panics
 /// If it lacks the entry. No append could ever succeed.
@@ -138,8 +136,8 @@ pub(super) fn assert_leader_has(message: &wire::Message, own_term: u64, committe
     let has_no_entry = message.r#type == MessageType::MsgHeartbeat as i32 && message.reject;
     assert!(
         !has_other_entry && !has_no_entry,
-        "this member cannot follow, because {DIVERGED}, such as entry {commit_index}. Other \
-         members were probably started on older copies of their data, so keep this data \
+        "this member cannot follow, because its leader lacks entries that this member has \
+         committed, such as entry {commit_index}. Other members were probably started on older copies of their data, so keep this data \
          directory. To continue with its data, stop the others and run `quorate recover` on it. \
          To continue with theirs, replace this member (`quorate member replace`)"
     );

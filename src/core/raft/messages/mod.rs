@@ -257,6 +257,7 @@ fn wire_snapshot(snapshot: &Snapshot) -> wire::Snapshot {
         index: metadata.index,
         term: metadata.term,
         configuration,
+        ..AppliedState::default()
     }
     .into()
 }

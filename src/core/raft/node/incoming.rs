@@ -12,6 +12,9 @@ impl Node {
     /// proposals that it forwards; the caller passes them to [`Self::propose`] in this order.
     /// Those from [`Self::forward`] must be dropped once this member no longer leads in this term.
     pub fn step(&mut self, message: wire::Message) -> Vec<Bytes> {
+        if !self.shares_history_with(&message) {
+            return Vec::new();
+        }
         self.measure_stall(message.from);
         let raft = &self.raw.raft;
         let is_from_leader = message.from != 0 && message.from == raft.leader_id;

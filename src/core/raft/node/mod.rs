@@ -25,6 +25,7 @@
 //! | [`slow_apply`] | serving while this member's state machine is slow |
 //! | [`requests`] | proposals and read-index rounds of this member |
 //! | [`incoming`] | messages from other members |
+//! | [`history`] | leaders with another history |
 //! | [`membership`] | applied changes of membership, and the removal of this member |
 //! | [`snapshots`] | reports about received and sent snapshots |
 //! | [`output`] | the effects, and what must wait for a write |
@@ -39,6 +40,7 @@ mod elections;
 #[cfg(feature = "testing")]
 mod fingerprint;
 mod followers;
+mod history;
 mod incoming;
 mod leaving;
 mod marks;
@@ -64,6 +66,7 @@ use std::{
 
 use raft::{Config, ProgressState, RawNode, ReadOnlyOption, StateRole, eraftpb::Message};
 
+pub use self::history::History;
 use self::{
     marks::Marks, probes::Probes, resignation::Resignation, slow_apply::ApplyLag,
     slow_disk::DiskLag, stalls::Stalls, succession::Succession,
@@ -143,6 +146,8 @@ pub struct Node {
     is_stale: bool,
     /// See [`Self::begin_leaving`].
     is_leaving: bool,
+    /// See [`Self::fork`].
+    fork: Option<u64>,
     removal_notice: RemovalNotice,
     succession: Succession,
     stalls: Stalls,
@@ -236,6 +241,7 @@ impl Node {
             marks: Marks::default(),
             is_stale: false,
             is_leaving: false,
+            fork: None,
             removal_notice: RemovalNotice::default(),
             succession: Succession::default(),
             stalls: Stalls::default(),

@@ -171,7 +171,12 @@ impl Node {
             // The target has caught up, and gets a whole election timeout to sync its vote.
             self.raw.raft.election_elapsed = 0;
         }
+        let history = self.history_for(&message);
+        let earlier = self.out.send.len();
         messages::to_wire(message, self.options.append_bytes_max, &mut self.out.send);
+        for part in &mut self.out.send[earlier..] {
+            part.history.clone_from(&history);
+        }
     }
 
     /// Appends `entries` to the log in memory, and queues the write that makes them and the hard

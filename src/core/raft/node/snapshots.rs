@@ -42,7 +42,7 @@ impl Node {
             "the installed state is the one that was received"
         );
         self.applied = self.applied.max(state.index);
-        self.raw.mut_store().set_durable_state(state);
+        self.raw.mut_store().set_installed_state(state);
         let mut write = install.write;
         write.reset = Some(install.point);
         let hard_state = write.hard_state.get_or_insert(self.hard_state);

@@ -52,6 +52,7 @@ fn flushed(node: &Node) -> AppliedState {
         index: status.applied,
         term: status.term,
         configuration: node.configuration(),
+        ..AppliedState::default()
     }
 }
 

@@ -88,6 +88,7 @@ fn no_campaign_while_a_snapshot_is_installed() {
         index: 100,
         term: 5,
         configuration,
+        ..AppliedState::default()
     });
     (0..50).for_each(|_| node.tick());
     let write = node

@@ -97,6 +97,7 @@ fn restarted(log: &Arc<MemoryLog>) -> Node {
         index: 3,
         term: 1,
         configuration: overloaded_follower().0.configuration(),
+        ..AppliedState::default()
     };
     let state = recover(&**log, &applied).unwrap();
     let options = NodeOptions::for_tests(2);

@@ -9,8 +9,9 @@ use std::{
 };
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use quorate_proto::peer as wire;
-use quorate_raft::{Followers, Leadership, MembershipChange, Role, Status, WitnessStatus};
+use quorate_raft::{Followers, History, Leadership, MembershipChange, Role, Status, WitnessStatus};
 use tokio::{
     sync::{oneshot, watch},
     time::timeout,
@@ -81,6 +82,7 @@ pub struct PublishedStatus {
     /// The commit index if this member is the only voter and leads, else 0. Reads at this index
     /// need no round.
     lone_read_index: AtomicU64,
+    pub(super) history: Mutex<History>,
 }
 
 impl PublishedStatus {
@@ -335,6 +337,11 @@ impl NodeHandle {
             has_single_copy: published.has_single_copy.load(Ordering::Acquire),
             is_stale: published.is_stale.load(Ordering::Acquire),
         }
+    }
+
+    /// The last published history of the log.
+    pub fn history(&self) -> History {
+        self.published.history.lock().clone()
     }
 
     /// The current leadership. The receiver can wait for changes.

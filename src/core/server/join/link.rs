@@ -6,21 +6,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures_util::{
-    StreamExt,
-    future::{BoxFuture, join_all},
-    stream::FuturesUnordered,
-};
+use futures_util::future::{BoxFuture, join_all};
 use quorate_peer::join::{Query, Report, Standing};
 use quorate_runtime::clock::Clock;
 
-use super::rules::survey::{Survey, TIMED_OUT, UNRESOLVED};
+use super::rules::survey::{Survey, TIMED_OUT};
 
 /// Pause between two surveys.
 pub(super) const SURVEY_PAUSE: Duration = Duration::from_millis(250);
 /// After this many election timeouts, a silent member counts as down, and a missing leader as a
 /// problem.
-pub(super) const PATIENCE_ELECTIONS: u32 = 5;
+pub(crate) const PATIENCE_ELECTIONS: u32 = 5;
 /// A process that has not answered after this time counts as silent.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// An unchanged reason to wait is logged again after this time.
@@ -37,8 +33,6 @@ pub trait JoinLink: Send + Sync {
     /// # Errors
     /// If the process cannot be reached, does not run with `--join`, or has another secret.
     fn ask<'a>(&'a self, url: &'a str, query: &'a Query) -> BoxFuture<'a, Result<Report, String>>;
-    /// Returns why the host of a peer URL cannot be looked up now, if it cannot.
-    fn lookup_error<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Option<String>>;
 }
 
 /// What a process is, before and after it becomes a member.
@@ -81,36 +75,10 @@ impl Participant {
         survey
     }
 
-    /// Like [`Self::survey`] for the listed URLs, and tells failed lookups from silent processes.
-    pub(super) async fn survey_with_lookups(&self, own: Report) -> Survey {
-        let members = own.member().into_iter().flat_map(|it| &it.members);
-        let known = members.flat_map(|member| &member.peer_urls);
-        let urls: BTreeSet<String> = known.chain(&own.listed).cloned().collect();
-        // The lookups come first. Otherwise one could succeed just after its query has timed out.
-        let errors = join_all(urls.iter().map(|url| self.link.lookup_error(url))).await;
-        let mut survey = self.survey(own, urls.iter().cloned().collect()).await;
-        for (url, error) in urls.iter().zip(errors) {
-            if let (Some(Err(reason)), Some(error)) = (survey.answers.get_mut(url), error) {
-                *reason = format!("{UNRESOLVED} {url}: {error}");
-            }
-        }
-        survey
-    }
-
-    /// Returns whether a member that is not in the cluster of `own` answers at one of `urls`.
-    pub(super) async fn finds_stranger(&self, own: &Report, urls: &[String]) -> bool {
-        let query = self.query(own);
-        let mut answers: FuturesUnordered<_> =
-            urls.iter().map(|url| self.ask(url, &query)).collect();
-        while let Some(answer) = answers.next().await {
-            if let Ok(report) = answer
-                && let Some(other) = report.member()
-                && !own.has_member(other.cluster_id, report.id)
-            {
-                return true;
-            }
-        }
-        false
+    /// Like [`Self::survey`], for the listed URLs.
+    pub(super) async fn survey_listed(&self, own: Report) -> Survey {
+        let listed = own.listed.clone();
+        self.survey(own, listed).await
     }
 
     fn query(&self, own: &Report) -> Query {
@@ -119,7 +87,6 @@ impl Participant {
         Query {
             from: own.id,
             applicant_url: applies.then(|| url.clone()),
-            member: own.member().map(|own| (own.cluster_id, url.clone())),
         }
     }
 

@@ -20,7 +20,6 @@ use super::{
     rules::{
         leaderless::{Diagnosis, diagnose},
         leading::{Change, Leader},
-        rivals::{Rival, find_rival, followed_leaders},
         survey::{Survey, overlap},
     },
     stop_delay,
@@ -36,16 +35,6 @@ use crate::{
 
 /// Newcomers that the leader considers in one round. Further ones are ignored, and ask again.
 const APPLICANTS_MAX: usize = 16;
-/// Callers from other clusters that are called back in one round. Further ones call again.
-const STRANGERS_MAX: usize = 16;
-
-/// Why a member must stop serving.
-pub enum Displacement {
-    /// The cluster at these URLs has precedence.
-    ByRival(Vec<String>),
-    /// Its data is from before the present leader was added, and it has continued without that one.
-    OldCopy,
-}
 
 /// Manages the membership on one member.
 pub struct Manager {
@@ -67,13 +56,6 @@ struct State {
     silent_since: BTreeMap<u64, Instant>,
     /// Since when this member has had no leader.
     leaderless_since: Option<Instant>,
-    /// Whether this member has been allowed to serve clients.
-    is_established: bool,
-    /// The URLs of callers that are members, but not of this cluster as this member knows it.
-    strangers: BTreeSet<String>,
-    has_searched_for_rivals: bool,
-    /// The result of the last search.
-    rival: Option<Rival>,
 }
 
 impl Manager {
@@ -86,7 +68,7 @@ impl Manager {
         }
     }
 
-    /// Answers a query, and notes a caller that wants to be added or is in another cluster.
+    /// Answers a query, and notes a caller that wants to be added.
     pub fn answer(&self, query: &Query) -> Report {
         if self.server.is_leader() {
             let applicants = &mut self.state.lock().applicants;
@@ -94,73 +76,22 @@ impl Manager {
                 applicants.extend(query.applicant_url.clone());
             }
         }
-        let report = self.report_for(query.from);
-        if let Some((cluster_id, url)) = &query.member
-            && !report.has_member(*cluster_id, query.from)
-        {
-            let strangers = &mut self.state.lock().strangers;
-            if strangers.len() < STRANGERS_MAX {
-                strangers.insert(url.clone());
-            }
-        }
-        report
+        self.report_for(query.from)
     }
 
     /// Waits until this member, which has caught up, may serve clients.
     ///
     /// It must vote or be a standby. A cluster that has never served must have all listed members.
-    /// Otherwise its first writes would be on the founder's disk alone. And no other cluster behind
-    /// its list may have precedence.
+    /// Otherwise its first writes would be on the founder's disk alone.
     pub async fn wait_until_established(&self, waiting: &Waiting) {
         self.state.lock().has_caught_up = true;
         let mut repetition = Repetition::default();
-        let caught_up_at = self.server.clock.now();
-        while let Some(reason) = self.reason_not_to_serve(caught_up_at) {
+        while let Some(reason) = self.reason_not_to_serve() {
             if repetition.is_due(&reason, self.server.clock.now()) {
                 tracing::info!(reason, "this member does not serve clients yet");
             }
             let _reason = waiting.because(reason);
             self.server.clock.sleep(SURVEY_PAUSE / 5).await;
-        }
-        self.state.lock().is_established = true;
-    }
-
-    /// Makes the next search ask these URLs, which this member's own list may not name.
-    pub fn suspect_rivals_at(&self, urls: Vec<String>) {
-        self.state.lock().strangers.extend(urls);
-    }
-
-    /// Searches for other clusters behind the list, and logs them. Returns when this member serves
-    /// clients but must give way, or when its data is an old copy.
-    pub async fn wait_until_displaced(&self) -> Displacement {
-        let mut repetition = Repetition::default();
-        loop {
-            let earlier = self.state.lock().rival.clone();
-            let survey = self.search_for_strangers(earlier.as_ref()).await;
-            if self.is_old_copy(survey.as_ref()).await {
-                return Displacement::OldCopy;
-            }
-            let rival = survey.and_then(|survey| find_rival(&survey, earlier));
-            let stronger = rival.clone().filter(|it| it.precedence.is_some());
-            if let Some(text) = rival.as_ref().map(explain_rival)
-                && repetition.is_due(&text, self.server.clock.now())
-            {
-                tracing::error!("{text}");
-            }
-            let is_established = {
-                let mut state = self.state.lock();
-                state.has_searched_for_rivals = true;
-                state.rival = rival;
-                state.is_established
-            };
-            // Without a leader it is not ready anyway, and may be about to join the other cluster.
-            if let Some(stronger) = stronger
-                && is_established
-                && self.leader() != 0
-            {
-                return Displacement::ByRival(stronger.urls);
-            }
-            self.pause().await;
         }
     }
 
@@ -190,7 +121,7 @@ impl Manager {
             return None;
         }
         let own = self.report_for(self.server.identity.member_id);
-        diagnose(&self.participant.survey_with_lookups(own).await)
+        diagnose(&self.participant.survey_listed(own).await)
     }
 
     /// Waits until the other members keep their quorum without this one. The caller limits the
@@ -215,60 +146,7 @@ impl Manager {
         self.server.clock.sleep_to_multiple(SURVEY_PAUSE).await;
     }
 
-    /// Asks only the URLs at which another cluster can be: those without a link, and callers.
-    /// Returns a whole survey if there is one, or was one `earlier`.
-    async fn search_for_strangers(&self, earlier: Option<&Rival>) -> Option<Survey> {
-        let own = self.report_for(self.server.identity.member_id);
-        let members = self.server.members();
-        let is_linked = |url: &String| {
-            let mut at_url = members.iter().filter(|it| it.peer_urls.contains(url));
-            at_url.any(|member| self.server.is_connected_to(member.id))
-        };
-        let mut urls = own.listed.clone();
-        urls.retain(|url| !is_linked(url) && !own.peer_urls.contains(url));
-        urls.extend(std::mem::take(&mut self.state.lock().strangers));
-
-        if let Some(rival) = earlier {
-            urls.extend(rival.urls.iter().cloned());
-        } else if !self.participant.finds_stranger(&own, &urls).await {
-            return None;
-        }
-        urls.extend(own.listed);
-        Some(self.survey(urls).await)
-    }
-
-    /// Whether this member runs on an old copy of its data, which has become a separate cluster.
-    ///
-    /// Every leader was added by a committed entry. So after a linearizable read, this member must
-    /// know its own leader and the [leaders of its peers](followed_leaders).
-    async fn is_old_copy(&self, survey: Option<&Survey>) -> bool {
-        let mut leaders = survey.map_or_default(followed_leaders);
-        leaders.extend(Some(self.server.node.status().leader).filter(|id| *id != 0));
-        let lacks_one = || {
-            let members = self.server.state.members.read();
-            let is_known = |id| members.iter().any(|it| it.id == id) || members.is_removed(id);
-            !leaders.iter().copied().all(is_known)
-        };
-        lacks_one() && self.server.linearizable().await.is_ok() && lacks_one()
-    }
-
-    fn reason_not_to_serve(&self, caught_up_at: Instant) -> Option<String> {
-        {
-            let state = self.state.lock();
-            if state
-                .rival
-                .as_ref()
-                .is_some_and(|it| it.precedence.is_some())
-            {
-                return Some("another cluster is behind its list".into());
-            }
-            // The members of another cluster get this time to give way.
-            let waits_until = caught_up_at + self.participant.election_timeout;
-            let may_have_rival = state.rival.is_some() || !state.has_searched_for_rivals;
-            if may_have_rival && self.server.clock.now() < waits_until {
-                return Some("it checks that no other cluster serves behind its list".into());
-            }
-        }
+    fn reason_not_to_serve(&self) -> Option<String> {
         if self.server.is_learner() && !is_standby(self.server.identity.member_id) {
             return Some("it waits for its promotion".into());
         }
@@ -416,24 +294,4 @@ impl Manager {
         let standing = Standing::Member(report);
         self.participant.report(server.identity.member_id, standing)
     }
-}
-
-fn explain_rival(rival: &Rival) -> String {
-    let found = format!(
-        "two clusters are behind one list: {} belongs to cluster {:x}",
-        rival.urls.join(","),
-        rival.cluster_id
-    );
-    let effect = match rival.precedence {
-        Some(reason) => format!(
-            "This member serves no clients, because {reason}. If that cluster is gone for good, \
-             restart this member"
-        ),
-        None => "This cluster has precedence, and the other one has to give way".to_owned(),
-    };
-    format!(
-        "{found}. {effect}. Both keep their data, and each may have writes that the other lacks. \
-         Correct the list; or choose the cluster to give up, stop its members, move their data \
-         directories away, and start them again"
-    )
 }

@@ -12,7 +12,7 @@
 //! | [`rules`] | all decisions; pure |
 //! | [`link`] | how reports are collected; the simulator replaces the network there |
 //! | [`newcomer`] | the loop of a process without usable data |
-//! | [`manager`] | the loops of a member: as the leader, without a leader, beside another cluster, and before a stop |
+//! | [`manager`] | the loops of a member: as the leader, without a leader, and before a stop |
 //! | [`witness`] | the same for a witness |
 //! | `stop_delay` | the wait before a stop, for both |
 //!

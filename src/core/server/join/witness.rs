@@ -60,7 +60,7 @@ impl WitnessManager {
                 _ => 0,
             };
             if leaderless_elections >= PATIENCE_ELECTIONS
-                && let survey = self.participant.survey_with_lookups(self.report()).await
+                && let survey = self.participant.survey_listed(self.report()).await
                 && let Some(diagnosis) = diagnose(&survey)
             {
                 return diagnosis;

@@ -9,12 +9,10 @@
 //! - [`preference`] returns leadership to a preferred member.
 //! - [`standby`] measures the lag of a standby.
 //! - [`removal`] decides when a removed member may stop.
-//! - [`directory_conflicts`] stops a member whose data directory was lost or replaced.
 
 pub mod changes;
 pub(crate) mod cluster_version;
 pub mod current;
-pub(crate) mod directory_conflicts;
 mod first_revision;
 pub(crate) mod format;
 pub(crate) mod preference;

@@ -76,8 +76,12 @@ pub(crate) async fn round(config: &ServerConfig, member: u64, limit: Duration) -
     let answered = CancellationToken::new();
     let ask = async |url: &str| {
         let source = config.peer_source_address;
+        let query = wire::ClusterQuery {
+            member_id: member,
+            history: None,
+        };
         let answer = tokio::select! {
-            answer = peer::ask_cluster(url, member, limit, tls.as_ref(), source) => answer,
+            answer = peer::ask_cluster(url, query, limit, tls.as_ref(), source) => answer,
             () = give_up(&answered), if limit > SLOW_QUERY_TIMEOUT => {
                 Err(AskError::TimedOut(SLOW_QUERY_TIMEOUT))
             }
@@ -130,7 +134,7 @@ fn parse_answer(url: String, answer: wire::ClusterAnswer) -> Answer {
             name,
             peer_urls,
             client_urls,
-            is_learner: _,
+            ..
         } = member;
         KnownMember {
             id,

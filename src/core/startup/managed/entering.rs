@@ -10,6 +10,7 @@ use quorate_offline::{
     restore::{Restore, restore},
 };
 use quorate_peer::join::JoinPage;
+use quorate_proto::peer::ClusterAnswer;
 use quorate_raft::LogFault;
 use quorate_server::{
     Identity,
@@ -26,8 +27,8 @@ use quorate_storage::{
 
 use super::network::participant;
 use crate::{
-    error::ServeError, new_member::NewMember, ports::BoundPorts, threads::run_blocking,
-    tls_files::MemberTls,
+    error::ServeError, history::replaced::Notice, new_member::NewMember, ports::BoundPorts,
+    threads::run_blocking, tls_files::MemberTls,
 };
 
 /// Returns the snapshot with which a new cluster begins, or why there is none. It may block.
@@ -88,9 +89,17 @@ pub(crate) async fn enter(
     let asked = Arc::clone(&newcomer);
     let called = Arc::clone(&newcomer);
     let page = JoinPage::new(join.secret.clone(), move |_| asked.report());
+    let history = match Notice::of_mark(config)? {
+        Some(notice) => notice.history,
+        None => ClusterAnswer {
+            peer_urls: config.initial_advertise_peer_urls.clone(),
+            has_old_data,
+            ..ClusterAnswer::default()
+        },
+    };
     tokio::select! {
         entered = entering => entered,
-        error = ports.serve_newcomer(page, move || called.record_call()) => Err(error),
+        error = ports.serve_newcomer(history, Some(page), move || called.record_call()) => Err(error),
     }
 }
 

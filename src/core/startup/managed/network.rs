@@ -10,7 +10,6 @@ use std::{
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_config::{JoinConfig, JoinList, ServerConfig};
-use quorate_net::tls::connect::Connector;
 use quorate_peer::join::{JoinClient, Query, Report};
 use quorate_runtime::{
     background::spawn_task,
@@ -18,7 +17,9 @@ use quorate_runtime::{
 };
 use quorate_server::join::link::{JoinLink, Participant, Repetition};
 
-use crate::{error::ServeError, threads::run_blocking, tls_files::MemberTls};
+use crate::{
+    error::ServeError, history::replaced::Notice, threads::run_blocking, tls_files::MemberTls,
+};
 
 /// How often `--join-file` is read.
 const READ_INTERVAL: Duration = Duration::from_secs(1);
@@ -36,6 +37,7 @@ pub(crate) fn participant(
             source_address: config.peer_source_address,
         },
         list: join.list.clone(),
+        replaced_cluster: Notice::of_mark(config)?.map(|it| it.history.cluster_id),
         listed: Mutex::new(join.list.read().map_err(ServeError::JoinList)?),
         no_founding_file: join.no_founding_file.clone(),
     });
@@ -57,6 +59,8 @@ struct Network {
     client: JoinClient,
     list: JoinList,
     listed: Mutex<Vec<String>>,
+    /// The cluster of this process, if that was replaced. It must not be joined again.
+    replaced_cluster: Option<u64>,
     no_founding_file: Option<PathBuf>,
 }
 
@@ -77,14 +81,13 @@ impl JoinLink for Network {
     }
 
     fn ask<'a>(&'a self, url: &'a str, query: &'a Query) -> BoxFuture<'a, Result<Report, String>> {
-        Box::pin(self.client.ask(url, query))
-    }
-
-    fn lookup_error<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Option<String>> {
         Box::pin(async move {
-            let connector = Connector::new(url, self.client.tls.as_ref()).ok()?;
-            let checked = connector.check_host().await;
-            checked.err().map(|error| error.to_string())
+            let report = self.client.ask(url, query).await?;
+            let cluster_id = report.member().map(|it| it.cluster_id);
+            if cluster_id.is_some() && cluster_id == self.replaced_cluster {
+                return Err("it belongs to the cluster that was replaced".into());
+            }
+            Ok(report)
         })
     }
 }

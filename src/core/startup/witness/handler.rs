@@ -10,21 +10,19 @@ use parking_lot::Mutex;
 use prost::Message;
 use quorate_http::health::facts::{AlarmKind, HealthFacts};
 use quorate_peer::{
-    DirectoryMismatch, HashScope, Ids, Inbound, LeaderFuture, LinkEvent, OpenSnapshot, Outbox,
-    RepairStep, SnapshotSink, SnapshotSource, SnapshotTransferEvent, Transport,
+    HashScope, Ids, Inbound, LeaderFuture, LinkEvent, OpenSnapshot, Outbox, RepairStep,
+    SnapshotSink, SnapshotSource, SnapshotTransferEvent, Transport,
     join::{JoinPage, KnownMember, MemberReport},
 };
 use quorate_proto::peer as wire;
 use quorate_raft::WitnessState;
-use quorate_server::{join::rules::lineage::RECOVERY_BUMP, metrics::Metrics};
+use quorate_server::metrics::Metrics;
 use quorate_state::auth::Author;
 use quorate_storage::data_dir::notes::LastRun;
 use tokio::sync::{SetOnce, mpsc};
 
 /// Inputs that may wait for the loop. Further ones are dropped, and Raft sends them again.
 pub(super) const INPUTS_MAX: usize = 4096;
-/// The revision is rounded down to a multiple of this, so that it seldom has to be saved.
-const REVISION_STEP: i64 = RECOVERY_BUMP / 1000;
 const NO_DATA: &str = "this member is a witness, and has no data";
 
 /// An input of the state machine.
@@ -60,10 +58,8 @@ pub(super) struct WitnessHandler {
 struct Known {
     /// Until the leader has answered, these have only ids and peer URLs.
     members: Vec<wire::ClusterMember>,
-    /// The cluster's origin, and a revision that it has reached. They show which of two clusters
-    /// was recovered from the other.
-    origin: u64,
-    revision: i64,
+    /// What the leader has last reported of its history, without the members.
+    history: LastRun,
     leader: u64,
     state: WitnessState,
     is_ready: bool,
@@ -73,7 +69,7 @@ impl WitnessHandler {
     /// Returns the handler, and the queue that it fills.
     pub(super) fn new(
         ids: Ids,
-        last_run: LastRun,
+        mut last_run: LastRun,
         metrics: Arc<Metrics>,
     ) -> (Arc<Self>, mpsc::Receiver<Input>) {
         let member = |(id, peer_urls)| wire::ClusterMember {
@@ -82,15 +78,10 @@ impl WitnessHandler {
             ..wire::ClusterMember::default()
         };
         let own = (ids.member_id, Vec::new());
+        let peers = std::mem::take(&mut last_run.peers);
         let known = Known {
-            members: last_run
-                .peers
-                .into_iter()
-                .chain([own])
-                .map(member)
-                .collect(),
-            origin: last_run.origin,
-            revision: last_run.revision,
+            members: peers.into_iter().chain([own]).map(member).collect(),
+            history: last_run,
             ..Known::default()
         };
         let (inputs, queue) = mpsc::channel(INPUTS_MAX);
@@ -124,19 +115,21 @@ impl WitnessHandler {
     pub(super) fn set_cluster(&self, answer: wire::ClusterAnswer) {
         let mut known = self.known.lock();
         known.members = answer.members;
-        known.origin = answer.origin;
-        known.revision = answer.revision - answer.revision % REVISION_STEP;
+        known.history.origin = answer.origin;
+        known.history.revision = answer.revision;
+        let ancestors = answer.ancestors.iter();
+        known.history.ancestors = ancestors.map(|it| (it.cluster_id, it.origin)).collect();
+        if let Some(log) = answer.log {
+            known.history.set_log(&log.terms, log.committed);
+        }
     }
 
     /// Returns what the next start must know.
     pub(super) fn last_run(&self) -> LastRun {
         let peers = self.peers();
-        let known = self.known.lock();
         LastRun {
             peers,
-            origin: known.origin,
-            revision: known.revision,
-            ..LastRun::default()
+            ..self.known.lock().history.clone()
         }
     }
 
@@ -234,14 +227,6 @@ impl Inbound for WitnessHandler {
         self.end(End::Removed);
     }
 
-    fn directories_compared(&self, _member: u64, verdict: Result<(), &DirectoryMismatch>) {
-        if verdict.is_err_and(|mismatch| mismatch.knew_this_member) {
-            let reason = "other members know this witness by another data directory, so it may \
-                have forgotten a vote; put that one back, or use `quorate member replace`";
-            self.end(End::Unusable(reason.into()));
-        }
-    }
-
     fn unreachable(&self, member: u64) {
         self.link_event(member, LinkEvent::SendFailed);
     }
@@ -296,12 +281,30 @@ impl Inbound for WitnessHandler {
 
     /// Lists no members, because a starting member must not rely on an outdated list.
     fn cluster(&self, _member: u64) -> wire::ClusterAnswer {
-        let known = self.known.lock();
+        let known = &self.known.lock().history;
         wire::ClusterAnswer {
             cluster_id: self.ids.cluster_id,
             origin: known.origin,
             revision: known.revision,
             ..wire::ClusterAnswer::default()
+        }
+    }
+
+    fn history(&self) -> wire::ClusterAnswer {
+        let mut members = self.known.lock().members.clone();
+        for member in &mut members {
+            member.is_connected = self.is_connected(member.id);
+        }
+        let cluster = self.cluster(0);
+        let known = self.known.lock();
+        let ancestor = |&(cluster_id, origin)| wire::Ancestor { cluster_id, origin };
+        wire::ClusterAnswer {
+            members,
+            member_id: self.ids.member_id,
+            leader: known.leader,
+            log: Some(known.history.log()),
+            ancestors: known.history.ancestors.iter().map(ancestor).collect(),
+            ..cluster
         }
     }
 }

@@ -1,7 +1,8 @@
 //! Keeps the member list of a witness, and publishes its name.
 //!
 //! A witness applies no entries, so it asks its leader. The list decides only which members it
-//! connects to, and asks about a recovery. Its votes do not depend on it.
+//! connects to. Its votes do not depend on it. The answer also has the leader's history, by which the
+//! witness later notices members that have lost writes.
 
 use quorate_config::ServerConfig;
 use quorate_peer::{Outbox, Transport, message_type::PROPOSE};
@@ -28,6 +29,7 @@ pub(super) async fn follow(
         let asking = timeout(config.request_timeout(), outbox.ask_cluster(leader));
         // A leader that does not answer is asked again, or replaced.
         if let Ok(Ok(answer)) = asking.await
+            && outbox.meetings().meet(answer.clone()).is_one_history()
             && let Some(own) = answer
                 .members
                 .iter()
@@ -58,10 +60,10 @@ async fn adopt(
     file: &mut LastRunFile,
     answer: wire::ClusterAnswer,
 ) {
-    let before = handler.last_run();
+    let before = handler.peers();
     handler.set_cluster(answer);
     let last_run = handler.last_run();
-    if last_run != before {
+    if last_run.peers != before {
         outbox.set_peers(last_run.peers.clone());
     }
     file.update(last_run).await;

@@ -23,11 +23,14 @@ use quorate_peer::{Ids, Outbox, Transport, join::JoinPage};
 use quorate_raft::{Witness, WitnessState};
 use quorate_runtime::clock::now;
 use quorate_server::{
-    join::{link::Repetition, rules::leaderless::Diagnosis, witness::WitnessManager},
+    join::{
+        link::{Participant, Repetition},
+        rules::leaderless::Diagnosis,
+        witness::WitnessManager,
+    },
     metrics::Metrics,
 };
 use quorate_storage::data_dir::{DataDir, LogOwner, notes::LastRun};
-use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use self::{
@@ -35,14 +38,13 @@ use self::{
     voting::Voting,
 };
 use crate::{
-    asker::Asker,
     directories::open_directories,
     error::ServeError,
-    fence::Fence,
+    history::{self, Ending},
     managed::{network::participant, running::delay_stop},
     new_member::NewMember,
     preparation::Prepared,
-    restart::Restart,
+    restart::{Memory, Restart},
     running_member::new_outbox,
     threads::Runtimes,
     tls_files::MemberTls,
@@ -56,6 +58,7 @@ pub(crate) fn serve(
     metrics: Arc<Metrics>,
     runtimes: &Runtimes,
     told_to_stop: &CancellationToken,
+    memory: &mut Memory,
     ready: impl FnOnce(),
 ) -> Result<Option<Restart>, ServeError> {
     let (dir, owner) = open_or_create(config, new_member)?;
@@ -89,7 +92,14 @@ pub(crate) fn serve(
     );
     outbox.set_peers(handler.peers());
     handler.set_outbox(&outbox);
-    let manager = manager(config, tls, &handler)?;
+    let participant = match &config.join {
+        Some(join) => Some(participant(config, join, tls)?),
+        None => None,
+    };
+    let met = std::mem::take(&mut memory.met);
+    let guard = history::new_guard(config, tls, &outbox, participant.as_ref(), met);
+    let manager = manager(config, participant, &handler);
+    let waiting = ports.waiting.clone();
 
     let stop = CancellationToken::new();
     let inbound = (Arc::clone(&handler), ids);
@@ -105,25 +115,22 @@ pub(crate) fn serve(
         stop: stop.clone(),
     };
     let voting = runtimes.peers.spawn(voting.run(inputs));
-    let fence = Fence {
-        asker: Asker::new(config, tls),
-        ids,
-        inbound: handler.clone(),
-        outbox: Arc::clone(&outbox),
-    };
+    // It has no clients to turn away. But it must not vote for a leader that lacks what it has seen.
+    let must_restart = |fork: Option<u64>| fork.is_some() && handler.leader() != 0;
+    let acting = history::act(&guard, ids.member_id, &waiting, None, must_restart);
     let manager = manager.as_deref();
     let ended = runtimes.jobs.block_on(async {
         tokio::select! {
             () = stopped(config, manager, &outbox, told_to_stop) => Ok(None),
             end = handler.ended() => after(end, config, &handler),
-            fault = fence.wait_until_replaced(|| handler.peers(), watch::Sender::default()) => {
-                Err(ServeError::Fault(fault))
-            }
+            never = guard.run() => match never {},
+            ending = acting => after_meeting(ending, config, &handler),
             reason = outdated(manager) => Ok(Some(Restart::AsNewcomer(reason))),
             never = members::follow(config, &handler, &outbox, ready) => match never {},
         }
     });
     stop.cancel();
+    memory.met = outbox.meetings().met().clone();
     runtimes.jobs.block_on(serving.end_peers());
     // A panic has already ended the wait above.
     let _ = runtimes.jobs.block_on(voting);
@@ -160,16 +167,13 @@ fn open_or_create(
 /// Makes a witness with `--join` answer queries.
 fn manager(
     config: &ServerConfig,
-    tls: &MemberTls,
+    participant: Option<Participant>,
     handler: &Arc<WitnessHandler>,
-) -> Result<Option<Arc<WitnessManager>>, ServeError> {
-    let Some(join) = &config.join else {
-        return Ok(None);
-    };
+) -> Option<Arc<WitnessManager>> {
+    let (join, participant) = config.join.as_ref().zip(participant)?;
     // The handler owns the page, so a strong reference would keep both for ever.
     let described = Arc::downgrade(handler);
     let describe = move || described.upgrade().map_or_default(|it| it.report());
-    let participant = participant(config, join, tls)?;
     let manager = Arc::new(WitnessManager::new(
         participant,
         handler.ids.member_id,
@@ -178,7 +182,7 @@ fn manager(
     let asked = Arc::clone(&manager);
     let page = || JoinPage::new(join.secret.clone(), move |_| asked.report());
     handler.join_page.get_or_init(page);
-    Ok(Some(manager))
+    Some(manager)
 }
 
 /// Waits until this witness is told to stop, and with `--join` until the others can do without it.
@@ -207,17 +211,27 @@ async fn outdated(manager: Option<&WitnessManager>) -> String {
                 "no member with data answers; start one. If all are lost, move all data \
                  directories away, also that of this witness, and restart all members"
             }
-            Diagnosis::OtherCluster(_) => {
-                "another cluster answers at the listed URLs; if it has replaced this one, move \
-                 the data directory of this witness away"
-            }
-            Diagnosis::NoQuorum { .. } => {
-                "this witness has no leader; the logs of the other members have the cause"
-            }
         };
         if repetition.is_due(text, now()) {
             tracing::error!("{text}");
         }
+    }
+}
+
+/// Decides what follows a meeting with another history.
+fn after_meeting(
+    ending: Ending,
+    config: &ServerConfig,
+    handler: &WitnessHandler,
+) -> Result<Option<Restart>, ServeError> {
+    match ending {
+        Ending::Replaced(reason) => {
+            tracing::error!("{reason}");
+            Ok(Some(Restart::Replaced(reason)))
+        }
+        Ending::Leave { reason } => after(End::Unusable(reason), config, handler),
+        Ending::GiveWay { .. } => Ok(Some(Restart::GaveWay)),
+        Ending::Recover => unreachable!("a witness makes no offer"),
     }
 }
 

@@ -188,6 +188,8 @@ impl Applier {
         };
         self.applied.index = entry.index;
         self.applied.term = entry.term;
+        let proposal = (entry.kind == EntryKind::Proposal).then_some(&entry.data[..]);
+        self.applied.terms.append(self.applied.point(), proposal);
         self.is_half_applied = false;
         Ok(applied)
     }

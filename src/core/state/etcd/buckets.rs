@@ -23,6 +23,8 @@ pub(super) const FINISHED_COMPACTION: &[u8] = b"finishedCompactRev";
 /// A row of [`META`] in a moment of a continuous backup. etcd ignores it. Its value is the revision
 /// of the moment and the two of its [`Raise`](super::Raise), each in 8 big-endian bytes.
 pub(super) const RAISE: &[u8] = b"quorateRaise";
+/// A row of [`META`] with the origin of the cluster, in 8 big-endian bytes. etcd ignores it.
+pub(super) const ORIGIN: &[u8] = b"quorateOrigin";
 
 /// The value of [`DOWNGRADE`].
 #[derive(serde::Serialize, serde::Deserialize)]

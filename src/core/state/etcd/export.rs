@@ -26,14 +26,14 @@ use super::{
     super::{
         alarm::{AlarmKind, Alarms},
         apply::read_applied,
-        membership::{Member, Membership},
+        membership::{Member, Membership, ORIGIN_IN_ETCD},
         mvcc::StoredRevisions,
         tree::records::{EXPIRY, Record},
     },
     buckets::{
         ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, CLUSTER_VERSION,
         DOWNGRADE, Downgrade, FINISHED_COMPACTION, KEY, LEASE, LeaseRow, MEMBERS, MEMBERS_REMOVED,
-        META, PREFIX_QUOTAS, SCHEDULED_COMPACTION, TREE,
+        META, ORIGIN, PREFIX_QUOTAS, SCHEDULED_COMPACTION, TREE,
     },
     error::Result,
 };
@@ -146,7 +146,7 @@ fn write_after_records(
     write_rows(file, MEMBERS, &members.collect())?;
     let removed = membership.removed().map(|id| (hex(id), REMOVED.to_vec()));
     write_rows(file, MEMBERS_REMOVED, &removed.collect())?;
-    write_rows(file, META, &meta(disk)?)?;
+    write_rows(file, META, &meta(disk, &membership)?)?;
     let quotas = named(disk, Table::Quota, |value| {
         Some(crate::user_rate::row_key(&Quota::decode(value).ok()?))
     })?;
@@ -321,6 +321,7 @@ impl Buckets for ForNewCluster<'_> {
                 index: self.members.len() as u64,
                 term: 1,
                 configuration,
+                ..AppliedState::default()
             });
         }
         name.clone_into(&mut self.bucket);
@@ -431,8 +432,11 @@ fn position(applied: &AppliedState) -> Rows {
     ])
 }
 
-fn meta(disk: &dyn DurableRead) -> Result<Rows> {
+fn meta(disk: &dyn DurableRead, membership: &Membership) -> Result<Rows> {
     let mut rows = position(&read_applied(disk)?);
+    if let Some(origin) = membership.origin().filter(|it| *it != ORIGIN_IN_ETCD) {
+        rows.insert(ORIGIN.to_vec(), origin.to_be_bytes().to_vec());
+    }
     let compact = StoredRevisions::read(disk)?.compact;
     if compact >= 0 {
         // It counts as finished even if the sweep is not. etcd's next compaction deletes the rest.

@@ -13,7 +13,7 @@ use quorate_storage::{
 };
 
 use super::{
-    buckets::{CLUSTER, PREFIX_QUOTAS, TREE},
+    buckets::{CLUSTER, META, ORIGIN, PREFIX_QUOTAS, TREE},
     error::{Result, damaged},
     inspect::rows_of,
     saved_tree::SavedTree,
@@ -35,6 +35,8 @@ pub struct Extensions {
     pub(super) tree: Vec<(Vec<u8>, Vec<u8>)>,
     /// Whether etcd has written the file. Only etcd stores the cluster version.
     pub(super) is_from_etcd: bool,
+    /// The origin of the cluster of which the file is a backup.
+    pub origin: Option<u64>,
 }
 
 impl Extensions {
@@ -64,10 +66,12 @@ impl Extensions {
             .collect::<Result<_>>()?;
         let tree = rows(TREE)?;
         SavedTree::read(file)?;
+        let origin = rows(META)?.into_iter().find(|(key, _)| key == ORIGIN);
         Ok(Self {
             quotas,
             tree,
             is_from_etcd: !rows(CLUSTER)?.is_empty(),
+            origin: origin.and_then(|(_, value)| value.try_into().ok().map(u64::from_be_bytes)),
         })
     }
 

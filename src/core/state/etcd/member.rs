@@ -60,6 +60,7 @@ pub fn begin_etcd_mode(
         index,
         term,
         configuration: members.configuration(),
+        ..AppliedState::default()
     });
     store.commit(&mut |batch| batch.put(Table::Meta, meta::APPLIED, &applied))?;
     let state = SharedState::load(Arc::new(Backend::open(Arc::clone(store))?))?;

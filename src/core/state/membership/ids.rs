@@ -21,16 +21,6 @@ pub fn added_member_id(peer_urls: &[String], unix_secs: u64) -> u64 {
     first_eight(over_urls(peer_urls).chain_update(unix_secs.to_string()))
 }
 
-/// Returns the id of the cluster that replaces `cluster_id` by a recovery from its member
-/// `survivor`. The other old members can compute it, and so recognize that they must stop.
-pub fn successor_id(cluster_id: u64, survivor: u64) -> u64 {
-    let hash = Sha1::new()
-        .chain_update("successor")
-        .chain_update(cluster_id.to_be_bytes())
-        .chain_update(survivor.to_be_bytes());
-    first_eight(hash)
-}
-
 /// Returns the origin that a recovery passes on from the cluster `cluster_id`, outside etcd mode.
 /// It is that cluster's `origin`, unless that is the one which all converted clusters share.
 pub fn inherited_origin(origin: u64, cluster_id: u64) -> u64 {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use prost::Message;
 use quorate_proto::{
     membershippb::{self, Attributes, RaftAttributes},
+    peer::{Ancestor, Ancestors},
     storage::PreferredLeaders,
 };
 use quorate_raft::Configuration;
@@ -73,6 +74,7 @@ pub struct Membership {
     cluster_version: Option<String>,
     downgrade: Option<String>,
     origin: Option<u64>,
+    ancestors: Vec<Ancestor>,
     format: u32,
     preferred_leaders: Vec<String>,
     etcd_mode: EtcdMode,
@@ -108,6 +110,10 @@ impl Membership {
             membership.origin = Some(u64::from_le_bytes(
                 origin.try_into().map_err(|_| damaged())?,
             ));
+        }
+        if let Some(row) = disk.get(Table::Meta, meta::ANCESTORS)? {
+            let damaged = |_| BackendError::damaged(Table::Meta, meta::ANCESTORS);
+            membership.ancestors = Ancestors::decode(row).map_err(damaged)?.ancestors;
         }
         if let Some(format) = disk.get(Table::Meta, meta::FORMAT)? {
             let damaged = |_| BackendError::damaged(Table::Meta, meta::FORMAT);
@@ -275,6 +281,11 @@ impl Membership {
     /// The random id that distinguishes this cluster from others with the same members and flags.
     pub fn origin(&self) -> Option<u64> {
         self.origin
+    }
+
+    /// The clusters from which recoveries and restores have made this one, the oldest first.
+    pub fn ancestors(&self) -> &[Ancestor] {
+        &self.ancestors
     }
 
     /// Sets the origin of the cluster. The first one remains.

@@ -28,7 +28,7 @@ pub use format::{
     FORMAT, FORMAT_OF_MEMORY_LIMITS, FORMAT_OF_NEWER_SNAPSHOTS, FORMAT_OF_TOKEN_DELETES,
     FormatChange, OLDEST_FORMAT, format_of,
 };
-pub use ids::{added_member_id, cluster_id, inherited_origin, member_id, successor_id};
+pub use ids::{added_member_id, cluster_id, inherited_origin, member_id};
 pub use members::{Member, Membership, ORIGIN_IN_ETCD};
 pub use quorum::quorum;
 pub use sites::has_several_sites;

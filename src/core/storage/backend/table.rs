@@ -163,6 +163,8 @@ pub mod meta {
     pub const PREFERRED_LEADERS: &[u8] = b"preferred_leaders";
     /// Random id that the cluster got when it began, little-endian u64.
     pub const CLUSTER_ORIGIN: &[u8] = b"cluster_origin";
+    /// The clusters that this one has replaced, as an encoded `Ancestors` message of `peer.proto`.
+    pub const ANCESTORS: &[u8] = b"ancestors";
     /// Format of the cluster, little-endian u32; absent until an entry raises it.
     pub const FORMAT: &[u8] = b"format";
     /// Present from the conversion of etcd's directory until `quorate migrate finish`.

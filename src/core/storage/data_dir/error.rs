@@ -48,8 +48,8 @@ pub enum DataDirError {
     )]
     OtherState { path: String },
     #[error(
-        "member/snap/db and member/directories in {path} belong to different clusters, so one of \
-         them was replaced; {FILE_REMEDY}"
+        "member/snap/db and the other files in {path} belong to different clusters or histories, \
+         so one of them was replaced; {FILE_REMEDY}"
     )]
     OtherOrigin { path: String },
     #[error(

@@ -160,7 +160,11 @@ pub fn check_owner(root: &Path) -> Result<()> {
     }
 }
 
-pub(super) fn read_identity(root: &Path) -> Result<Option<StoredIdentity>> {
+/// Returns the identity in a data directory, if it has one. It takes no lock.
+///
+/// # Errors
+/// If the file cannot be read, is damaged, or has an unknown layout.
+pub fn read_identity(root: &Path) -> Result<Option<StoredIdentity>> {
     let path = member_dir(root).join(IDENTITY);
     let Some(bytes) = read_file(&path)? else {
         return Ok(None);

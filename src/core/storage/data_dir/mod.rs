@@ -10,7 +10,7 @@
 //! snap/*.mdb    new state files that are being written; removed on start
 //! wal/          the Raft log; empty if `--wal-dir` is set
 //! synced        how far that log was synced
-//! last-run      peers and etcd mode of the last run, as JSON
+//! last-run      peers, etcd mode and terms of the last run, as JSON
 //! crashed       exists from a crash until a start has checked all pages of the state
 //! damaged       exists from the detection of damage until the repair; contains the reason
 //! replaced      exists once a recovered cluster has replaced this one; contains the reason
@@ -45,7 +45,9 @@ use std::path::Path;
 pub use self::{
     directories::read_directories,
     error::DataDirError,
-    identity::{LogOwner, StoredIdentity, check_layout, check_owner, is_unfinished, is_used},
+    identity::{
+        LogOwner, StoredIdentity, check_layout, check_owner, is_unfinished, is_used, read_identity,
+    },
     locked::DataDir,
     witness::{is_of_witness, read_witness},
 };

@@ -6,6 +6,7 @@ use std::{
     time::SystemTime,
 };
 
+use quorate_proto::peer::{LogHistory, Term};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -15,8 +16,11 @@ use super::{
     paths::{DAMAGED, LAST_RUN, REPLACED, crash_mark, member_dir},
 };
 
+/// The files of a witness stay small with this limit.
+const TERMS_MAX: usize = 16;
+
 /// What a start must know about the last run, even if the state is unreadable.
-#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LastRun {
     /// The peer URLs under which the cluster knows this member. Its flags may name others.
@@ -24,16 +28,23 @@ pub struct LastRun {
     /// Ids and peer URLs of the other members.
     pub peers: Vec<(u64, Vec<String>)>,
     pub is_etcd_mode: bool,
-    /// The origin of a witness's cluster, or 0. Other members have it in their state.
+    /// The origin of the cluster, or 0.
     pub origin: u64,
+    /// The number, first index and checksum of committed terms. They show a state file that is not
+    /// this member's. A witness has no other history.
+    pub terms: Vec<(u64, u64, u32)>,
+    /// An index that was committed.
+    pub committed: u64,
     /// A revision that a witness's cluster has reached.
     pub revision: i64,
+    /// The ids and origins of the ancestors of a witness's cluster.
+    pub ancestors: Vec<(u64, u64)>,
     /// The log of `--wal-dir`, if that was set.
     pub separate_log: Option<SeparateLog>,
 }
 
 /// Where the log of a data directory is, for commands that have no flag for that.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeparateLog {
     path: String,
     /// When the folder `member` was created. A copy has another time. It must not use the log, which
@@ -64,6 +75,29 @@ fn member_created(root: &Path) -> Option<SystemTime> {
 }
 
 impl LastRun {
+    /// Returns the saved part of the history of the log.
+    pub fn log(&self) -> LogHistory {
+        let term = |&(number, first_index, checksum)| Term {
+            number,
+            first_index,
+            checksum,
+        };
+        LogHistory {
+            terms: self.terms.iter().map(term).collect(),
+            committed: self.committed,
+            last_index: self.committed,
+        }
+    }
+
+    /// Sets the history of the log, up to the entry `committed`. Only the last terms are kept.
+    pub fn set_log(&mut self, terms: &[Term], committed: u64) {
+        let terms = &terms[..terms.partition_point(|term| term.first_index <= committed)];
+        let saved = |term: &Term| (term.number, term.first_index, term.checksum);
+        let kept = &terms[terms.len().saturating_sub(TERMS_MAX)..];
+        self.terms = kept.iter().map(saved).collect();
+        self.committed = committed;
+    }
+
     /// Reads the file. A missing or damaged one counts as empty: each run writes it again.
     pub fn read(root: &Path) -> Self {
         fs::read(member_dir(root).join(LAST_RUN))

@@ -47,6 +47,7 @@ pub fn decode_message(message: &[u8]) -> Option<(AppliedState, Vec<u8>)> {
             index,
             term,
             configuration: configuration?.into_configuration(),
+            ..AppliedState::default()
         },
         v2_store,
     ))

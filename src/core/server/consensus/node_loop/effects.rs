@@ -125,6 +125,7 @@ impl NodeLoop {
     }
 
     fn publish_status(&self) {
+        *self.published.history.lock() = self.node.history();
         let status = self.node.status();
         self.published.update(
             &status,

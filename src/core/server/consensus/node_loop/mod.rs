@@ -188,6 +188,7 @@ impl NodeLoop {
             leadership,
         };
         let node = Node::new(options.node, Arc::clone(&log), &state, applied);
+        *published.history.lock() = node.history();
         let now = wiring.clock.now();
         let node_loop = Self {
             is_sole_voter: node.configuration().is_sole_voter(options.node.id),
@@ -343,6 +344,9 @@ impl NodeLoop {
         self.take_reports(&mut inbox)?;
         let heartbeats = Heartbeats::among(&inbox.messages);
         self.take_messages(&mut inbox, now);
+        if let Some(index) = self.node.fork() {
+            return Err(LogFault::Forked { index });
+        }
         // The last messages of a stopped member must not make it seem alive.
         for member in inbox.stopped.drain(..) {
             self.node.report_stopped(member);

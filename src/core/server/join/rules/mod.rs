@@ -4,16 +4,12 @@
 //! |---|---|---|
 //! | [`entering`] | a newcomer | to found a cluster, to apply to one, or to wait |
 //! | [`leading`] | the leader | which member to add, promote or remove |
-//! | [`leaderless`] | a member without a leader | whether it is outdated, or the quorum is lost |
-//! | [`lineage`] | a member that meets another cluster | whether that was recovered from its own |
-//! | [`rivals`] | a member that meets another cluster | which of the two serves clients |
+//! | [`leaderless`] | a member without a leader | whether it must join again |
 //! | [`stopping`] | a member that was told to stop | whether the others can do without it |
 
 pub mod entering;
 pub mod leaderless;
 pub(crate) mod leading;
-pub mod lineage;
-pub(crate) mod rivals;
 pub(crate) mod stopping;
 pub mod survey;
 #[cfg(test)]

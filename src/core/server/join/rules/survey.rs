@@ -7,8 +7,6 @@ use quorate_planner::view::{Answer, MemberStatus, MemberView, View};
 
 /// The beginning of the reason for a missing report, if the query was neither answered nor refused.
 pub(crate) const TIMED_OUT: &str = "no answer within";
-/// The beginning of that reason, if the address of the process is unknown.
-pub(crate) const UNRESOLVED: &str = "cannot look up";
 
 /// What one process has found out.
 #[derive(Debug, PartialEq, Eq)]
@@ -45,11 +43,6 @@ impl Survey {
     /// Returns the reports of the members of a cluster.
     pub(crate) fn members_of(&self, id: u64) -> impl Iterator<Item = (&Report, &MemberReport)> {
         self.members().filter(move |(_, it)| it.cluster_id == id)
-    }
-
-    /// Returns the report from a URL, if there is one.
-    pub(crate) fn report_at(&self, url: &str) -> Option<&Report> {
-        self.answers.get(url)?.as_ref().ok()
     }
 
     /// Returns the report of a member of the own cluster, if it has answered.

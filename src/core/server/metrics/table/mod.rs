@@ -230,6 +230,8 @@ metrics! {
         "The newest format of the cluster that this build knows";
     disk_lagging: IntGauge("quorate_disk_lagging"),
         "1 while the disk of the log stays behind those of a quorum, and is worked around";
+    history_conflicts: IntGauge("quorate_history_conflicts"),
+        "The processes with another history that claim to be this store.";
     single_copy: IntGauge("quorate_single_copy"),
         "1 on a leader with a witness while only one full member is up to date";
     witness_down: IntGauge("quorate_witness_down"),

@@ -1,0 +1,196 @@
+//! The members of a cluster return after it was recovered or restored without them.
+
+use std::fs;
+
+use futures_util::{StreamExt, stream};
+
+use super::layout::{Layout, STANDBY, Site, WITNESS};
+use crate::common::{
+    command::{put_with_retries, quorate, stdout},
+    faults::network::{From, Rule},
+    remedies::{attempt, fault, refused_step, step},
+    sites::{CUT, Sites},
+    wait_until,
+};
+
+const HAS_REPLACED: &str = "has replaced the cluster of this member";
+
+#[derive(Clone, Debug)]
+struct Row {
+    layout: Layout,
+    survivor: usize,
+    /// The order in which the others return.
+    returning: Vec<usize>,
+}
+
+fn row(layout: Layout, survivor: usize, returning: &[usize]) -> Row {
+    let returning = returning.to_vec();
+    Row {
+        layout,
+        survivor,
+        returning,
+    }
+}
+
+#[tokio::test]
+async fn ordinary_members_stop_beside_their_successor() {
+    run(row(Layout::new(3, None, false), 2, &[0, 1])).await;
+}
+
+#[tokio::test]
+async fn members_with_join_follow_their_successor() {
+    run(row(Layout::new(3, None, true), 0, &[1, 2])).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long search"]
+async fn no_replaced_member_serves_in_any_order_of_return() {
+    let mut rows = Vec::new();
+    for layout in Layout::all() {
+        for survivor in (0..layout.processes()).filter(|at| !layout.is_witness(*at)) {
+            let mut others: Vec<_> = (0..layout.processes())
+                .filter(|at| *at != survivor)
+                .collect();
+            // Each of them returns first once, and last once.
+            let orders = if layout.processes() < 5 {
+                others.len()
+            } else {
+                1
+            };
+            others.rotate_left(survivor % orders);
+            for _ in 0..orders {
+                rows.push(row(layout, survivor, &others));
+                others.rotate_left(1);
+            }
+        }
+    }
+    stream::iter(rows).for_each_concurrent(3, run).await;
+}
+
+async fn run(row: Row) {
+    let Row {
+        layout,
+        survivor,
+        returning,
+    } = row.clone();
+    let mut site = Site::start(layout, &[]).await;
+    site.write(0, "old").await;
+    site.settle().await;
+    site.kill(&returning);
+    site.recover_one_of(&[survivor]).await;
+    site.write(survivor, "new").await;
+
+    site.launch(&returning);
+    for &at in &returning {
+        assert_replaced_before_serving(&site, at).await;
+    }
+    for &at in &returning {
+        if layout.has_join && layout.other.is_none() {
+            assert_eq!(site.keys(at).await, ["new", "old"], "{row:?}");
+        } else {
+            assert!(fault(site.at(at)).await.contains(HAS_REPLACED), "{row:?}");
+        }
+    }
+    assert_eq!(site.keys(survivor).await, ["new", "old"], "{row:?}");
+}
+
+async fn assert_replaced_before_serving(site: &Site, at: usize) {
+    site.logs(at, HAS_REPLACED).await;
+    let log = site.cluster.members[at].log_of_this_run();
+    let (before, _) = log.split_once(HAS_REPLACED).unwrap();
+    assert!(!before.contains("ready to serve"), "{log}");
+}
+
+/// Restores a backup of the cluster as a cluster of one member, in place of the third.
+async fn restore_third(site: &mut Site, backup: &str) {
+    let member = site.at(2);
+    fs::remove_dir_all(&member.data_dir).unwrap();
+    let restore = [
+        "snapshot".to_owned(),
+        "restore".to_owned(),
+        backup.to_owned(),
+        format!("--name={}", member.name),
+        format!("--data-dir={}", member.data_dir.display()),
+        format!("--initial-cluster={}={}", member.name, member.peer_url()),
+        format!("--initial-advertise-peer-urls={}", member.peer_url()),
+    ];
+    step(&site.cluster, &restore).await;
+}
+
+async fn with_backup() -> (Site, String) {
+    let site = Site::start(Layout::new(3, None, false), &[]).await;
+    site.write(0, "saved").await;
+    let backup = site.cluster.dir().join("backup.db").display().to_string();
+    let endpoint = format!("--endpoints={}", site.cluster.members[0].endpoint());
+    let mut save = quorate(&[], &["snapshot", "save", &backup, &endpoint]);
+    stdout(&mut save).await;
+    site.write(0, "later").await;
+    (site, backup)
+}
+
+#[tokio::test]
+async fn restored_cluster_replaces_the_members_that_return() {
+    let (mut site, backup) = with_backup().await;
+    site.kill(&[0, 1, 2]);
+    restore_third(&mut site, &backup).await;
+    site.restart(&[2]).await;
+    site.launch(&[0, 1]);
+    for at in 0..2 {
+        assert_replaced_before_serving(&site, at).await;
+    }
+    assert_eq!(site.keys(2).await, ["saved"]);
+}
+
+#[tokio::test]
+async fn backup_that_is_restored_on_one_machine_does_not_stop_its_cluster() {
+    let (mut site, backup) = with_backup().await;
+    site.kill(&[2]);
+    site.write(0, "later").await;
+    restore_third(&mut site, &backup).await;
+    site.launch(&[2]);
+    site.logs(2, "This member serves no clients").await;
+    assert!(!site.at(2).is_ready());
+    assert_eq!(site.keys(0).await, ["later", "saved"]);
+}
+
+/// The first member has no link to the standby, in either direction.
+#[tokio::test]
+async fn member_learns_of_the_recovery_from_its_peer() {
+    let mut sites = Sites::start(2, STANDBY).await;
+    sites.status_with("Standby m3: at most 0.").await;
+    (0..2).for_each(|at| sites.set_link(at, 2, CUT));
+    let data_dir = sites.remote.data_dir.display().to_string();
+    let recovery = ["recover", "in-place", &data_dir, "--without-silent"];
+    wait_until("the recovery", async || {
+        attempt(&sites.cluster, &recovery).await.0 == 0
+    })
+    .await;
+
+    sites.network.set(From::Member(1), 2, Rule::default());
+    for at in [1, 0] {
+        assert!(fault(sites.at(at)).await.contains(HAS_REPLACED));
+    }
+}
+
+#[tokio::test]
+async fn stale_member_offers_no_recovery_while_the_witness_follows_a_leader() {
+    let mut sites = Sites::start(2, WITNESS).await;
+    sites.cluster.move_leader(0).await;
+    sites.set_link(0, 1, CUT);
+    let write = async |sites: &Sites| {
+        let endpoint = sites.cluster.members[0].endpoint();
+        put_with_retries(&[endpoint], "only", "copy").await;
+    };
+    write(&sites).await;
+    sites.at(0).kill();
+    let has_logged =
+        |sites: &Sites, text| sites.cluster.members[1].log_of_this_run().contains(text);
+    wait_until("the offer", async || has_logged(&sites, "accept the loss")).await;
+
+    sites.restart([0]).await;
+    write(&sites).await;
+    wait_until("the withdrawal", async || has_logged(&sites, "follows one")).await;
+    let data_dir = sites.at(1).data_dir.display().to_string();
+    let recovery = ["recover", "in-place", &data_dir, "--without-silent"];
+    refused_step(&sites.cluster, &recovery, "offers").await;
+}
