@@ -64,7 +64,7 @@ impl TcpGateway {
     /// Forwards the connections of a port until the future is dropped.
     ///
     /// # Errors
-    /// None at present: it never returns. A failed connection is only logged.
+    /// If a thread cannot be started. Otherwise it never returns. A failed connection is only logged.
     pub async fn serve(self, listener: Listener) -> anyhow::Result<()> {
         let gateway = Arc::new(self);
         listener

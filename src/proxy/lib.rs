@@ -6,6 +6,7 @@
 //! | [`grpc`] | forwards gRPC calls, with a cache, merged watches and a namespace |
 //! | [`endpoints`] | the members to forward to, from a list or from DNS |
 //! | [`listener`] | the port of a proxy, and its limit of connections |
+//! | `freezes` | closes the connections of a proxy that was frozen |
 
 #![expect(
     clippy::disallowed_methods,
@@ -13,6 +14,7 @@
 )]
 
 pub mod endpoints;
+mod freezes;
 pub mod gateway;
 pub mod grpc;
 pub mod listener;

@@ -15,6 +15,8 @@ use tokio::{
     task::JoinSet,
 };
 
+use crate::freezes::Freezes;
+
 /// Limit of connections. It is lower if file descriptors are scarce. Further clients wait.
 const CONNECTIONS_MAX: u64 = 1 << 20;
 /// File descriptors that are not used for connections.
@@ -64,7 +66,7 @@ impl Listener {
     /// Serves each connection in a separate task.
     ///
     /// # Errors
-    /// None at present: it never returns. A failed connection is only logged.
+    /// If a thread cannot be started. Otherwise it never returns. A failed connection is only logged.
     pub async fn run(self, serve: &dyn Fn(Socket) -> Serving) -> anyhow::Result<()> {
         self.run_with_tls(None, &|accepted| serve(accepted.socket))
             .await
@@ -80,12 +82,14 @@ impl Listener {
         listener.tls = tls;
         let slots = Slots::new(connections_max())
             .closing_idle(FULL_INTERVAL, move || self.is_full.notify_waiters());
+        let freezes = Freezes::watch().context("cannot start a thread")?;
         let task_for = |accepted: Accepted| {
             let client = remote_name(accepted.remote);
             let serving = accepted.prepare().map(serve);
+            let freezes = Arc::clone(&freezes);
             ConnectionTask::on_this_runtime(async move {
                 let ended = match serving {
-                    Ok(serving) => serving.await,
+                    Ok(serving) => freezes.serve_until_frozen(serving).await,
                     Err(error) => Err(error.into()),
                 };
                 if let Err(error) = ended {

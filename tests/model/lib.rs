@@ -7,6 +7,7 @@
 //! |---|---|---|
 //! | `consensus` | `Node`, `Witness`, `InFlight`, `recover`, `is_logged`, `start_after_repair` | bound proposals, applying before the sync, repair, the witness |
 //! | `founding` | `entering::decide` | founding with `--join` |
+//! | `freezes` | `Freezes`, `Confirmation` | writes that are cancelled during a freeze |
 //! | `revisions` | `RevisionRaise` | the first revision after a restore |
 //!
 //! Each mechanism has a planted bug, which the model must find. `docs/internals/model.md` has the
@@ -16,6 +17,7 @@
 
 mod consensus;
 mod founding;
+mod freezes;
 mod revisions;
 
 use stateright::{Checker, Expectation, Model};

@@ -29,6 +29,7 @@ use super::{
     },
     commit_check::announce_overdue,
     consensus::{
+        freezes::Freezes,
         group_writer::StartWriter,
         node_loop::{LoopOptions, NodeLoop, OnEffects, Wiring},
         pending_requests::{PendingRequests, first_proposal_id},
@@ -136,7 +137,9 @@ impl Assembly {
         ));
         let (flush, woken) = FlushSignal::new(config.warning_apply_duration);
         let (tasks, task_queue) = unbounded_channel();
+        let freezes = Arc::new(Freezes::new(options.tick));
         let wiring = Wiring {
+            freezes: Arc::clone(&freezes),
             apply: send_tasks(tasks, clock.clone()),
             transport: Arc::clone(&transport),
             dropped: {
@@ -199,6 +202,7 @@ impl Assembly {
                 users: Users::default(),
                 write_queue: WriteQueue::default(),
                 pending_requests: Arc::clone(&pending_requests),
+                freezes,
             },
             disk: DiskParts {
                 flush: flush.clone(),

@@ -40,6 +40,7 @@ use super::{
     },
     apply::apply_progress::ApplyProgress,
     consensus::{
+        freezes::Freezes,
         node_handle::NodeHandle,
         pending_requests::{Delivery, PendingRequests, ReplyMemory},
         shared_reads::SharedReads,
@@ -94,6 +95,7 @@ pub struct AdmissionParts {
     pub write_queue: WriteQueue,
     /// The proposals that wait for their outcome.
     pub pending_requests: Arc<PendingRequests>,
+    pub freezes: Arc<Freezes>,
 }
 
 impl AdmissionParts {
@@ -242,7 +244,13 @@ impl ServerHandle {
         // etcd 3.4 serves clients of the v2 API that have closed their sending side.
         let needs_client = !matches!(command, Command::Tree(_));
         drop(command);
-        let permit = self.admit_write(deposit, user, writer).await?;
+        let mut permit = self.admit_write(deposit, user, writer).await?;
+        if !self.is_confirmed(writer) {
+            // A client that does not answer must not keep the capacity from others.
+            drop(permit);
+            // The future is boxed, so that it does not enlarge the future of every write.
+            permit = Box::pin(self.admit_after_freeze(deposit, user, writer)).await?;
+        }
         if needs_client && writer.has_gone() {
             return Err(Unavailable::ClientGone);
         }
@@ -341,6 +349,37 @@ impl ServerHandle {
             Ok(None)
         };
         admitted.inspect_err(|_| self.metrics.writes_refused.inc())
+    }
+
+    /// Whether the client cannot have cancelled its write unnoticed, during a freeze of this member.
+    fn is_confirmed(&self, writer: Writer<'_>) -> bool {
+        let freezes = &self.admission.freezes;
+        let is_confirmed = |connection| freezes.is_confirmed(connection, self.clock.now());
+        writer.confirmation.is_none_or(is_confirmed)
+    }
+
+    /// Like [`Self::admit_write`], but first waits until the client is known to be still there.
+    async fn admit_after_freeze(
+        &self,
+        deposit: Option<Deposit>,
+        user: &str,
+        writer: Writer<'_>,
+    ) -> Result<Option<WritePermit>, Unavailable> {
+        let admitted = async {
+            loop {
+                if let Some(connection) = writer.confirmation {
+                    let confirmed = self.admission.freezes.confirm(connection);
+                    let confirmed = writer.unless_gone(confirmed).await;
+                    confirmed.ok_or(Unavailable::ClientGone)?;
+                }
+                let permit = self.admit_write(deposit, user, writer).await?;
+                if self.is_confirmed(writer) {
+                    return Ok(permit);
+                }
+            }
+        };
+        let admitted = self.clock.timeout(self.config.request_timeout(), admitted);
+        admitted.await.unwrap_or(Err(Unavailable::NotProposed))
     }
 
     /// Waits behind the other connections of the user, and then behind other users.

@@ -111,6 +111,7 @@ pub fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
             users: super::admission::users::Users::default(),
             write_queue: super::admission::write_queue::WriteQueue::default(),
             pending_requests: Arc::new(PendingRequests::new(0, timeout)),
+            freezes: Arc::new(super::consensus::freezes::Freezes::new(timeout)),
         },
         disk: DiskParts {
             compact_hashes: Arc::new(CompactHashes::new(Arc::clone(&sweep), flush.clone()).0),

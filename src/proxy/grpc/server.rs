@@ -32,7 +32,7 @@ impl Proxy {
     /// Serves clients until the future is dropped. The port `metrics` serves only the HTTP pages.
     ///
     /// # Errors
-    /// None at present: it never returns. A failed connection is only logged.
+    /// If a thread cannot be started. Otherwise it never returns. A failed connection is only logged.
     pub async fn serve(self, clients: Binding, metrics: Option<Binding>) -> anyhow::Result<()> {
         let proxy = Arc::new(self);
         let metrics = async {

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use rustix::process::{Pid, Signal, kill_process};
 use tempfile::NamedTempFile;
 use tokio::process::{Child, Command};
 
@@ -15,7 +16,7 @@ use super::{
 pub struct Proxy {
     pub address: String,
     log: NamedTempFile,
-    _child: Child,
+    child: Child,
 }
 
 pub fn command(kind: &str, endpoints: &[String], flags: &[&str]) -> Command {
@@ -54,6 +55,12 @@ pub async fn refusal(kind: &str, flags: &[&str]) -> String {
 }
 
 impl Proxy {
+    pub fn signal(&self, signal: Signal) {
+        let id = self.child.id().expect("the proxy runs");
+        let pid = Pid::from_raw(id.cast_signed()).expect("it is not 0");
+        kill_process(pid, signal).unwrap();
+    }
+
     pub async fn start(command: &mut Command) -> Self {
         let address = format!("127.0.0.1:{}", free_ports(1)[0]);
         let log = NamedTempFile::new().unwrap();
@@ -65,7 +72,7 @@ impl Proxy {
         let proxy = Self {
             address,
             log,
-            _child: child,
+            child,
         };
         proxy
             .wait_for_log(&format!("\"address\":\"{}\"", proxy.address))

@@ -11,6 +11,7 @@ mod old_leader;
 mod slow_apply;
 #[cfg(target_os = "linux")]
 mod stalled_disk;
+mod thawed;
 
 use crate::common::{
     ServerCommand,

@@ -53,6 +53,8 @@ pub struct RequestCredentials {
     moves_on: bool,
     /// See [`Writer::client_gone`].
     client_gone: Option<CancellationToken>,
+    /// See [`Self::without_client`].
+    outlives_client: bool,
     /// See [`Writer::reserved_bytes`].
     reserved_bytes: usize,
     /// The charge for a large message. An audited write keeps it after its client has disconnected.
@@ -165,6 +167,7 @@ impl RequestCredentials {
     pub(crate) fn without_client(self) -> Self {
         Self {
             client_gone: None,
+            outlives_client: true,
             ..self
         }
     }
@@ -352,7 +355,9 @@ impl RequestCredentials {
 
     /// Returns the client as the queue of writes sees it.
     pub fn writer(&self) -> Writer<'_> {
+        let awaited_by = self.usage().filter(|_| !self.outlives_client);
         Writer {
+            confirmation: awaited_by.map(|usage| &usage.confirmation),
             account: self.usage().map(|usage| usage.writes()),
             memory: self.usage().map(|usage| &usage.memory),
             is_charged: self.message.is_some(),

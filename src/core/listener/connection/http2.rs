@@ -5,7 +5,7 @@
 use std::{
     pin::Pin,
     sync::Arc,
-    task::{Context, Poll, Waker, ready},
+    task::{Context, Poll, ready},
     time::{Duration, Instant},
 };
 
@@ -18,10 +18,15 @@ use http::{Request, Response};
 use http_body::Body;
 use parking_lot::Mutex;
 use quorate_net::tls::Stream;
+use quorate_runtime::clock::now;
+use quorate_server::consensus::freezes::Confirmation;
 use tokio::time::{sleep, sleep_until};
 
 use super::{calls::CallQueue, socket::ClientStream};
-use crate::{body::Incoming, limits::connections::UnreadData};
+use crate::{
+    body::Incoming,
+    limits::connections::{ConnectionUsage, UnreadData},
+};
 
 /// The most that a waiting call claims of the window of its connection: one frame.
 const CLAIMED_BYTES_MAX: usize = 16 * 1024;
@@ -167,11 +172,30 @@ impl<B: Body<Data = UnreadData> + Unpin> Sending<B> {
     }
 }
 
+/// Sends a ping whenever a confirmation is requested. Its answer follows all cancellations that the
+/// client has sent before. It never returns.
+pub(super) async fn confirm_by_pings(
+    mut pings: PingPong,
+    usage: &Arc<ConnectionUsage>,
+    calls: CallQueue,
+) -> ! {
+    loop {
+        usage.confirmation.requested().await;
+        let sent = now();
+        // After an error, the connection ends and reports it.
+        if pings.ping(Ping::opaque()).await.is_ok() {
+            let usage = Arc::clone(usage);
+            // The cancelled calls are in the queue by now, so they end first.
+            calls.add(async move { usage.confirmation.advance(sent) });
+        }
+    }
+}
+
 /// Returns when the client has sent nothing for `interval`, and nothing within `timeout` after a
 /// ping. If one of them is zero, it never returns. Source: gRPC for Go,
 /// `keepalive.ServerParameters`.
 pub(super) async fn wait_until_silent(
-    mut pings: PingPong,
+    pings: &Confirmation,
     last_read: Arc<Mutex<Instant>>,
     interval: Duration,
     timeout: Duration,
@@ -182,10 +206,8 @@ pub(super) async fn wait_until_silent(
         let before = last_read();
         sleep_until(due.into()).await;
         if last_read() == before {
-            // h2 refuses a ping while the answer to the last one is missing. That is then awaited
-            // instead.
-            let _ = pings.poll_pong(&mut Context::from_waker(Waker::noop()));
-            let _ = pings.send_ping(Ping::opaque());
+            // If the answer to the last ping is missing, that is awaited instead.
+            pings.request();
             let mut left = timeout;
             while last_read() == before {
                 if left.is_zero() {

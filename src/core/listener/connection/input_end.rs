@@ -5,15 +5,22 @@
 //!
 //! - The end is hidden from hyper until the responses of short calls are sent.
 //! - While hyper does not read, the connection reads ahead to find the end.
+//! - After a freeze of the member, a write waits for an end that may be on its way.
 
 use std::{
     io,
     pin::{Pin, pin},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     task::{Context, Poll, ready},
     time::Duration,
 };
 
 use bytes::{BufMut, BytesMut};
+use quorate_runtime::clock::now;
+use quorate_server::consensus::freezes::Confirmation;
 use tokio::{
     io::{AsyncRead, AsyncReadExt},
     time::{Sleep, sleep},
@@ -27,6 +34,8 @@ use crate::{counter::Counter, http1_body::OpenBodies};
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(10);
 /// The most that is read ahead. An end behind further bytes is found only after the call.
 const READ_AHEAD_BYTES_MAX: usize = 4096;
+/// How long after a request the end of the input may arrive, if both have waited for a thaw.
+const END_DELAY_MAX: Duration = Duration::from_millis(50);
 
 /// What an HTTP/1 connection shares with its calls.
 #[derive(Clone, Default)]
@@ -41,6 +50,27 @@ pub(super) struct Http1Calls {
     pub input_ended: CancellationToken,
     /// Cancelled when hyper has read all of the input.
     pub input_consumed: CancellationToken,
+    /// Whether more bytes follow the present request than are read ahead.
+    pub is_end_hidden: Arc<AtomicBool>,
+}
+
+impl Http1Calls {
+    /// Confirms the connection on request, if its input does not end. It never returns.
+    ///
+    /// HTTP/1 has no ping. So a client counts as gone if its further requests may hide the end.
+    pub(super) async fn confirm_open_input(&self, confirmation: &Confirmation) -> ! {
+        loop {
+            confirmation.requested().await;
+            let began = now();
+            sleep(END_DELAY_MAX).await;
+            if self.is_end_hidden.load(Ordering::Relaxed) {
+                self.input_ended.cancel();
+            }
+            if !self.input_ended.is_cancelled() {
+                confirmation.advance(began);
+            }
+        }
+    }
 }
 
 /// The state of one connection.
@@ -95,7 +125,10 @@ impl InputEnd {
         let has_short_call = self.calls.short.get() > 0;
         let has_call = has_short_call || self.calls.waiting.get() > 0;
         let has_whole_request = has_call && self.calls.open_bodies.poll_none(cx).is_ready();
-        if !has_whole_request || self.read_ahead(io, cx).is_pending() {
+        let has_ended = has_whole_request && self.read_ahead(io, cx).is_ready();
+        let is_full = self.ahead.len() >= READ_AHEAD_BYTES_MAX;
+        self.calls.is_end_hidden.store(is_full, Ordering::Relaxed);
+        if !has_ended {
             return Ok(());
         }
         self.calls.input_ended.cancel();

@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     calls::{CallQueue, WithCalls},
-    http2::{Http2Connection, wait_until_silent},
+    http2::{Http2Connection, confirm_by_pings, wait_until_silent},
     info::ConnectionInfo,
     input_end::Http1Calls,
     socket::ClientStream,
@@ -55,7 +55,17 @@ pub(crate) async fn handle_requests(
     let close = &mut close_requested;
     let serving = async {
         match info.calls.clone() {
-            None => serve_http1(io, handler, stop, close).await,
+            None => {
+                let calls = Http1Calls {
+                    input_ended: info.input_ended.clone().unwrap_or_default(),
+                    ..Http1Calls::default()
+                };
+                tokio::select! {
+                    biased;
+                    () = serve_http1(io, handler, calls.clone(), stop, close) => {}
+                    never = calls.confirm_open_input(&info.usage.confirmation) => never,
+                }
+            }
             Some(calls) => {
                 let ended = serve_http2(&mut io, handler, calls, stop, close).await;
                 if matches!(ended, Ended::Normally) {
@@ -98,14 +108,11 @@ fn report(ended: Ended, info: &ConnectionInfo) {
 async fn serve_http1(
     mut io: ClientStream<Stream>,
     handler: RequestHandler,
+    calls: Http1Calls,
     stop: &CancellationToken,
     close: &mut oneshot::Receiver<CloseReason>,
 ) {
     let info = Arc::clone(&handler.connection);
-    let calls = Http1Calls {
-        input_ended: info.input_ended.clone().unwrap_or_default(),
-        ..Http1Calls::default()
-    };
     io.serve_calls(calls.clone());
     let stopping = stop.clone();
     let service =
@@ -200,8 +207,10 @@ async fn serve_http2(
     let Ok(mut h2) = h2_server(limits.streams_max).handshake(io).await else {
         return Ended::Normally;
     };
+    let pings = h2.ping_pong().expect("it is taken once");
+    let confirming = confirm_by_pings(pings, &info.usage, calls.clone());
     let silent = wait_until_silent(
-        h2.ping_pong().expect("it is taken once"),
+        &info.usage.confirmation,
         last_read,
         limits.ping_interval,
         limits.ping_timeout,
@@ -218,6 +227,7 @@ async fn serve_http2(
     tokio::select! {
         ended = serving => ended,
         () = silent => Ended::Normally,
+        never = confirming => never,
     }
 }
 

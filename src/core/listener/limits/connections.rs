@@ -20,9 +20,10 @@ use bytes::{Buf, Bytes};
 use http::{HeaderMap, HeaderValue};
 use parking_lot::Mutex;
 use quorate_platform::undelivered_bytes;
-use quorate_runtime::clock::Clock;
+use quorate_runtime::clock::{Clock, now};
 use quorate_server::{
     Account, CHECK_INTERVAL, Charge, MemoryBudget, Phase, Unavailable, WriteAccount,
+    consensus::freezes::Confirmation,
 };
 use tokio::sync::oneshot;
 
@@ -134,6 +135,7 @@ impl Connections {
         let usage = Arc::new(ConnectionUsage {
             memory: self.budget.account(),
             writes: WriteAccount::default(),
+            confirmation: Confirmation::new(now()),
             client,
         });
         let (close, close_requested) = oneshot::channel();
@@ -234,6 +236,7 @@ impl Connections {
 pub struct ConnectionUsage {
     pub memory: Arc<Account>,
     writes: WriteAccount,
+    pub confirmation: Confirmation,
     pub client: Client,
 }
 

@@ -6,8 +6,10 @@
 //! - [`shared_reads`] lets linearizable reads wait for one read index together.
 //! - [`group_writer`] writes the Raft log in the background.
 //! - [`pending_requests`] has the requests that wait for the outcome of their proposal.
+//! - [`freezes`] holds writes back after a freeze, until their cancellations are read.
 //! - [`measured_log`] measures how long writes to the Raft log take.
 
+pub mod freezes;
 pub mod group_writer;
 pub(crate) mod mailbox;
 pub(crate) mod measured_log;

@@ -42,7 +42,7 @@ use super::{
     memory::{Account, Charge},
     write_deposit::{CAPACITY, Deposit, WORK_PER_BYTE, Work},
 };
-use crate::unavailable::Unavailable;
+use crate::{consensus::freezes::Confirmation, unavailable::Unavailable};
 
 /// The writes of a member that wait or are in progress.
 #[derive(Default)]
@@ -69,6 +69,8 @@ pub struct Writer<'a> {
     pub refuse_after: Option<Duration>,
     /// Cancelled when the client has gone, if the write's future is not dropped then.
     pub client_gone: Option<&'a CancellationToken>,
+    /// The connection, unless the write continues without its client.
+    pub confirmation: Option<&'a Confirmation>,
     /// The bytes that are charged in advance for the lists in the reply.
     pub reserved_bytes: usize,
 }

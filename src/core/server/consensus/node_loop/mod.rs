@@ -47,6 +47,7 @@ use self::{
     reads::PendingReads, ticks::Heartbeats,
 };
 use super::{
+    freezes::Freezes,
     group_writer::{GroupWriter, StartWriter},
     mailbox::{Inbox, Mailbox, WakeOn},
     node_handle::{NodeHandle, PublishedStatus, TRANSFER_TIMEOUT},
@@ -95,6 +96,7 @@ pub struct Wiring {
     /// Called once, when there is another member for the first time.
     pub start_writer: StartWriter,
     pub clock: Clock,
+    pub freezes: Arc<Freezes>,
     pub metrics: Arc<Metrics>,
 }
 
@@ -112,6 +114,8 @@ pub struct NodeLoop {
     writer: Option<Box<dyn GroupWriter>>,
     /// Number of the last write that was passed to the writer; 0 if all are durable.
     writing: u64,
+    /// Whether proposals wait in this turn, because their cancellations may be unread after a freeze.
+    is_thawing: bool,
     mailbox: Arc<Mailbox>,
     inbox: Inbox,
     published: Arc<PublishedStatus>,
@@ -201,6 +205,7 @@ impl NodeLoop {
             log,
             writer: None,
             writing: 0,
+            is_thawing: false,
             mailbox,
             inbox: Inbox::default(),
             published,
@@ -336,6 +341,7 @@ impl NodeLoop {
     pub fn turn(&mut self) -> Result<Turn, LogFault> {
         self.mailbox.take(&mut self.inbox);
         let now = self.wiring.clock.now();
+        self.is_thawing = self.wiring.freezes.holds_proposals(now);
         let mut inbox = std::mem::take(&mut self.inbox);
         let notices = self.commit_notices.release(&inbox.messages, now);
         if !notices.is_empty() {
@@ -389,6 +395,9 @@ impl NodeLoop {
             // Each caller decides how long its client should wait here.
             self.reads.fail(Unavailable::NoLeader);
         }
+        self.wiring
+            .freezes
+            .expect_ticks(!self.needs_no_ticks(), now);
         Ok(Turn::Continue)
     }
 

@@ -36,7 +36,8 @@ impl NodeLoop {
         let leads = status.role == Role::Leader;
         self.queued_proposals
             .set_leading_term(leads.then_some(status.term));
-        if status.leader == 0 || status.is_cut_off {
+        // What a leader has queued precedes all later writes, so it need not be held.
+        if status.leader == 0 || status.is_cut_off || (self.is_thawing && !leads) {
             return false;
         }
         self.queued_proposals.offer(|owners, proposals| {
@@ -89,7 +90,7 @@ impl NodeLoop {
 
     /// Repeats the requests to the leader if a link has reported a loss.
     pub(super) fn resend_if_due(&mut self, now: Instant) {
-        if !self.resending.is_due || self.resending.is_paused {
+        if !self.resending.is_due || self.resending.is_paused || self.is_thawing {
             return;
         }
         self.resending.is_due = false;
@@ -117,7 +118,7 @@ impl NodeLoop {
         if resending.oldest != oldest {
             resending.oldest = oldest;
             resending.oldest_ticks = 0;
-        } else if resending.oldest_ticks >= LATE_TICKS {
+        } else if resending.oldest_ticks >= LATE_TICKS && !self.is_thawing {
             resending.oldest_ticks = 0;
             self.resend_proposals(LATE_BYTES_MAX);
         }

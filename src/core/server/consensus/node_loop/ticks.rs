@@ -67,6 +67,7 @@ impl NodeLoop {
             && self.queued_proposals.is_empty()
             && self.queued_changes.is_empty()
             && self.stop_deadline.is_none()
+            && !self.wiring.freezes.needs_ticks(self.last_tick)
     }
 
     /// Ticks once for each interval that has passed, up to a limit. Returns when the next tick is

@@ -29,6 +29,7 @@ use quorate_testing::{
 use super::{TIMEOUT, options};
 use crate::{
     consensus::{
+        freezes::Freezes,
         group_writer::group_writer,
         node_handle::NodeHandle,
         node_loop::{LoopOptions, NodeLoop, Wiring},
@@ -91,6 +92,7 @@ fn member_with(
     let (dropped_in, dropped) = unbounded();
     let (faults_in, faults) = unbounded();
     let wiring = Wiring {
+        freezes: Arc::new(Freezes::new(Duration::from_hours(1))),
         on_effects: Box::new(|_| {}),
         space_for_backlog: Box::new(|| u64::MAX),
         may_have_etcd: Box::new(|| false),

@@ -22,6 +22,7 @@ use quorate_testing::{MemoryLog, SimulatedClock};
 
 use super::options;
 use crate::consensus::{
+    freezes::Freezes,
     group_writer::{GroupWriter, Persisted},
     node_handle::NodeHandle,
     node_loop::{LoopOptions, NodeLoop, Wiring},
@@ -99,6 +100,7 @@ impl Stepped {
         let unix_millis = quorate_runtime::clock::unix_millis();
         let clock = Arc::new(SimulatedClock::new(Instant::now(), unix_millis));
         let wiring = Wiring {
+            freezes: Arc::new(Freezes::new(Duration::from_hours(1))),
             on_effects: Box::new(|_| {}),
             space_for_backlog: Box::new(|| u64::MAX),
             may_have_etcd: Box::new(|| false),
@@ -489,4 +491,25 @@ fn timer_of_a_follower_stays_behind_the_heartbeats() {
         }
         assert_eq!(follower.handle.status().role, Role::Candidate);
     }
+}
+
+/// The cancellation of such a proposal may still be in its client's socket.
+#[test]
+fn follower_holds_the_proposal_that_a_freeze_has_found_in_its_mailbox() {
+    let mut follower = Stepped::new();
+    follower.receive(wire::Message {
+        r#type: message_type::HEARTBEAT,
+        term: 2,
+        ..Default::default()
+    });
+    follower.handle.queue_proposal(7, "put".into()).unwrap();
+    let mut is_forwarded_after = |pause| {
+        let clock = &follower.clock;
+        clock.set(clock.now() + pause, clock.unix_millis());
+        follower.settle();
+        let sent = follower.sent.0.lock();
+        sent.iter().any(|it| it.r#type == message_type::PROPOSE)
+    };
+    assert!(!is_forwarded_after(Duration::from_mins(90)));
+    assert!(is_forwarded_after(Duration::from_secs(1)));
 }
