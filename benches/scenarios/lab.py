@@ -88,7 +88,10 @@ class Member:
         self.log = tempfile.TemporaryFile()
 
     def launch(self):
-        self.process = subprocess.Popen(self.command, stderr=self.log)
+        # Later clusters may begin in the same folder, so their markers are not kept.
+        self.state = tempfile.TemporaryDirectory()
+        variables = os.environ | {"XDG_STATE_HOME": self.state.name}
+        self.process = subprocess.Popen(self.command, stderr=self.log, env=variables)
 
     def start(self):
         self.launch()

@@ -85,7 +85,10 @@ backup:
 restore:
   # If no member has data, the cluster begins with the backup at this URL.
   url: ""
-  # A timeline of `quorate backup list`, or "newest", if the backup has several.
+  # Without that URL, members that have all lost their volumes restore backup.url. They then get
+  # backupStore too. An encrypted backup needs identitySecret, and one on a claim is not used.
+  fromOwnBackup: true
+  # A timeline of `quorate backup list`, or "newest", which is the default for the own backup.
   timeline: ""
   # A Secret whose key "identity" decrypts the backup.
   identitySecret: ""

@@ -195,7 +195,9 @@ impl Member {
     fn start(name: String, dir: &Path, flags: &[(&str, String)]) -> Result<Self, CliError> {
         let log = dir.join(format!("{name}.log"));
         let mut command = Command::new(env::current_exe()?);
-        command.arg0("quorate").arg("serve");
+        command
+            .arg0("quorate")
+            .args(["serve", "--marker-file=none"]);
         command.args(
             flags
                 .iter()

@@ -1,6 +1,6 @@
 //! `--initial-restore`: the backup with which a member founds a cluster.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use quorate_core::startup::FetchSnapshot;
 
@@ -25,7 +25,7 @@ pub struct Backups {
     pub without_secrets: fn(&str) -> String,
 }
 
-/// Returns the function that downloads the backup, if one is given.
+/// Returns the function that downloads the backup, if a cluster is to be founded with one.
 ///
 /// # Errors
 /// If the flags can never work. A member with data reports that too, so that the mistake does not
@@ -33,6 +33,7 @@ pub struct Backups {
 pub(super) fn fetcher(
     settings: &Settings,
     backups: Backups,
+    marker: Option<&Path>,
 ) -> anyhow::Result<Option<FetchSnapshot>> {
     let restore = InitialRestore {
         url: settings.get(flags::INITIAL_RESTORE),
@@ -42,5 +43,8 @@ pub(super) fn fetcher(
     if restore.url.is_empty() {
         return Ok(None);
     }
-    (backups.fetcher)(restore).map(Some)
+    let fetch = (backups.fetcher)(restore)?;
+    let is_wanted =
+        !settings.get(flags::INITIAL_RESTORE_AFTER_LOSS) || marker.is_some_and(Path::is_file);
+    Ok(is_wanted.then_some(fetch))
 }

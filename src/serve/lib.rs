@@ -10,6 +10,7 @@
 //! - [`settings`] holds their values, and reads the command line.
 //! - [`sources`] adds the environment or the configuration file.
 //! - [`config`] checks the values together, and converts them.
+//! - [`marker`] chooses the place of the file which shows that a member has had data.
 //! - [`welcome`] has the text of a first start on a terminal.
 //! - [`signals`] stops the server, and [`restart`] starts it again for a repair.
 //! - [`urls`], [`name_server`], [`notify`] and [`open_files`] also serve the proxies and other commands.
@@ -25,6 +26,7 @@ mod error;
 mod flags;
 mod help;
 mod initial_restore;
+mod marker;
 mod memory;
 pub mod name_server;
 pub mod notify;
@@ -126,6 +128,7 @@ fn start(
     }
     let mut server = server?;
     server.command_line = without_secrets(args, backups.without_secrets);
+    server.marker_file = marker::path(settings, program, &server.data_dir);
     server.keeps_forced_revision = program != Program::Quorate;
     if settings.source(flags::ENABLE_V2).is_none() {
         // An operator who expects etcd, or turns the JSON gateway off, expects no keys at `/v2/`.
@@ -155,7 +158,11 @@ fn start(
             }
         }),
         set_log_level: Some(set_log_level),
-        initial_snapshot: initial_restore::fetcher(settings, backups)?,
+        initial_snapshot: initial_restore::fetcher(
+            settings,
+            backups,
+            server.marker_file.as_deref(),
+        )?,
     };
     match startup::run(server, stop, hooks) {
         Err(startup::ServeError::Damaged(reason)) if !signalled.is_cancelled() => {

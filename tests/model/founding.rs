@@ -24,6 +24,8 @@ struct Process {
     cluster: u64,
     /// The ids in its member list, by position; all 0 until it has received the log.
     members: [u64; 3],
+    /// Whether it has served a cluster. That outlasts its disk.
+    has_marker: bool,
 }
 
 /// The answers of the other two processes. `None` is a lost answer.
@@ -36,6 +38,8 @@ struct State {
     surveys: [(Answers, Answers); 3],
     lost_disks: u64,
     lost_answers: u8,
+    /// Whether a cluster was founded after another one had served.
+    is_founded_again: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +51,8 @@ enum Action {
     Add(usize, usize),
     /// The first process sends its log to the second.
     Replicate(usize, usize),
+    /// A member with data opens its client port.
+    Serve(usize),
     LoseDisk(usize),
 }
 
@@ -56,6 +62,15 @@ struct Founding {
     lost_answers_max: u8,
     /// The planted bug is to found a cluster after a single survey.
     confirms_survey: bool,
+    markers: Markers,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Markers {
+    Off,
+    Reported,
+    /// The planted bug is that a founder checks only its own marker.
+    OnlyOwn,
 }
 
 impl Process {
@@ -64,6 +79,7 @@ impl Process {
             id,
             cluster: 0,
             members: [0; 3],
+            has_marker: false,
         }
     }
 
@@ -79,7 +95,10 @@ impl Process {
         };
         let members = self.members.into_iter().zip(URLS).filter(|it| it.0 != 0);
         let standing = match self.cluster {
-            0 => Standing::Newcomer(NewcomerReport::default()),
+            0 => Standing::Newcomer(NewcomerReport {
+                marker: self.has_marker.then(String::new),
+                ..NewcomerReport::default()
+            }),
             cluster_id => Standing::Member(MemberReport {
                 cluster_id,
                 members: members.map(known).collect(),
@@ -103,9 +122,14 @@ fn others(at: usize) -> impl Iterator<Item = usize> {
 impl Founding {
     fn decide(&self, state: &mut State, at: usize) {
         let (answers, previous) = std::mem::take(&mut state.surveys[at]);
+        let has_served = state.processes.iter().any(|it| it.has_marker);
         let own = &mut state.processes[at];
         let mut survey = Survey::new(own.report(at));
         for (other, answer) in others(at).zip(&answers) {
+            let answer = answer.map(|it| Process {
+                has_marker: it.has_marker && self.markers == Markers::Reported,
+                ..it
+            });
             let report = answer.map(|it| it.report(other)).ok_or_else(String::new);
             survey.answers.insert(URLS[other].to_owned(), report);
         }
@@ -116,6 +140,7 @@ impl Founding {
             Decision::Enter(Entry::Found) => {
                 own.cluster = own.id;
                 own.members[at] = own.id;
+                state.is_founded_again |= has_served;
             }
             Decision::Enter(Entry::Join { cluster_id, .. }) => own.cluster = cluster_id,
             Decision::Apply { .. } | Decision::Wait(_) => {}
@@ -133,6 +158,7 @@ impl Model for Founding {
             surveys: Default::default(),
             lost_disks: 0,
             lost_answers: 0,
+            is_founded_again: false,
         }]
     }
 
@@ -140,6 +166,9 @@ impl Model for Founding {
         for (at, process) in state.processes.iter().enumerate() {
             if state.lost_disks < self.lost_disks_max {
                 actions.push(Action::LoseDisk(at));
+            }
+            if self.markers != Markers::Off && process.has_data() && !process.has_marker {
+                actions.push(Action::Serve(at));
             }
             if process.cluster == 0 && state.surveys[at].0.len() == 2 {
                 actions.push(Action::Decide(at));
@@ -176,10 +205,14 @@ impl Model for Founding {
             Action::Replicate(leader, to) => {
                 state.processes[to].members = state.processes[leader].members;
             }
+            Action::Serve(at) => state.processes[at].has_marker = true,
             Action::LoseDisk(at) => {
                 state.lost_disks += 1;
                 let number = state.processes[at].id + 3;
-                state.processes[at] = Process::new(self.kinds[at].id_from(number));
+                state.processes[at] = Process {
+                    has_marker: state.processes[at].has_marker,
+                    ..Process::new(self.kinds[at].id_from(number))
+                };
                 state.surveys[at] = Default::default();
             }
         }
@@ -196,6 +229,10 @@ impl Model for Founding {
             Property::always("no witness founds a cluster", |_, state: &State| {
                 state.processes.iter().all(|it| !is_witness(it.cluster))
             }),
+            Property::always(
+                "no cluster follows one that has served",
+                |_, state: &State| !state.is_founded_again,
+            ),
             Property::sometimes("all have joined", |_, state: &State| {
                 let first = state.processes[0].cluster;
                 first != 0 && state.processes.iter().all(|it| it.cluster == first)
@@ -209,6 +246,13 @@ const THREE_FULL_MEMBERS: Founding = Founding {
     lost_disks_max: 2,
     lost_answers_max: 1,
     confirms_survey: true,
+    markers: Markers::Off,
+};
+
+const WITH_MARKERS: Founding = Founding {
+    lost_answers_max: 0,
+    markers: Markers::Reported,
+    ..THREE_FULL_MEMBERS
 };
 
 #[test]
@@ -231,4 +275,18 @@ fn founding_after_a_single_survey_is_found() {
         ..THREE_FULL_MEMBERS
     });
     assert_eq!(state.lost_disks, 2, "{state:?}");
+}
+
+#[test]
+fn members_that_lost_their_disks_found_no_empty_cluster() {
+    exhaust(WITH_MARKERS);
+}
+
+#[test]
+fn founder_that_checks_only_its_own_marker_is_found() {
+    let state = find_violation(Founding {
+        markers: Markers::OnlyOwn,
+        ..WITH_MARKERS
+    });
+    assert!(state.is_founded_again, "{state:?}");
 }

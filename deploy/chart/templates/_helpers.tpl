@@ -33,6 +33,26 @@
 {app.kubernetes.io/name: quorate-backup, app.kubernetes.io/instance: {{ quote .Release.Name }}}
 {{- end }}
 
+{{- define "quorate.foundedLabels" -}}
+{app.kubernetes.io/name: quorate-founded, app.kubernetes.io/instance: {{ quote .Release.Name }}}
+{{- end }}
+
+{{/*
+The backup with which the members found a cluster: restore.url, or else their own if they can read
+it. A claim may not be mountable on their nodes.
+*/}}
+{{- define "quorate.restoreUrl" -}}
+{{- $restore := .Values.restore }}
+{{- $volume := .Values.backupStore.volume | default dict }}
+{{- $isClaim := or (hasKey $volume "persistentVolumeClaim") (hasKey $volume "ephemeral") }}
+{{- $hasKey := or (not .Values.backup.recipient) $restore.identitySecret }}
+{{- if $restore.url }}
+{{- $restore.url }}
+{{- else if and (dig "fromOwnBackup" true $restore) $hasKey (not $isClaim) }}
+{{- .Values.backup.url | default "" }}
+{{- end }}
+{{- end }}
+
 {{/* Takes the root context and the end of the object's name. */}}
 {{- define "quorate.metadata" -}}
 {{- $release := (first .).Release -}}
@@ -133,6 +153,7 @@ securityContext:
 - --listen-peer-urls={{ include "quorate.scheme" . }}://0.0.0.0:2380
 - --listen-metrics-urls=http://0.0.0.0:2381
 - --join-file=/etc/quorate/members/urls
+- --marker-file=/etc/quorate/members/founded
 - --no-founding-file=/etc/quorate/members/rolled-back
 - --stop-wait={{ .Values.stopWaitSeconds }}s
 {{- if .Values.tls.enabled }}
@@ -161,10 +182,11 @@ readinessProbe:
 {{- end }}
 
 {{- define "quorate.membersVolume" -}}
-# One volume has both, so a member never sees the list of a rollback without its mark.
+# One volume has all, so a member never sees the list of a rollback without its mark.
 - name: members
   projected:
     sources:
       - configMap: {name: {{ .Release.Name }}-members}
+      - configMap: {name: {{ .Release.Name }}-founded, optional: true}
       - configMap: {name: {{ .Release.Name }}-rolled-back, optional: true}
 {{- end }}

@@ -1,6 +1,7 @@
 {{- $name := .Release.Name }}
 {{- $scheme := include "quorate.scheme" . }}
 {{- $restore := .Values.restore }}
+{{- $restoreUrl := include "quorate.restoreUrl" . }}
 {{- /* The Secrets to mount, by their folders in /etc/quorate. */}}
 {{- $secrets := dict "join" (print $name "-join") }}
 {{- if .Values.tls.enabled }}
@@ -9,7 +10,7 @@
 {{- if .Values.auth.enabled }}
 {{- $_ := set $secrets "users" (include "quorate.usersSecret" .) }}
 {{- end }}
-{{- if and $restore.url $restore.identitySecret }}
+{{- if and $restoreUrl $restore.identitySecret }}
 {{- $_ := set $secrets "restore" $restore.identitySecret }}
 {{- end }}
 # Running members follow this list, so a change of size restarts none of them.
@@ -57,7 +58,7 @@ spec:
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
-          {{- if and $restore.url .Values.backupStore.envSecret }}
+          {{- if and $restoreUrl .Values.backupStore.envSecret }}
           envFrom:
             - secretRef: {name: {{ quote .Values.backupStore.envSecret }}}
           {{- end }}
@@ -82,6 +83,10 @@ spec:
             {{- if $restore.url }}
             - {{ print "--initial-restore=" $restore.url | quote }}
             - {{ print "--initial-restore-timeline=" ($restore.timeline | default "") | quote }}
+            {{- else if $restoreUrl }}
+            - {{ print "--initial-restore=" $restoreUrl | quote }}
+            - {{ print "--initial-restore-timeline=" ($restore.timeline | default "newest") | quote }}
+            - --initial-restore-after-loss
             {{- end }}
             {{- if $secrets.restore }}
             - --initial-restore-identity=/etc/quorate/restore/identity
@@ -112,7 +117,7 @@ spec:
             {{- range $folder, $_ := $secrets }}
             - {name: {{ $folder }}, mountPath: /etc/quorate/{{ $folder }}}
             {{- end }}
-            {{- if and $restore.url .Values.backupStore.volume }}
+            {{- if and $restoreUrl .Values.backupStore.volume }}
             - {name: backup, mountPath: /backup, readOnly: true}
             {{- end }}
       volumes:
@@ -121,7 +126,7 @@ spec:
         {{- range $folder, $secret := $secrets }}
         - {name: {{ $folder }}, secret: {secretName: {{ quote $secret }}}}
         {{- end }}
-        {{- if and $restore.url .Values.backupStore.volume }}
+        {{- if and $restoreUrl .Values.backupStore.volume }}
         - {{ merge (dict "name" "backup") .Values.backupStore.volume | toJson }}
         {{- end }}
   volumeClaimTemplates:

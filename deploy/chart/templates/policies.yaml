@@ -22,6 +22,7 @@ spec:
       {{- with .Values.networkPolicy.clientsFrom }}
       from:
         - podSelector: {{ include "quorate.backupSelector" $ }}
+        - podSelector: {matchLabels: {{ include "quorate.foundedLabels" $ }}}
         {{- toYaml . | nindent 8 }}
       {{- end }}
     - ports: [{port: 2381}]

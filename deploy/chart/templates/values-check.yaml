@@ -45,7 +45,7 @@ and types, because its messages cannot name a remedy. upgrade-check.yaml checks 
 {{- if not $v.backup.url }}
 {{- include "quorate.refuseIgnored" (list "while no backup runs. Set backup.url" (dict "backup.recipient" $v.backup.recipient "backup.extraArgs" $v.backup.extraArgs)) }}
 {{- end }}
-{{- if not $v.restore.url }}
+{{- if not (include "quorate.restoreUrl" .) }}
 {{- include "quorate.refuseIgnored" (list "without a backup to restore. Set restore.url" (dict "restore.timeline" $v.restore.timeline "restore.identitySecret" $v.restore.identitySecret)) }}
 {{- end }}
 {{- if not (or $v.backup.url $v.restore.url) }}
@@ -187,7 +187,7 @@ and types, because its messages cannot name a remedy. upgrade-check.yaml checks 
 {{- /* Flags that clash with those of the chart: a pattern for their names, and the remedy. */}}
 
 {{- $reserved := dict
-  "name|data-dir|listen-(client|peer|metrics)-urls|(initial-)?advertise-.*|no-founding-file" "The chart sets it, so remove it"
+  "name|data-dir|listen-(client|peer|metrics)-urls|(initial-)?advertise-.*|marker-file|no-founding-file" "The chart sets it, so remove it"
   "join.*|initial-cluster.*|discovery-.*|force-new-cluster" "The members form their cluster themselves, so remove it"
   "witness|standby" "Use the values in witness. A standby belongs outside this Kubernetes cluster"
   "config-file" "It would replace all flags of the chart, so give its settings as flags"

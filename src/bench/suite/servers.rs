@@ -226,7 +226,9 @@ fn program(command: Option<&str>) -> io::Result<Command> {
     });
     match command {
         Some(command) => program.args(["-c", &format!("exec env {command} \"$@\""), "sh"]),
-        None => program.arg0("quorate").arg("serve"),
+        None => program
+            .arg0("quorate")
+            .args(["serve", "--marker-file=none"]),
     };
     // These variables could point to the files of a real member.
     for (name, _) in env::vars_os() {

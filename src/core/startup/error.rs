@@ -64,6 +64,14 @@ pub enum ServeError {
     /// A new member did not find its cluster, or must not start. Its data directory is unchanged.
     #[error(transparent)]
     Join(#[from] JoinError),
+    /// A member with a marker has no data, and would found a cluster. It is no [`Self::Join`], after
+    /// which scripts delete the data directory.
+    #[error(
+        "data directory {data_dir} has no data, but this member has served a cluster from it, and \
+         no running member has that data. Mount its volume, start the other members, or restore a \
+         backup. To begin an empty cluster without users instead, delete the marker {marker}"
+    )]
+    DataLost { data_dir: String, marker: String },
     /// `--join-file` cannot be used.
     #[error("{0}")]
     JoinList(String),

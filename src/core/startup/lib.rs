@@ -28,6 +28,7 @@ mod initial_users;
 mod joining;
 mod last_run_file;
 mod managed;
+mod marker;
 mod new_member;
 mod opening;
 mod ports;

@@ -24,7 +24,7 @@ use quorate_storage::data_dir::{
     notes::{LastRun, SeparateLog},
 };
 
-use crate::{last_run_file::LastRunFile, threads::run_blocking};
+use crate::{last_run_file::LastRunFile, marker, threads::run_blocking};
 
 /// The pause after an attempt to transfer leadership, because writes wait during each attempt.
 const TRANSFER_PAUSE: Duration = Duration::from_secs(10);
@@ -43,6 +43,7 @@ pub(crate) async fn start(
 ) -> Result<(), String> {
     let mut last_run_file = LastRunFile::new(config.data_dir.clone(), None);
     last_run_file.update(last_run(server)).await;
+    marker::create(config).await;
     if let Some(fault) = exclusion(server) {
         return Err(fault);
     }

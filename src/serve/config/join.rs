@@ -19,7 +19,8 @@ const LEARNERS_MAX: usize = 8;
 /// Adds the settings of `--join` to a configuration that has its TLS settings.
 pub(super) fn add_join(settings: &Settings, server: &mut ServerConfig) -> Result<(), ConfigError> {
     if settings.get(flags::INITIAL_RESTORE).is_empty() {
-        let details: [&Flag; 2] = [
+        let details: [&Flag; 3] = [
+            flags::INITIAL_RESTORE_AFTER_LOSS,
             flags::INITIAL_RESTORE_IDENTITY,
             flags::INITIAL_RESTORE_TIMELINE,
         ];

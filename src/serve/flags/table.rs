@@ -33,6 +33,9 @@ flags! {
         DATA_DIR: String = "", "Set the directory of all data; ${name}.etcd when not given";
         WAL_DIR: OptionalPath = "",
             "Keep the raft log in this directory instead of the data directory";
+        MARKER_FILE: OptionalPath = "",
+            "Note in this file that the member has had data, so that it founds no empty cluster; \
+             by default below ~/.local/state/quorate, and \"none\" under the name etcd";
         SNAPSHOT_COUNT: u64 = "10000",
             "Set the number of applied entries after which the log may be cut",
             no_effect(STATE_IS_BATCHED);
@@ -214,6 +217,8 @@ flags! {
             "Delay a stop for at most this time while it would cost the quorum";
         INITIAL_RESTORE: String = "",
             "Found a cluster with the newest data of the continuous backup at this URL";
+        INITIAL_RESTORE_AFTER_LOSS: bool = "false",
+            "Use that backup only if --marker-file exists, so that the first cluster begins empty";
         INITIAL_RESTORE_IDENTITY: OptionalPath = "",
             "Decrypt that backup with the secret keys in this file";
         INITIAL_RESTORE_TIMELINE: String = "",

@@ -228,9 +228,14 @@ impl Member {
             .append(true)
             .open(&self.log)
             .expect("the log file opens");
+        // Many tests begin again on an emptied directory, so each run has another default marker.
+        let state = self
+            .log
+            .with_file_name(format!(".state/{}", self.log_start));
         let child = self
             .command
             .with(&self.flags)
+            .env("XDG_STATE_HOME", state)
             .stdin(Stdio::null())
             .stdout(log.try_clone().expect("the log file can be shared"))
             .stderr(log)

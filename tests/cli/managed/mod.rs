@@ -3,6 +3,7 @@
 mod bad_input;
 mod events;
 mod group;
+mod lost_volumes;
 mod sites;
 mod two_clusters;
 mod waiting;

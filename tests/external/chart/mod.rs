@@ -59,6 +59,24 @@ async fn values_for_other_operators_make_their_objects() {
 }
 
 #[tokio::test]
+async fn members_restore_their_own_backup_if_they_can_read_it() {
+    let encrypted = "backup.url=s3://a/b,backup.recipient=age1a";
+    let on_claim = "backup.url=/backup,backupStore.volume.persistentVolumeClaim.claimName=a";
+    for (values, restores) in [
+        ("backup.url=s3://a/b", true),
+        (&format!("{encrypted},restore.identitySecret=a"), true),
+        (encrypted, false),
+        (on_claim, false),
+        ("backup.url=s3://a/b,restore.fromOwnBackup=false", false),
+        ("backup.url=s3://a/b,restore.url=s3://c/d", false),
+    ] {
+        let objects = Value::from(render(values).await.unwrap()).to_string();
+        let has_flag = objects.contains("--initial-restore-after-loss");
+        assert_eq!(has_flag, restores, "{values}");
+    }
+}
+
+#[tokio::test]
 async fn wrong_values_are_refused() {
     for (values, error) in [
         ("replicas=2", "replicas"),

@@ -41,6 +41,12 @@ pub struct NewcomerReport {
     pub was_called: bool,
     /// The id of the cluster that it wants to be added to.
     pub applies_to: Option<u64>,
+    /// The path and the text of the file which shows that it has served a cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub marker: Option<String>,
+    /// Whether it would found a cluster with the data of a backup.
+    #[serde(default)]
+    pub restores: bool,
 }
 
 /// The state of a member, and what it knows about its cluster.

@@ -28,6 +28,10 @@ pub trait JoinLink: Send + Sync {
     fn listed(&self) -> Vec<String>;
     /// Returns why this process must not found a cluster with this list now, if it must not.
     fn founding_ban(&self, listed: &[String]) -> Option<String>;
+    /// Describes the file which shows that this process has served a cluster, if there is one.
+    fn marker(&self) -> Option<String> {
+        None
+    }
     /// Asks the process at a peer URL for its report.
     ///
     /// # Errors

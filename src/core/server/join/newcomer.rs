@@ -34,9 +34,17 @@ impl Newcomer {
         }
     }
 
+    /// Records that a cluster which this process founds begins with a backup, and is not empty.
+    pub fn record_restore(&self) {
+        self.state.lock().restores = true;
+    }
+
     /// Returns the answer to a query.
     pub fn report(&self) -> Report {
-        let standing = Standing::Newcomer(self.state.lock().clone());
+        let standing = Standing::Newcomer(NewcomerReport {
+            marker: self.participant.link.marker(),
+            ..self.state.lock().clone()
+        });
         self.participant.report(self.id, standing)
     }
 

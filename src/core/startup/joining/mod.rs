@@ -10,7 +10,7 @@
 //!
 //! Before a *new* cluster starts, the other members are asked whether they know this member's id.
 //! If they do, this member has lost its disk. It must not return under the same id, because it has
-//! forgotten its votes.
+//! forgotten its votes. If none answers, its [`marker`] shows that.
 //!
 //! [`asking`] queries the other members, [`matching`] compares their answers with the flags. After
 //! a member has joined, [`find_peers`] returns the URLs of the others until it has applied them:
@@ -32,6 +32,7 @@ use quorate_state::membership::member_id;
 use super::{
     discovery::{self, DiscoveryError},
     error::{JoinError, ServeError},
+    marker,
     new_member::NewMember,
     ports::BoundPorts,
 };
@@ -58,6 +59,10 @@ pub(crate) async fn find(config: &ServerConfig) -> Result<NewMember, ServeError>
     };
     let ((), member) = tokio::try_join!(refuse_etcd_peers(config, &urls), found)?;
     check_kind(config, member.identity.member_id)?;
+    let is_founder = !member.members.is_empty();
+    if is_founder {
+        marker::check_founding(config)?;
+    }
     Ok(member)
 }
 

@@ -62,6 +62,9 @@ pub(crate) async fn enter(
         id,
         has_old_data,
     ));
+    if snapshot.is_some() {
+        newcomer.record_restore();
+    }
 
     let entering = async {
         let mut entry = newcomer.enter(&ports.waiting).await;

@@ -18,7 +18,8 @@ use quorate_runtime::{
 use quorate_server::join::link::{JoinLink, Participant, Repetition};
 
 use crate::{
-    error::ServeError, history::replaced::Notice, threads::run_blocking, tls_files::MemberTls,
+    error::ServeError, history::replaced::Notice, marker, threads::run_blocking,
+    tls_files::MemberTls,
 };
 
 /// How often `--join-file` is read.
@@ -40,6 +41,7 @@ pub(crate) fn participant(
         replaced_cluster: Notice::of_mark(config)?.map(|it| it.history.cluster_id),
         listed: Mutex::new(join.list.read().map_err(ServeError::JoinList)?),
         no_founding_file: join.no_founding_file.clone(),
+        marker_file: config.marker_file.clone(),
     });
     let is_file = matches!(join.list, JoinList::File(_));
     if is_file {
@@ -62,6 +64,7 @@ struct Network {
     /// The cluster of this process, if that was replaced. It must not be joined again.
     replaced_cluster: Option<u64>,
     no_founding_file: Option<PathBuf>,
+    marker_file: Option<PathBuf>,
 }
 
 impl JoinLink for Network {
@@ -78,6 +81,10 @@ impl JoinLink for Network {
             Ok(urls) => (urls != listed).then(|| "the list of members is changing".into()),
             Err(error) => Some(error),
         }
+    }
+
+    fn marker(&self) -> Option<String> {
+        self.marker_file.as_deref().and_then(marker::describe)
     }
 
     fn ask<'a>(&'a self, url: &'a str, query: &'a Query) -> BoxFuture<'a, Result<Report, String>> {

@@ -40,6 +40,7 @@ pub(super) async fn follow(
             if !is_published {
                 outbox.send(vec![publication(config, handler.ids.member_id, leader)]);
             } else if let Some(ready) = ready.take() {
+                crate::marker::create(config).await;
                 handler.set_ready();
                 tracing::info!("ready to vote as a witness");
                 ready();

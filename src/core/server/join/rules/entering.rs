@@ -98,11 +98,34 @@ fn check_founders(survey: &Survey) -> Result<(), String> {
         ));
     }
     let is_full = |it: &&&Report| MemberKind::of(it.id) == MemberKind::Full;
-    match founders.iter().find(is_full) {
-        Some(first) if first.id == own.id => Ok(()),
-        Some(first) => Err(format!("{} is to found the cluster", first.name)),
-        None => Err("a witness or a standby cannot found a cluster; list a full member".into()),
+    let Some(first) = founders.iter().find(is_full) else {
+        return Err("a witness or a standby cannot found a cluster; list a full member".into());
+    };
+    if !first.newcomer().is_some_and(|it| it.restores) {
+        check_markers(&founders)?;
     }
+    if first.id != own.id {
+        return Err(format!("{} is to found the cluster", first.name));
+    }
+    Ok(())
+}
+
+/// Refuses an empty cluster if any founder has served an earlier one.
+fn check_markers(founders: &[&Report]) -> Result<(), String> {
+    let describe = |it: &&Report| {
+        let marker = it.newcomer()?.marker.as_ref()?;
+        Some(format!("on {} {marker}", it.name))
+    };
+    let markers: Vec<_> = founders.iter().filter_map(describe).collect();
+    if markers.is_empty() {
+        return Ok(());
+    }
+    Err(format!(
+        "the listed members have served a cluster, but none of them has data now; mount the \
+         volumes and restart, or restore a backup with --initial-restore. To begin an empty \
+         cluster without users instead, delete the markers: {}",
+        markers.join(", ")
+    ))
 }
 
 fn check_founder(url: &str, it: &Report, own: &Report, before: &[&Report]) -> Result<(), String> {
