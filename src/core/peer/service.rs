@@ -485,6 +485,7 @@ impl Peer for PeerService {
         } = request.into_inner();
         let mut known = Vec::new();
         if let Some(outbox) = &self.outbox {
+            let is_first_release = history.is_none();
             let verdict = history.map(|history| outbox.meetings().meet(history));
             let is_refused = verdict.and_then(Verdict::refusal).is_some();
             let directories = if is_refused { &[] } else { &directories[..] };
@@ -506,7 +507,7 @@ impl Peer for PeerService {
             if !version.is_empty()
                 && let Some(peer) = outbox.peer(from)
             {
-                peer.on_introduced(version, delete_bytes_max);
+                peer.on_introduced(version, delete_bytes_max, is_first_release);
                 // If this member cannot connect to the caller, only this call shows that it no
                 // longer runs etcd.
                 peer.etcd.store(None);

@@ -100,6 +100,11 @@ impl Transport for LateOutbox {
         self.outbox().is_some_and(|outbox| outbox.runs_etcd(member))
     }
 
+    fn runs_first_release(&self, member: u64) -> bool {
+        self.outbox()
+            .is_some_and(|outbox| outbox.runs_first_release(member))
+    }
+
     fn is_link_cut(&self, one: u64, other: u64) -> bool {
         self.outbox()
             .is_some_and(|outbox| outbox.is_link_cut(one, other))

@@ -230,6 +230,8 @@ pub(crate) struct Dialled {
     pub via: Option<u64>,
     /// The URL that was used.
     pub url: String,
+    /// Whether the peer has reported no history, as version 0.1.0 does.
+    pub is_first_release: bool,
     /// See [`Dialer::delete_bytes_max`].
     pub delete_bytes_max: u64,
     /// The server version of the peer.
@@ -340,6 +342,7 @@ async fn dial_one(
         url: url.to_owned(),
         reason,
     })?;
+    let is_first_release = identity.history.is_none();
     compare_histories(dialer, url, &mut identity).await?;
     Ok(Dialled {
         client,
@@ -347,6 +350,7 @@ async fn dial_one(
         via,
         url: url.to_owned(),
         version: identity.version,
+        is_first_release,
         delete_bytes_max: identity.delete_bytes_max,
     })
 }

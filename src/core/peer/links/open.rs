@@ -51,7 +51,11 @@ pub(super) async fn open(
 /// Makes the connection for a link to a member of Quorate.
 pub(super) async fn connect(peer: &Peer, stream: Route) -> Result<Dialled, DialError> {
     let mut dialled = dial_quorate(peer, KeepAlive::of(stream)).await?;
-    peer.on_introduced(dialled.version.clone(), dialled.delete_bytes_max);
+    peer.on_introduced(
+        dialled.version.clone(),
+        dialled.delete_bytes_max,
+        dialled.is_first_release,
+    );
     if stream != Route::Replicate {
         let own = wire::Dialer {
             peer_urls: peer.own_urls.to_vec(),

@@ -438,6 +438,11 @@ impl Transport for Outbox {
         Some(version.to_string())
     }
 
+    fn runs_first_release(&self, member: u64) -> bool {
+        self.peer(member)
+            .is_some_and(|peer| peer.is_first_release.load(Relaxed))
+    }
+
     fn delete_bytes_max_of(&self, member: u64) -> Option<usize> {
         let peers = self.peers.load();
         let bytes = peers.get(&member)?.peer.delete_bytes_max.load(Relaxed);

@@ -63,6 +63,8 @@ pub struct Peer {
     pub version: ArcSwapOption<String>,
     /// The memory for the keys of one delete that it reported with that, or 0.
     pub delete_bytes_max: AtomicU64,
+    /// Whether it ran version 0.1.0 then.
+    pub is_first_release: AtomicBool,
     /// Set if the peer ran etcd when it last answered.
     pub(crate) etcd: ArcSwapOption<HttpPeer>,
     pub(crate) etcd_streams: Streams,
@@ -95,6 +97,7 @@ impl Peer {
             seems_dead: Notify::new(),
             version: ArcSwapOption::empty(),
             delete_bytes_max: AtomicU64::new(0),
+            is_first_release: AtomicBool::new(false),
             etcd: ArcSwapOption::empty(),
             etcd_streams: Streams::default(),
             snapshot_slot: Arc::new(Semaphore::new(1)),
@@ -116,7 +119,14 @@ impl Peer {
     }
 
     /// Records what the peer has reported about itself at the start of a connection.
-    pub(crate) fn on_introduced(&self, version: String, delete_bytes_max: u64) {
+    pub(crate) fn on_introduced(
+        &self,
+        version: String,
+        delete_bytes_max: u64,
+        is_first_release: bool,
+    ) {
+        self.is_first_release
+            .store(is_first_release, Ordering::Relaxed);
         self.version.store(Some(Arc::new(version)));
         self.delete_bytes_max
             .store(delete_bytes_max, Ordering::Relaxed);

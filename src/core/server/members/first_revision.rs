@@ -3,11 +3,7 @@
 //! Each of them was restored on its own machine, at another time, and all must have the same state.
 //! So the restore leaves a provisional revision, and the first member that runs raises it for all.
 
-use quorate_state::{
-    apply::Command,
-    membership::{FORMAT, format_of},
-    mvcc::RevisionRaise,
-};
+use quorate_state::{apply::Command, mvcc::RevisionRaise};
 use quorate_storage::backend::{self, table::meta};
 
 use crate::{handle::ServerHandle, unavailable::Unavailable};
@@ -47,12 +43,9 @@ fn provisional_revision(server: &ServerHandle) -> backend::Result<Option<i64>> {
     meta::revision(disk.as_ref(), meta::PROVISIONAL_REVISION)
 }
 
-/// Whether a member is known to run a build that may stop at the command. The format of the cluster
-/// cannot decide that, because it stays low until all members have run.
+/// Whether a member is known to run version 0.1.0, which would stop at the command. A new format
+/// could not decide that, because it would be raised only when all members have run.
 fn has_older_member(server: &ServerHandle) -> bool {
-    let members = server.members();
-    let mut versions = members
-        .iter()
-        .filter_map(|member| server.transport.version_of(member.id));
-    versions.any(|version| format_of(&version) < FORMAT)
+    let mut members = server.members().into_iter();
+    members.any(|member| server.transport.runs_first_release(member.id))
 }
