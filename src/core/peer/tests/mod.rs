@@ -464,9 +464,14 @@ impl Member {
         let listener = TcpListener::bind(address).await.unwrap();
         let address = listener.local_addr().unwrap();
         let recorded = Recorder::default();
+        let listed = |id| wire::ClusterMember {
+            id,
+            ..wire::ClusterMember::default()
+        };
         recorded.0.lock().history = wire::ClusterAnswer {
             cluster_id: ids.cluster_id,
             member_id: ids.member_id,
+            members: (1..=3).map(listed).collect(),
             ..wire::ClusterAnswer::default()
         };
         let own_urls =

@@ -232,8 +232,8 @@ fn member_with(id: u64, entries: u64) -> (Node, Arc<MemoryLog>) {
 }
 
 /// Lets a leader that has lost five committed entries, and has `proposals` new ones, lead a member
-/// that has kept them.
-fn lead_member_that_is_ahead(proposals: usize) {
+/// that has kept them. Returns that member. A leader of etcd or of version 0.1.0 sends no history.
+fn lead_member_that_is_ahead(proposals: usize, sends_history: bool) -> Node {
     let (mut ahead, ahead_log) = member_with(1, 5);
     let (mut leader, leader_log) = member_with(2, 1);
     let (mut voter, voter_log) = member_with(3, 1);
@@ -243,7 +243,8 @@ fn lead_member_that_is_ahead(proposals: usize) {
             leader.propose(&vec!["new".into(); proposals]).unwrap();
         }
         leader.tick();
-        for message in settle(&mut leader, &leader_log) {
+        for mut message in settle(&mut leader, &leader_log) {
+            message.history.take_if(|_| !sends_history);
             match message.to {
                 3 => drop(voter.step(message)),
                 _ if round > 15 => drop(ahead.step(message)),
@@ -259,17 +260,25 @@ fn lead_member_that_is_ahead(proposals: usize) {
             leader.step(answer);
         }
     }
+    ahead
+}
+
+#[test]
+fn member_that_has_committed_more_than_its_leader_has_reports_the_fork() {
+    for proposals in [1, 10] {
+        assert_eq!(lead_member_that_is_ahead(proposals, true).fork(), Some(5));
+    }
 }
 
 /// Regression: the member waited for ever, and the leader dropped its acknowledgements.
 #[test]
 #[should_panic(expected = "its leader lacks entries that this member has committed")]
 fn member_that_has_committed_more_than_its_leader_has_stops() {
-    lead_member_that_is_ahead(1);
+    lead_member_that_is_ahead(1, false);
 }
 
 #[test]
 #[should_panic(expected = "its leader lacks entries that this member has committed")]
 fn member_that_has_committed_other_entries_than_its_leader_stops() {
-    lead_member_that_is_ahead(10);
+    lead_member_that_is_ahead(10, false);
 }

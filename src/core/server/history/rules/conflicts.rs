@@ -84,7 +84,9 @@ pub fn judge(scene: &Scene<'_>) -> (Duty, Vec<Conflict>) {
 
 fn of_fork(scene: &Scene<'_>, url: &str, other: &ClusterAnswer, fork: u64) -> Conflict {
     let [own_claim, other_claim] = claims(scene, other, None);
-    let gives_way = own_claim <= other_claim;
+    // A witness finds a fork over its link to the leader, and so still seems to have a quorum.
+    let is_own_leader = other.member_id == scene.own.leader && other.leader == other.member_id;
+    let gives_way = own_claim <= other_claim || is_own_leader;
     let (duty, apart, rest) = if gives_way {
         (Duty::GiveWay { fork: Some(fork) }, scene.own, other)
     } else {
