@@ -5,5 +5,6 @@
 
 mod files;
 mod layout;
+mod ordinary;
 mod recoveries;
 mod rollbacks;
