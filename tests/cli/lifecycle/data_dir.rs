@@ -24,7 +24,9 @@ use crate::common::{
     blocking::{make_dir, quorate},
     command, http,
     migration::text,
-    put, wait_until,
+    put,
+    remedies::fault,
+    wait_until,
 };
 
 const WAL: &str = "member/wal/0000000000000000-0000000000000000.wal";
@@ -459,7 +461,8 @@ async fn old_layout_is_refused_and_its_backup_is_restored() {
 /// store.
 #[tokio::test]
 async fn empty_founder_gets_the_data_of_restored_ones() {
-    let cluster = start_partly_restored(2).await;
+    let mut cluster = start_partly_restored(2).await;
+    cluster.members[0].ready().await.unwrap();
     let found = Clients::to(&cluster.members[0].endpoint())
         .await
         .kv
@@ -470,9 +473,9 @@ async fn empty_founder_gets_the_data_of_restored_ones() {
 }
 
 #[tokio::test]
-async fn restored_member_stops_beside_a_quorum_of_empty_founders() {
+async fn quorum_of_empty_founders_stops_beside_a_restored_member() {
     let mut cluster = start_partly_restored(1).await;
-    let log = cluster.members[2].ready().await.unwrap_err();
+    let log = fault(&mut cluster.members[0]).await;
     assert!(
         log.contains("restore every member from the same file"),
         "{log}"
@@ -491,8 +494,7 @@ async fn restored_member_stops_beside_a_quorum_of_empty_founders() {
     );
 }
 
-/// Starts empty founders and then `restored` members with the key `k`, three in all. Waits for the
-/// first.
+/// Starts empty founders and then `restored` members with the key `k`, three in all.
 async fn start_partly_restored(restored: usize) -> Cluster {
     let source = Cluster::single().await;
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
@@ -525,6 +527,5 @@ async fn start_partly_restored(restored: usize) -> Cluster {
         quorate(&args.iter().map(String::as_str).collect::<Vec<_>>());
         member.start();
     }
-    members[0].ready().await.unwrap();
     cluster
 }

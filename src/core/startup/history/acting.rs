@@ -5,7 +5,10 @@ use std::time::Duration;
 use quorate_runtime::clock::now;
 use quorate_server::{
     Waiting,
-    history::{guard::Guard, rules::conflicts::Duty},
+    history::{
+        guard::Guard,
+        rules::conflicts::{Duty, Lack},
+    },
     join::link::Repetition,
 };
 
@@ -45,8 +48,8 @@ pub(crate) async fn act(
             Duty::Replaced(successor) => {
                 return Ending::Replaced(super::replaced::explain(&successor));
             }
-            Duty::Leave { has_lost_data } => {
-                let reason = explain_leaving(own, has_lost_data);
+            Duty::Leave(lack) => {
+                let reason = explain_leaving(own, lack);
                 return Ending::Leave { reason };
             }
             Duty::GiveWay { fork } if must_restart(fork) => return Ending::GiveWay { fork },
@@ -74,17 +77,23 @@ pub(crate) async fn act(
     }
 }
 
-fn explain_leaving(own: u64, has_lost_data: bool) -> String {
-    if has_lost_data {
-        return format!(
+fn explain_leaving(own: u64, lack: Lack) -> String {
+    match lack {
+        Lack::Directory => format!(
             "other members know this member, {own:x}, by another data directory. A member that \
              lost its data must not return under its old id, because it may have lost votes or \
              entries that it had confirmed. Put the old data directory back, or give the member a \
              new id: quorate member replace {own:x} NAME --peer-urls=URL"
-        );
+        ),
+        Lack::Keys => "this member began empty, but another one with the same flags has data. If \
+             that was restored, move the empty data directories away, and restore every member \
+             from the same file. Otherwise put the old data directory back, or continue from the \
+             other member: quorate recover --help"
+            .to_owned(),
+        Lack::Members => "this data directory belongs to an earlier cluster: most members have \
+             started with new ones since. It may hold writes that they lack. To join the present \
+             cluster, move it away and start again with the same flags. To keep what is in it \
+             instead, see: quorate recover --help"
+            .to_owned(),
     }
-    "this data directory belongs to an earlier cluster: most members have started with new ones \
-     since. It may hold writes that they lack. To join the present cluster, move it away and start \
-     again with the same flags. To keep what is in it instead, see: quorate recover --help"
-        .to_owned()
 }

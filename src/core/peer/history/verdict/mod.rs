@@ -87,6 +87,7 @@ pub fn are_related(one: &ClusterAnswer, other: &ClusterAnswer) -> bool {
         || has_same_origin(one, other)
         || is_restored_from(one, other)
         || is_restored_from(other, one)
+        || one.ancestors.iter().any(|it| other.ancestors.contains(it))
 }
 
 /// Whether `one` has met the member `other` with another data directory. That member may have
@@ -124,8 +125,11 @@ fn replaces(new: &ClusterAnswer, old: &ClusterAnswer) -> bool {
 
     // A restored cluster gets its origin when it serves, which it does not beside a stronger parent.
     // So a backup that is restored on one machine does not stop a cluster that works.
-    let is_restored = is_restored_from(new, old) && new.origin != 0 && new.revision > old.revision;
-    is_recovered || is_restored
+    let is_restored = is_restored_from(new, old) && new.origin != 0;
+    // A recovery keeps the origin, so only the revision shows whether it came after the restore.
+    let has_recovery = old.ancestors.iter().any(|it| it.cluster_id != 0);
+    let is_overtaken = has_recovery && old.revision >= new.revision;
+    is_recovered || (is_restored && !is_overtaken)
 }
 
 fn has_same_origin(one: &ClusterAnswer, other: &ClusterAnswer) -> bool {

@@ -127,6 +127,23 @@ fn restore_replaces_its_parent_only_after_it_has_served() {
 }
 
 #[test]
+fn restore_that_keeps_its_revision_replaces_its_parent_but_no_later_recovery() {
+    let restored = made_from(0, ORIGIN, |it| (it.origin, it.revision) = (80, 5));
+    assert_eq!(both(&member(1, |_| {}), &restored), REPLACED);
+    let recovered = made_from(7, ORIGIN, |it| (it.cluster_id, it.revision) = (9, 1 << 40));
+    assert_eq!(both(&recovered, &restored), FOREIGN);
+    assert!(are_related(&recovered, &restored));
+}
+
+#[test]
+fn two_restores_of_one_cluster_are_related_foreigners() {
+    let first = made_from(0, ORIGIN, |it| it.origin = 80);
+    let second = made_from(0, ORIGIN, |it| (it.cluster_id, it.origin) = (9, 90));
+    assert_eq!(both(&first, &second), FOREIGN);
+    assert!(are_related(&first, &second));
+}
+
+#[test]
 fn only_a_peer_of_the_same_cluster_can_report_its_successor() {
     let own = member(1, |_| {});
     let informed = |origin| member(2, |it| (it.origin, it.successor) = (origin, "8".into()));

@@ -23,9 +23,20 @@ pub enum Duty {
     /// It serves no clients, but keeps running. `fork` is the index at which it has diverged.
     GiveWay { fork: Option<u64> },
     /// It stops, because its id belongs to another data directory or cluster.
-    Leave { has_lost_data: bool },
+    Leave(Lack),
     /// It stops for good. The text names the cluster that has replaced its own.
     Replaced(String),
+}
+
+/// Why a member loses its id to another process with the same flags.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Lack {
+    /// The other side has the quorum or more members.
+    Members,
+    /// The other side knows it by an earlier data directory.
+    Directory,
+    /// Only the other side has ever had keys.
+    Keys,
 }
 
 /// Another history that claims to be this store.
@@ -120,7 +131,13 @@ fn of_foreigner(scene: &Scene<'_>, url: &str, meeting: &Meeting) -> Option<Confl
     // A standby or a witness may have all that is left of a lost site.
     let may_leave = has_lost_data || MemberKind::of(own.member_id) == MemberKind::Full;
     let duty = if is_weaker && may_leave && own.cluster_id == other.cluster_id {
-        Duty::Leave { has_lost_data }
+        Duty::Leave(if has_lost_data {
+            Lack::Directory
+        } else if own_claim.has_data {
+            Lack::Members
+        } else {
+            Lack::Keys
+        })
     } else if is_weaker || (own_claim == other_claim && loses_tie) {
         Duty::GiveWay { fork: None }
     } else {

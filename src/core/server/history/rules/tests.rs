@@ -8,7 +8,7 @@ use quorate_proto::{
 
 use super::{
     Scene,
-    conflicts::{Duty, judge},
+    conflicts::{Duty, Lack, judge},
     recovery::{Prospect, prospect},
 };
 
@@ -267,12 +267,7 @@ fn members_that_began_again_with_the_same_flags_leave_unless_they_work() {
             }
         })
     };
-    let has_lost_data = [
-        Duty::Serve,
-        Duty::Leave {
-            has_lost_data: true,
-        },
-    ];
+    let has_lost_data = [Duty::Serve, Duty::Leave(Lack::Directory)];
     let three = [1, 2, 3];
     for sides in [
         [old(&three, &[1, 2]), new(&three, &[3], false)],
@@ -286,12 +281,7 @@ fn members_that_began_again_with_the_same_flags_leave_unless_they_work() {
     }
 
     let working = || new(&three, &[1, 2], false);
-    let is_earlier = [
-        Duty::Serve,
-        Duty::Leave {
-            has_lost_data: false,
-        },
-    ];
+    let is_earlier = [Duty::Serve, Duty::Leave(Lack::Members)];
     assert_eq!(duties([working(), old(&three, &[3])], [0, 0]), is_earlier);
     let standby = old(&[1, 2, STANDBY], &[STANDBY]);
     assert_eq!(duties([working(), standby], [0, 0]), FIRST_SERVES);
