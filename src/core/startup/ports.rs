@@ -211,7 +211,18 @@ impl BoundPorts {
         on_call: impl Fn() + Clone + Send + Sync + 'static,
     ) -> ServeError {
         let peers = self.peers.iter().map(|listener| listener.socket.clone());
-        let Err(error) = serve_newcomer(peers.collect(), history, page, on_call).await;
+        let Err(error) = serve_newcomer(peers.collect(), history, page, on_call, drop).await;
+        ServeError::Runtime(error)
+    }
+
+    /// Passes the histories of the members that call to `on_history`, until the future is dropped.
+    pub(crate) async fn receive_histories(
+        &self,
+        own: ClusterAnswer,
+        on_history: impl Fn(ClusterAnswer) + Clone + Send + Sync + 'static,
+    ) -> ServeError {
+        let peers = self.peers.iter().map(|listener| listener.socket.clone());
+        let Err(error) = serve_newcomer(peers.collect(), own, None, || {}, on_history).await;
         ServeError::Runtime(error)
     }
 

@@ -11,7 +11,7 @@ use super::{
     conversion,
     error::ServeError,
     history::replaced::{ANSWER_TIME, Notice},
-    joining,
+    joining::{self, callers::Callers},
     managed::entering::{FetchSnapshot, enter},
     new_member::NewMember,
     opening::{blame_directory, check_unused},
@@ -156,14 +156,21 @@ async fn prepare_new_member(
         ClusterSource::Service(_) => "it waits for the other members at the discovery service",
         _ => "it has no data, and asks the other members for its cluster",
     });
+    let callers = Callers::default();
     let find_cluster = async |config: &ServerConfig| {
-        joining::find(config)
+        joining::find(config, &callers)
             .await
             .map_err(|error| blame_directory(config, error))
     };
     let member;
     let system_chooses_peer_port = config.listen_peer.iter().any(|url| !url.address.is_fixed());
-    if system_chooses_peer_port {
+    if config.join_existing && config.kind != MemberKind::Full {
+        ports.bind_peers(config, tls)?;
+        member = tokio::select! {
+            found = find_cluster(config) => found?,
+            error = callers.listen(config, ports) => return Err(error),
+        };
+    } else if system_chooses_peer_port {
         // The member's id is derived from its peer URLs, so the port must be known first.
         ports.bind_peers(config, tls)?;
         member = find_cluster(config).await?;

@@ -4,6 +4,7 @@ mod bad_input;
 mod events;
 mod group;
 mod lost_volumes;
+mod one_way;
 mod sites;
 mod two_clusters;
 mod waiting;

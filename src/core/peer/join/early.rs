@@ -29,7 +29,8 @@ use crate::{accept::Incoming, introduction::is_call_of_member, link_limits::Acce
 const HISTORY_PATH: &str = "/quorate.peer.Peer/ClusterInformation";
 
 /// Serves `history` and `page` until the future is dropped, which closes all connections. Other
-/// requests are refused. `on_call` is called for those that come from a member of any cluster.
+/// requests are refused. `on_call` is called for those that come from a member of any cluster, and
+/// `on_history` with the history of each caller that sends one.
 ///
 /// # Errors
 /// If there is no listener.
@@ -38,6 +39,7 @@ pub async fn serve_newcomer(
     history: ClusterAnswer,
     page: Option<JoinPage>,
     on_call: impl Fn() + Clone + Send + Sync + 'static,
+    on_history: impl Fn(ClusterAnswer) + Clone + Send + Sync + 'static,
 ) -> io::Result<!> {
     let page = Arc::new(page);
     let service = service_fn(move |request: Request<hyper::body::Incoming>| {
@@ -45,7 +47,10 @@ pub async fn serve_newcomer(
             on_call();
         }
         let page = Arc::clone(&page);
-        let history = HistoryService(history.clone());
+        let history = HistoryService {
+            own: history.clone(),
+            on_history: on_history.clone(),
+        };
         async move {
             Ok::<_, !>(match (request.uri().path(), &*page) {
                 (PATH, Some(page)) => page.answer(request.map(Body::new)).await,
@@ -70,15 +75,21 @@ pub async fn serve_newcomer(
 }
 
 /// Answers callers that compare histories. A new member that searches its cluster gets no answer.
-struct HistoryService(ClusterAnswer);
+struct HistoryService<F> {
+    own: ClusterAnswer,
+    on_history: F,
+}
 
-impl UnaryService<ClusterQuery> for HistoryService {
+impl<F: Fn(ClusterAnswer)> UnaryService<ClusterQuery> for HistoryService<F> {
     type Response = ClusterAnswer;
     type Future = Ready<Result<Response<ClusterAnswer>, Status>>;
 
     fn call(&mut self, request: tonic::Request<ClusterQuery>) -> Self::Future {
         ready(match request.into_inner().history {
-            Some(_) => Ok(Response::new(self.0.clone())),
+            Some(history) => {
+                (self.on_history)(history);
+                Ok(Response::new(self.own.clone()))
+            }
             None => Err(Status::unavailable("this process is in no cluster")),
         })
     }

@@ -14,4 +14,6 @@ mod report;
 pub use early::serve_newcomer;
 pub(super) use page::PATH;
 pub use page::{JoinClient, JoinPage};
-pub use report::{KnownMember, MemberReport, NewcomerReport, Query, Report, Standing, Stopping};
+pub use report::{
+    Invitation, KnownMember, MemberReport, NewcomerReport, Query, Report, Standing, Stopping,
+};

@@ -21,8 +21,8 @@ use super::report::{Query, Report};
 use crate::etcd::client::HttpPeer;
 
 pub(crate) const PATH: &str = "/join";
-/// A query has one URL. A longer one is refused.
-const QUERY_BYTES_MAX: usize = 4096;
+/// A query has at most one report. A longer one is refused.
+const QUERY_BYTES_MAX: usize = 32 * 1024;
 /// The context of the tag of a query.
 const QUERY: &[u8] = b"query";
 

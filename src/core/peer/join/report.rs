@@ -9,6 +9,17 @@ pub struct Query {
     pub from: u64,
     /// A peer URL of the caller, if it wants to be added. The leader then calls it there.
     pub applicant_url: Option<String>,
+    /// Is sent by a leader to a newcomer that may be unable to connect to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub invitation: Option<Box<Invitation>>,
+}
+
+/// What a newcomer would learn if it could ask the leader.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Invitation {
+    /// The newcomer's id. It is new at each start, so an old invitation has no effect.
+    pub to: u64,
+    pub leader: Report,
 }
 
 /// The state of one process.

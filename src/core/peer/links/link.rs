@@ -9,7 +9,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_proto::peer as wire;
+use quorate_proto::{is_witness, peer as wire};
 use quorate_runtime::clock;
 use tonic::Streaming;
 use tracing::{debug, info, warn};
@@ -182,11 +182,13 @@ async fn serve_stream(
 ) -> String {
     let measuring = measure_round_trips(peer.id, inbound, || {
         let mut client = dialled.client.clone();
-        async move {
-            client
-                .cluster_information(wire::ClusterQuery::default())
-                .await
-        }
+        // A witness that cannot connect to its leader gets the member list in this way.
+        let needs_history = is_witness(peer.id) && !peer.connectivity.has_inbound_control();
+        let query = wire::ClusterQuery {
+            history: needs_history.then(|| peer.dialer.meetings.own()),
+            ..wire::ClusterQuery::default()
+        };
+        async move { client.cluster_information(query).await }
     });
     let (reason, removal) = tokio::select! {
         ended = receive_responses(responses, peer, stream, inbound) => ended,

@@ -246,6 +246,7 @@ impl Guard {
         let query = Query {
             from: own.member_id,
             applicant_url: None,
+            invitation: None,
         };
         let asking = self.clock.timeout(CALLS_AWAITED, join.ask(url, &query));
         if let Ok(Ok(report)) = asking.await

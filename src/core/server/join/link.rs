@@ -7,7 +7,8 @@ use std::{
 };
 
 use futures_util::future::{BoxFuture, join_all};
-use quorate_peer::join::{Query, Report, Standing};
+use quorate_peer::join::{Invitation, Query, Report, Standing};
+use quorate_proto::MemberKind;
 use quorate_runtime::clock::Clock;
 
 use super::rules::survey::{Survey, TIMED_OUT};
@@ -85,12 +86,32 @@ impl Participant {
         self.survey(own, listed).await
     }
 
+    /// Sends the leader's report to the process at `url`, if that is a new witness or standby.
+    /// Returns whether it is one. `report_for` makes the report for a process with this id.
+    ///
+    /// A full member is not invited, because it needs its own connections to renew leases.
+    pub(super) async fn invite(&self, url: &str, report_for: impl Fn(u64) -> Report) -> bool {
+        let mut query = self.query(&report_for(0));
+        let Ok(answer) = self.ask(url, &query).await else {
+            return false;
+        };
+        if answer.newcomer().is_none() || MemberKind::of(answer.id) == MemberKind::Full {
+            return false;
+        }
+        query.invitation = Some(Box::new(Invitation {
+            to: answer.id,
+            leader: report_for(answer.id),
+        }));
+        self.ask(url, &query).await.is_ok()
+    }
+
     fn query(&self, own: &Report) -> Query {
         let url = &self.peer_urls[0];
         let applies = own.newcomer().is_some_and(|own| own.applies_to.is_some());
         Query {
             from: own.id,
             applicant_url: applies.then(|| url.clone()),
+            invitation: None,
         }
     }
 

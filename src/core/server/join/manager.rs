@@ -8,6 +8,7 @@ use std::{
     time::Instant,
 };
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use quorate_peer::join::{KnownMember, MemberReport, Query, Report, Standing, Stopping};
 use quorate_proto::is_standby;
@@ -70,11 +71,10 @@ impl Manager {
 
     /// Answers a query, and notes a caller that wants to be added.
     pub fn answer(&self, query: &Query) -> Report {
-        if self.server.is_leader() {
-            let applicants = &mut self.state.lock().applicants;
-            if applicants.len() < APPLICANTS_MAX {
-                applicants.extend(query.applicant_url.clone());
-            }
+        if let Some(url) = &query.applicant_url
+            && self.server.is_leader()
+        {
+            self.note_applicant(url.clone());
         }
         self.report_for(query.from)
     }
@@ -92,6 +92,42 @@ impl Manager {
             }
             let _reason = waiting.because(reason);
             self.server.clock.sleep(SURVEY_PAUSE / 5).await;
+        }
+    }
+
+    /// While this member leads, it calls the URLs to which it has no link. A new witness or standby
+    /// there may be unable to connect to the cluster. Never returns.
+    pub async fn invite_newcomers(&self) -> ! {
+        loop {
+            self.pause().await;
+            if !self.server.is_leader() {
+                continue;
+            }
+            let mut urls = BTreeSet::from_iter(self.participant.link.listed());
+            let members = self.server.members();
+            let (linked, unlinked): (Vec<_>, Vec<_>) = members
+                .into_iter()
+                .partition(|member| self.server.is_connected_to(member.id));
+            urls.extend(unlinked.into_iter().flat_map(|member| member.peer_urls));
+            urls.retain(|url| !linked.iter().any(|member| member.peer_urls.contains(url)));
+            join_all(urls.into_iter().map(|url| self.invite(url))).await;
+        }
+    }
+
+    async fn invite(&self, url: String) {
+        if self
+            .participant
+            .invite(&url, |id| self.report_for(id))
+            .await
+        {
+            self.note_applicant(url);
+        }
+    }
+
+    fn note_applicant(&self, url: String) {
+        let applicants = &mut self.state.lock().applicants;
+        if applicants.len() < APPLICANTS_MAX {
+            applicants.insert(url);
         }
     }
 

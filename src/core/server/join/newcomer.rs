@@ -1,23 +1,35 @@
 //! A process without usable data asks the others, until it founds a cluster or is added to one.
 
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
 use parking_lot::Mutex;
-use quorate_peer::join::{NewcomerReport, Report, Standing};
+use quorate_peer::join::{NewcomerReport, Query, Report, Standing};
 
 use super::{
     link::{Participant, Repetition, SURVEY_PAUSE},
-    rules::entering::{Decision, Entry, decide},
+    rules::{
+        entering::{Decision, Entry, decide},
+        survey::Survey,
+    },
 };
 use crate::waiting::Waiting;
 
 /// For how many election timeouts the reports of all founders must stay the same. So they were all
 /// empty at one moment, and members that are not listed have had time to call one of them.
 const QUIET_ELECTIONS: u32 = 2;
+/// A leader repeats its invitation well within this time, even if other URLs are silent.
+const INVITATION_LIFE: Duration = Duration::from_secs(10);
 
 /// A process that is not a member yet.
 pub struct Newcomer {
     participant: Participant,
     id: u64,
     state: Mutex<NewcomerReport>,
+    /// The last report that each leader has sent, by its id, and when it arrived.
+    invitations: Mutex<BTreeMap<u64, (Report, Instant)>>,
 }
 
 impl Newcomer {
@@ -31,6 +43,7 @@ impl Newcomer {
             participant,
             id,
             state: Mutex::new(state),
+            invitations: Mutex::default(),
         }
     }
 
@@ -39,7 +52,17 @@ impl Newcomer {
         self.state.lock().restores = true;
     }
 
-    /// Returns the answer to a query.
+    /// Answers a query, and keeps its invitation.
+    pub fn answer(&self, query: &Query) -> Report {
+        if let Some(invitation) = query.invitation.as_ref().filter(|it| it.to == self.id) {
+            let leader = &invitation.leader;
+            let received = (leader.clone(), self.participant.clock.now());
+            self.invitations.lock().insert(leader.id, received);
+        }
+        self.report()
+    }
+
+    /// Describes this process.
     pub fn report(&self) -> Report {
         let standing = Standing::Newcomer(NewcomerReport {
             marker: self.participant.link.marker(),
@@ -68,7 +91,8 @@ impl Newcomer {
             let began = clock.now();
             let own = self.report();
             let listed = own.listed.clone();
-            let survey = self.participant.survey(own, listed).await;
+            let mut survey = self.participant.survey(own, listed).await;
+            self.add_invitations(&mut survey);
             let mut decision = decide(&survey);
             if decision == Decision::Enter(Entry::Found)
                 && let Some(ban) = self.participant.link.founding_ban(&survey.own.listed)
@@ -94,6 +118,20 @@ impl Newcomer {
             }
             shown.replace(waiting.because(format!("it is not in a cluster yet: {reason}")));
             clock.sleep(SURVEY_PAUSE).await;
+        }
+    }
+
+    /// Counts each recent invitation as the answer of its leader, unless the survey has one.
+    fn add_invitations(&self, survey: &mut Survey) {
+        let now = self.participant.clock.now();
+        let mut invitations = self.invitations.lock();
+        invitations.retain(|_, (_, received)| now < *received + INVITATION_LIFE);
+        for (leader, _) in invitations.values() {
+            for url in &leader.peer_urls {
+                if !survey.answers.get(url).is_some_and(Result::is_ok) {
+                    survey.answers.insert(url.clone(), Ok(leader.clone()));
+                }
+            }
         }
     }
 }

@@ -59,6 +59,16 @@ pub(crate) struct Round {
     pub is_unfinished: bool,
 }
 
+impl Round {
+    /// Adds the answer from a URL, or the reason why it must be ignored.
+    pub(super) fn add(&mut self, url: String, answer: wire::ClusterAnswer) {
+        match reason_to_ignore(&answer) {
+            Some(reason) => self.failures.push(format!("{url}: {reason}")),
+            None => self.answers.push(parse_answer(url, answer)),
+        }
+    }
+}
+
 /// Asks all URLs of the other members in `initial_cluster` for their cluster, and whether `member`
 /// was removed from it. `limit` applies to each query after its host is looked up. One above
 /// [`SLOW_QUERY_TIMEOUT`] applies only while no member has answered.
@@ -98,10 +108,7 @@ pub(crate) async fn round(config: &ServerConfig, member: u64, limit: Duration) -
     let mut round = Round::default();
     for (url, answer) in urls.into_iter().zip(answers) {
         match answer {
-            Ok(answer) => match reason_to_ignore(&answer) {
-                Some(reason) => round.failures.push(format!("{url}: {reason}")),
-                None => round.answers.push(parse_answer(url, answer)),
-            },
+            Ok(answer) => round.add(url, answer),
             Err(error) => {
                 round.is_unfinished |= matches!(error, AskError::TimedOut(_));
                 round.failures.push(format!("{url}: {error}"));

@@ -17,6 +17,7 @@
 //! without a connection to the leader it would never catch up.
 
 mod asking;
+pub(crate) mod callers;
 mod matching;
 
 use std::time::Duration;
@@ -29,6 +30,7 @@ use quorate_peer as peer;
 use quorate_server::Identity;
 use quorate_state::membership::member_id;
 
+use self::callers::Callers;
 use super::{
     discovery::{self, DiscoveryError},
     error::{JoinError, ServeError},
@@ -48,12 +50,15 @@ const CALLS_AWAITED_HEARTBEATS: u32 = 3;
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Determines the identity of a member with a new data directory, and its cluster.
-pub(crate) async fn find(config: &ServerConfig) -> Result<NewMember, ServeError> {
+pub(crate) async fn find(
+    config: &ServerConfig,
+    callers: &Callers,
+) -> Result<NewMember, ServeError> {
     let listed = listed(config).await?;
     let urls = listed.other_initial_urls();
     let found = async {
         if config.join_existing {
-            return Ok(join(&listed).await?);
+            return Ok(join(&listed, callers).await?);
         }
         Ok(found_or_join(&listed, NewMember::from_flags(&listed)?).await?)
     };
@@ -248,7 +253,7 @@ async fn found_or_join(config: &ServerConfig, founder: NewMember) -> Result<NewM
 }
 
 /// Finds this member in the cluster that it joins.
-async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
+async fn join(config: &ServerConfig, callers: &Callers) -> Result<NewMember, JoinError> {
     if config
         .initial_cluster
         .iter()
@@ -262,7 +267,8 @@ async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
     let mut without_this_member = 0;
     let mut limit = asking::QUERY_TIMEOUT;
     loop {
-        let round = asking::round(config, 0, limit).await;
+        let mut round = asking::round(config, 0, limit).await;
+        callers.complete(&mut round);
         if round.is_unfinished {
             limit = peer::attempt_timeout(config.election_timeout);
         }

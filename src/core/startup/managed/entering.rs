@@ -91,7 +91,7 @@ pub(crate) async fn enter(
     };
     let asked = Arc::clone(&newcomer);
     let called = Arc::clone(&newcomer);
-    let page = JoinPage::new(join.secret.clone(), move |_| asked.report());
+    let page = JoinPage::new(join.secret.clone(), move |query| asked.answer(query));
     let history = match Notice::of_mark(config)? {
         Some(notice) => notice.history,
         None => ClusterAnswer {

@@ -49,6 +49,7 @@ impl Managed {
     pub(crate) async fn run(&self, waiting: &Waiting, stop: &CancellationToken) -> Option<Restart> {
         tokio::select! {
             restart = self.manage(waiting) => Some(restart),
+            never = self.manager.invite_newcomers() => match never {},
             () = self.stopped(stop) => None,
         }
     }

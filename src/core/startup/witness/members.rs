@@ -5,7 +5,7 @@
 //! witness later notices members that have lost writes.
 
 use quorate_config::ServerConfig;
-use quorate_peer::{Outbox, Transport, message_type::PROPOSE};
+use quorate_peer::{Outbox, Transport, history::compare, message_type::PROPOSE};
 use quorate_proto::peer as wire;
 use quorate_server::{CHECK_INTERVAL, attributes_command};
 use quorate_state::apply::Proposal;
@@ -28,8 +28,9 @@ pub(super) async fn follow(
         let leader = handler.leader();
         let asking = timeout(config.request_timeout(), outbox.ask_cluster(leader));
         // A leader that does not answer is asked again, or replaced.
-        if let Ok(Ok(answer)) = asking.await
-            && outbox.meetings().meet(answer.clone()).is_one_history()
+        let answer = asking.await.ok().and_then(Result::ok);
+        let answer = answer.filter(|it| outbox.meetings().meet(it.clone()).is_one_history());
+        if let Some(answer) = answer.or_else(|| history_sent_by(leader, outbox))
             && let Some(own) = answer
                 .members
                 .iter()
@@ -52,6 +53,17 @@ pub(super) async fn follow(
         };
         sleep(pause).await;
     }
+}
+
+/// Returns the history that the leader has sent lately. It does that if this witness has no
+/// connection of its own.
+fn history_sent_by(leader: u64, outbox: &Outbox) -> Option<wire::ClusterAnswer> {
+    let met = outbox.meetings().met();
+    let mut histories = met.values().map(|meeting| &meeting.history);
+    let found = histories.find(|history| leader != 0 && history.member_id == leader);
+    let found = found.cloned();
+    drop(met);
+    found.filter(|it| compare(&outbox.meetings().own(), it).is_one_history())
 }
 
 /// Adopts the leader's answer, and saves it for the next start.
