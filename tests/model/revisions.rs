@@ -27,6 +27,7 @@ enum Member {
 struct State {
     unix_millis: u64,
     revision: i64,
+    compacted: i64,
     /// The revision with which the members were restored.
     provisional: Option<i64>,
     members: [Member; 2],
@@ -43,6 +44,8 @@ struct State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
     Write,
+    /// A key of the v2 API expires before any member serves.
+    Expire,
     Restore(i64),
     Start(usize),
     Commit(usize),
@@ -61,6 +64,7 @@ impl Model for Restores {
         vec![State {
             unix_millis: START_UNIX_MILLIS,
             revision: 1,
+            compacted: 0,
             provisional: None,
             members: [Member::Serving; 2],
             snapshots: BTreeSet::from([1]),
@@ -74,6 +78,9 @@ impl Model for Restores {
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         if state.writes < WRITES_MAX && state.members.contains(&Member::Serving) {
             actions.push(Action::Write);
+        }
+        if state.provisional == Some(state.revision) {
+            actions.push(Action::Expire);
         }
         if state.restores < RESTORES_MAX {
             actions.extend(state.snapshots.iter().copied().map(Action::Restore));
@@ -98,22 +105,29 @@ impl Model for Restores {
                 state.seen = state.seen.max(state.revision);
                 state.snapshots.insert(state.revision);
             }
+            Action::Expire => state.revision += 1,
             Action::Restore(revision) => {
+                state.compacted = 0;
                 state.restores += 1;
                 state.revision = revision;
                 state.provisional = Some(revision);
                 state.members = [Member::Starting; 2];
             }
-            Action::Start(at) if state.provisional == Some(state.revision) => {
-                let raise = (self.raise)(state.revision, state.unix_millis);
-                state.members[at] = Member::Proposing(raise);
+            Action::Start(at) => {
+                state.members[at] = match state.provisional.filter(|it| state.compacted <= *it) {
+                    Some(from) => Member::Proposing(RevisionRaise {
+                        from,
+                        ..(self.raise)(state.revision, state.unix_millis)
+                    }),
+                    None => Member::Serving,
+                };
             }
-            Action::Start(at) => state.members[at] = Member::Serving,
             Action::Commit(at) => {
                 if let Member::Proposing(raise) = state.members[at]
-                    && raise.is_due(state.revision)
+                    && raise.is_due(state.revision, state.compacted)
                 {
                     state.revision = raise.to;
+                    state.compacted = raise.to;
                 }
                 state.members[at] = Member::Serving;
             }

@@ -91,7 +91,7 @@ pub enum ServeError {
     #[error(
         "{0}. This member must not serve again. Its data directory may have writes that the new \
          cluster lacks, so keep it. To join the new cluster, move it away. Then start with that URL \
-         in --join, or use `quorate member add`. If the new cluster was a mistake, stop it for good, \
+         in --join, or use `quorate member add`. To use this data instead, stop that cluster for good, \
          and delete member/replaced in this directory"
     )]
     Replaced(String),

@@ -148,9 +148,37 @@ async fn backup_that_is_restored_on_one_machine_does_not_stop_its_cluster() {
     site.write(0, "later").await;
     restore_third(&mut site, &backup).await;
     site.launch(&[2]);
-    site.logs(2, "This member serves no clients").await;
-    assert!(!site.at(2).is_ready());
+    assert!(fault(site.at(2)).await.contains("still served"));
+    assert!(!site.at(2).log_of_this_run().contains("ready to serve"));
+
+    // It also stays down if it is the first to start after a power cut.
+    site.kill(&[0, 1]);
+    site.launch(&[2]);
+    assert!(fault(site.at(2)).await.contains("still served"));
+    site.restart(&[0, 1]).await;
     assert_eq!(site.keys(0).await, ["later", "saved"]);
+}
+
+#[tokio::test]
+async fn copy_that_is_made_a_cluster_elsewhere_does_not_disturb_the_original() {
+    let mut site = Site::start(Layout::new(3, None, false), &[]).await;
+    site.write(0, "copied").await;
+    site.terminate(&[0]).await;
+    let copy = site.copy(0).await;
+    site.restart(&[0]).await;
+    site.write(0, "later").await;
+
+    let forced = site.cluster.add_extra_member("copy");
+    let data_dir = format!("--data-dir={}", copy.display());
+    forced.add_flags(&[&data_dir, "--force-new-cluster"]);
+    forced.restart().await;
+    site.write(3, "elsewhere").await;
+    assert_eq!(site.keys(3).await, ["copied", "elsewhere"]);
+    assert_eq!(site.keys(0).await, ["copied", "later"]);
+    assert_eq!(
+        site.cluster.clients().await.status().await.unwrap().errors,
+        [""; 0]
+    );
 }
 
 /// The first member has no link to the standby, in either direction.

@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf};
 use super::group::Group;
 use crate::common::{
     Cluster, Member, ServerCommand, backup::Backup, blocking::make_dir, migration::text, put,
-    range_all, remedies::step,
+    range_all, remedies::step, wait_until,
 };
 
 /// Makes the members keep their default markers in one folder, and returns that.
@@ -83,6 +83,30 @@ async fn empty_member_with_a_marker_joins_restored_ones() {
 }
 
 #[tokio::test]
+async fn member_with_a_marker_gives_no_quorum_to_new_machines() {
+    for (state, new_machines) in [("existing", 1), ("new", 2)] {
+        let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
+        let marker = format!("--marker-file={}", text(&cluster.dir().join("marker")));
+        cluster.members[0].add_flags(&[&marker]);
+        start(&mut cluster).await.unwrap();
+        cluster.lose_all_disks();
+        for member in &mut cluster.members[1..=new_machines] {
+            member.add_flags(&["--marker-file=none"]);
+            member.start();
+        }
+        let first = &cluster.members[1];
+        let begun = ["opened data directory", "ready to serve"][new_machines - 1];
+        wait_until(begun, async || first.log_of_this_run().contains(begun)).await;
+
+        let member = &mut cluster.members[0];
+        member.add_flags(&[&format!("--initial-cluster-state={state}")]);
+        member.start();
+        let log = member.ready().await.unwrap_err();
+        assert!(log.contains("delete the marker"), "{log}");
+    }
+}
+
+#[tokio::test]
 async fn member_without_a_marker_begins_again() {
     let as_etcd = format!("{} etcd", env!("CARGO_BIN_EXE_quorate"));
     let turned_off = ServerCommand::under_test().and(&["--marker-file=none"]);
@@ -149,14 +173,16 @@ async fn marker_of_a_witness_is_enough() {
 async fn own_backup_is_restored_only_after_a_loss() {
     let backup = Backup::local();
     let restore = format!("--initial-restore={}", backup.url);
-    let mut group = Group::new(1, 1, &[&restore, "--initial-restore-after-loss"]);
+    let mut group = Group::new(2, 2, &[&restore, "--initial-restore-after-loss"]);
     keep_markers(&mut group.cluster);
-    group.start(0..1);
-    group.check(1).await;
+    // As a new machine, the first founder has no marker.
+    group.at(0).add_flags(&["--marker-file=none"]);
+    group.start(0..2);
+    group.check(2).await;
     let process = backup.follow(&group.cluster.endpoints(), &[]).await;
     process.stop(&backup).await;
 
-    group.wipe(0);
-    group.start(0..1);
-    group.check(1).await;
+    (0..2).for_each(|at| group.wipe(at));
+    group.start(0..2);
+    group.check(2).await;
 }

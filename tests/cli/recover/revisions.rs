@@ -2,12 +2,15 @@
 
 use std::{fs, path::PathBuf};
 
+use hyper::Request;
+
 use super::assert_old_revisions_are_compacted;
 use crate::common::{
     Clients, Cluster, Member, ServerCommand,
     blocking::{make_dir, quorate},
+    http,
     migration::text,
-    put, wait_for,
+    put, wait_for, wait_until,
 };
 
 /// Writes a key, and saves a snapshot with this flag.
@@ -68,6 +71,22 @@ async fn each_restore_of_one_snapshot_is_noticed() {
             assert_is_noticed(&cluster.members, seen).await;
         }
     }
+}
+
+#[tokio::test]
+async fn restore_is_noticed_although_a_key_expires_first() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    let endpoint = cluster.members[0].endpoint();
+    let request = Request::put("/v2/keys/short?value=v&ttl=3").header("host", "localhost");
+    let created = http::send(&endpoint, request.body(String::new()).unwrap()).await;
+    assert_eq!(created.status(), 201);
+    let file = save(&cluster, "--native").await;
+    let has_expired = async || http::get(&endpoint, "/v2/keys/short").await.0 == 404;
+    wait_until("the key expires", has_expired).await;
+    let seen = write_and_stop(&mut cluster).await;
+    replace_directories(&cluster, &["snapshot", "restore", text(&file)]);
+    start(&mut cluster).await;
+    assert_is_noticed(&cluster.members, seen).await;
 }
 
 #[tokio::test]

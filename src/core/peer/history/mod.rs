@@ -16,4 +16,4 @@ mod meetings;
 mod verdict;
 
 pub use meetings::{Meeting, Meetings, Met};
-pub use verdict::{Verdict, are_related, compare, knows_other_directory};
+pub use verdict::{Verdict, are_related, compare, is_restored_from, knows_other_directory};

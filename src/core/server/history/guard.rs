@@ -202,14 +202,12 @@ impl Guard {
             )
         });
         urls.extend(strangers.map(|(url, _)| (url, None)));
-        for member in &own.members {
+        // A copy that was made a cluster elsewhere still lists itself at the original's address.
+        for member in own.members.iter().filter(|it| it.id != own.member_id) {
             let linked = member.is_connected.then_some(member.id);
             urls.extend(member.peer_urls.iter().map(|url| (url.clone(), linked)));
         }
-        urls.retain(|url, linked| {
-            let is_own = own.peer_urls.contains(url) || *linked == Some(own.member_id);
-            !is_own && (asks_all || linked.is_none())
-        });
+        urls.retain(|url, linked| !own.peer_urls.contains(url) && (asks_all || linked.is_none()));
 
         let ask = async |(url, linked): (&String, &Option<u64>)| {
             // The lookup comes first. Otherwise it could succeed just after the question has failed.

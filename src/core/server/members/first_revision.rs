@@ -3,12 +3,16 @@
 //! Each of them was restored on its own machine, at another time, and all must have the same state.
 //! So the restore leaves a provisional revision, and the first member that runs raises it for all.
 
-use quorate_state::{apply::Command, mvcc::RevisionRaise};
+use quorate_state::{
+    apply::Command,
+    mvcc::{RevisionRaise, revision_above},
+};
 use quorate_storage::backend::{self, table::meta};
 
 use crate::{handle::ServerHandle, unavailable::Unavailable};
 
-/// Raises the revision if it is provisional. The member must have caught up.
+/// Raises the revision if it is provisional. The member must have caught up, and not yet published its
+/// client URLs.
 ///
 /// # Errors
 /// If the raise was not applied in time, or the state file cannot be read. The latter also stops
@@ -18,10 +22,10 @@ pub(super) async fn raise_provisional_revision(server: &ServerHandle) -> Result<
         (server.on_fault)(error.to_string());
         Unavailable::Stopped
     })?;
-    let current = server.state.store.current_revision();
-    if provisional != Some(current) {
+    let store = &server.state.store;
+    let Some(from) = provisional.filter(|it| store.compact_revision() <= *it) else {
         return Ok(());
-    }
+    };
     if has_older_member(server) {
         tracing::warn!(
             "the revision of the restored cluster is not raised, because a member runs an older \
@@ -29,7 +33,12 @@ pub(super) async fn raise_provisional_revision(server: &ServerHandle) -> Result<
         );
         return Ok(());
     }
-    let raise = RevisionRaise::at(current, server.clock.unix_millis());
+    // A cluster that an older release has served keeps its history.
+    if server.members().iter().any(|it| !it.client_urls.is_empty()) {
+        return Ok(());
+    }
+    let to = revision_above(store.current_revision(), server.clock.unix_millis());
+    let raise = RevisionRaise { from, to };
     // No member refuses this command.
     server
         .propose(Command::RaiseRevision(raise))

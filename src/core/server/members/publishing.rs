@@ -99,9 +99,9 @@ async fn try_to_publish(server: &ServerHandle, command: &Command) -> Result<(), 
     // Catches up first. Otherwise a snapshot could contain the proposal, and its outcome would be
     // lost.
     server.linearizable().await?;
+    raise_provisional_revision(server).await?;
     // No member refuses this command.
-    server.propose(command.clone()).await.map(drop)?;
-    raise_provisional_revision(server).await
+    server.propose(command.clone()).await.map(drop)
 }
 
 /// Returns the origin of the cluster, which tells it from another cluster that was created with the

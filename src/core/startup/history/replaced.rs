@@ -25,7 +25,7 @@ const HAS_REPLACED: &str = " has replaced the cluster of this member";
 
 /// Returns the text for the operator, which also becomes the mark.
 pub(super) fn explain(successor: &str) -> String {
-    format!("{successor}{HAS_REPLACED} by a recovery or a restore")
+    format!("{successor}{HAS_REPLACED}")
 }
 
 /// What a stopped member of a replaced cluster tells the others.
@@ -51,7 +51,7 @@ impl Notice {
     /// Returns the notice of a member that recovers a cluster from the directory `source`.
     pub(crate) fn of_recovery(config: &ServerConfig, source: &Path) -> Result<Self, DataDirError> {
         let urls = config.initial_advertise_peer_urls.join(",");
-        Self::read(config, source, format!("a new cluster at {urls}"))
+        Self::read(config, source, format!("a recovered cluster at {urls}"))
     }
 
     fn read(config: &ServerConfig, root: &Path, successor: String) -> Result<Self, DataDirError> {

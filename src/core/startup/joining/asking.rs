@@ -46,6 +46,8 @@ pub(crate) struct Answer {
     pub cluster_version: String,
     /// The term of the last entry that the member has applied.
     pub term: u64,
+    /// Whether the cluster comes from a restore or a recovery.
+    pub has_ancestors: bool,
 }
 
 /// Results of querying all members once.
@@ -157,6 +159,7 @@ fn parse_answer(url: String, answer: wire::ClusterAnswer) -> Answer {
         was_removed: answer.was_removed,
         cluster_version: answer.cluster_version,
         term: answer.term,
+        has_ancestors: !answer.ancestors.is_empty(),
     }
 }
 

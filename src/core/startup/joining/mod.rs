@@ -58,17 +58,30 @@ pub(crate) async fn find(
     let urls = listed.other_initial_urls();
     let found = async {
         if config.join_existing {
-            return Ok(join(&listed, callers).await?);
+            return join(&listed, callers).await;
         }
-        Ok(found_or_join(&listed, NewMember::from_flags(&listed)?).await?)
+        found_or_join(&listed, NewMember::from_flags(&listed)?).await
     };
     let ((), member) = tokio::try_join!(refuse_etcd_peers(config, &urls), found)?;
     check_kind(config, member.identity.member_id)?;
-    let is_founder = !member.members.is_empty();
-    if is_founder {
-        marker::check_founding(config)?;
-    }
     Ok(member)
+}
+
+/// Refuses to become a founder of a cluster that began empty, if this member has a marker. The other
+/// founders may have none, because they run on new machines.
+fn check_marker(
+    config: &ServerConfig,
+    id: u64,
+    answers: &[asking::Answer],
+) -> Result<(), ServeError> {
+    let urls = &config.initial_advertise_peer_urls;
+    // A member that was once added may lack the token. No member is added before the first election.
+    let is_founder = id == member_id(urls, &config.initial_cluster_token)
+        || answers.iter().all(|it| it.term == 1);
+    if is_founder && !answers.iter().any(|it| it.has_ancestors) {
+        return marker::check_founding(config);
+    }
+    Ok(())
 }
 
 /// Checks that the flags name the kind of the id. A standby needs no flag.
@@ -215,7 +228,7 @@ async fn listed_by_dns(
 /// members are not waited for: when a cluster starts for the first time, they are not running yet.
 /// If one of them knew this member with other data, `peer/directories.rs` detects that when they
 /// connect.
-async fn found_or_join(config: &ServerConfig, founder: NewMember) -> Result<NewMember, JoinError> {
+async fn found_or_join(config: &ServerConfig, founder: NewMember) -> Result<NewMember, ServeError> {
     let identity = founder.identity;
     for limit in [asking::QUERY_TIMEOUT, asking::SLOW_QUERY_TIMEOUT] {
         let round = asking::round(config, identity.member_id, limit).await;
@@ -233,6 +246,7 @@ async fn found_or_join(config: &ServerConfig, founder: NewMember) -> Result<NewM
                 && own.is_some_and(|own| answer.term > 1 || !own.name.is_empty())
         };
         if let Some(answer) = round.answers.iter().find(has_begun) {
+            check_marker(config, identity.member_id, &round.answers)?;
             let peers = peers_of(&answer.members, identity.member_id);
             return Ok(NewMember {
                 identity,
@@ -249,19 +263,19 @@ async fn found_or_join(config: &ServerConfig, founder: NewMember) -> Result<NewM
             "some members did not answer whether this member was started before"
         );
     }
+    marker::check_founding(config)?;
     Ok(founder)
 }
 
 /// Finds this member in the cluster that it joins.
-async fn join(config: &ServerConfig, callers: &Callers) -> Result<NewMember, JoinError> {
+async fn join(config: &ServerConfig, callers: &Callers) -> Result<NewMember, ServeError> {
     if config
         .initial_cluster
         .iter()
         .all(|member| member.name == config.name)
     {
-        return Err(JoinError::NoOtherMember {
-            name: config.name.clone(),
-        });
+        let name = config.name.clone();
+        return Err(JoinError::NoOtherMember { name }.into());
     }
     let began = quorate_runtime::clock::now();
     let mut without_this_member = 0;
@@ -274,6 +288,7 @@ async fn join(config: &ServerConfig, callers: &Callers) -> Result<NewMember, Joi
         }
         let error = match matching::choose(config, &round.answers).await {
             Some(Ok(found)) => {
+                check_marker(config, found.identity.member_id, &round.answers)?;
                 let peers = peers_of(&found.members, found.identity.member_id);
                 tracing::info!(
                     members = found.members.len(),
@@ -290,14 +305,13 @@ async fn join(config: &ServerConfig, callers: &Callers) -> Result<NewMember, Joi
                 // A follower may not have applied yet that this member was added.
                 without_this_member += 1;
                 if !error.is_temporary() || without_this_member >= ANSWERS_WITHOUT_THIS_MEMBER_MAX {
-                    return Err(error);
+                    return Err(error.into());
                 }
                 error
             }
             None if began.elapsed() >= JOIN_TIMEOUT => {
-                return Err(JoinError::Unreachable {
-                    tried: round.failures,
-                });
+                let tried = round.failures;
+                return Err(JoinError::Unreachable { tried }.into());
             }
             None => JoinError::Unreachable {
                 tried: round.failures,

@@ -39,9 +39,10 @@ impl RevisionRaise {
         Self { from, to }
     }
 
-    /// Whether it has an effect on a store with this revision.
-    pub fn is_due(self, current: i64) -> bool {
-        current == self.from && self.to > current
+    /// Whether it has an effect on a store with these revisions. Keys may expire before the raise, so
+    /// only the compaction shows an earlier one.
+    pub fn is_due(self, current: i64, compacted: i64) -> bool {
+        compacted <= self.from && self.to > current
     }
 
     /// Raises the revision and compacts all history, if that is due. Returns whether it was.
@@ -49,7 +50,7 @@ impl RevisionRaise {
     /// # Errors
     /// If the state file cannot be read, or its index is damaged.
     pub fn apply(self, store: &MvccStore, disk: &mut WriterDisk) -> Result<bool> {
-        if !self.is_due(store.current_revision()) {
+        if !self.is_due(store.current_revision(), store.compact_revision()) {
             return Ok(false);
         }
         store.publish(self.to - 1);

@@ -137,7 +137,8 @@ fn has_same_origin(one: &ClusterAnswer, other: &ClusterAnswer) -> bool {
     one.origin != 0 && origin(one) == origin(other)
 }
 
-fn is_restored_from(new: &ClusterAnswer, old: &ClusterAnswer) -> bool {
+/// Whether `new` was restored from a backup of `old`.
+pub fn is_restored_from(new: &ClusterAnswer, old: &ClusterAnswer) -> bool {
     let is_old = |it: &Ancestor| it.cluster_id == 0 && it.origin == old.origin;
     new.ancestors.iter().any(is_old)
 }

@@ -4,7 +4,9 @@
 //! the stronger [`Claim`] serves. Both sides compare the same facts, and so choose the same one.
 //! Nothing is merged or deleted.
 
-use quorate_peer::history::{Meeting, Verdict, are_related, knows_other_directory};
+use quorate_peer::history::{
+    Meeting, Verdict, are_related, is_restored_from, knows_other_directory,
+};
 use quorate_proto::{
     MemberKind,
     peer::{ClusterAnswer, ClusterMember},
@@ -74,7 +76,10 @@ pub fn judge(scene: &Scene<'_>) -> (Duty, Vec<Conflict>) {
         let other = &meeting.history;
         match verdict {
             Verdict::Replaced if other.successor.is_empty() => {
-                let successor = format!("cluster {:x} at {url}", other.cluster_id);
+                let successor = format!(
+                    "the recovered or restored cluster {:x} at {url}",
+                    other.cluster_id
+                );
                 duty = duty.max(Duty::Replaced(successor));
             }
             Verdict::Replaced => duty = duty.max(Duty::Replaced(other.successor.clone())),
@@ -85,6 +90,7 @@ pub fn judge(scene: &Scene<'_>) -> (Duty, Vec<Conflict>) {
         if other.was_removed
             && other.cluster_id == scene.own.cluster_id
             && verdict != Verdict::Foreign
+            && (verdict.is_one_history() || listed_at(scene.own, url, other).is_some())
         {
             duty = duty.max(Duty::AwaitRemoval);
         }
@@ -103,13 +109,28 @@ fn of_fork(scene: &Scene<'_>, url: &str, other: &ClusterAnswer, fork: u64) -> Co
     } else {
         (Duty::Serve, other, scene.own)
     };
+    // A process at another address, or beside a link of that member, is only a copy of it.
+    let is_member = |it: &&ClusterMember| gives_way || !it.is_connected;
+    let address = if gives_way { "" } else { url };
+    let member = listed_at(rest, address, apart).filter(is_member);
     Conflict {
         url: url.to_owned(),
         cluster: None,
         duty,
-        diverged: (!gives_way).then_some(other.member_id),
-        text: explain_fork(apart, rest, fork, !scene.listed.is_empty()),
+        diverged: member.filter(|_| !gives_way).map(|it| it.id),
+        text: explain_fork(apart, member, rest, fork, !scene.listed.is_empty()),
     }
+}
+
+/// Returns the member that `history` lists at the address of a process, which was met at `url`.
+fn listed_at<'a>(
+    history: &'a ClusterAnswer,
+    url: &str,
+    process: &ClusterAnswer,
+) -> Option<&'a ClusterMember> {
+    let is_its = |it: &String| it == url || process.peer_urls.contains(it);
+    let mut members = history.members.iter();
+    members.find(|member| member.peer_urls.iter().any(is_its))
 }
 
 fn of_foreigner(scene: &Scene<'_>, url: &str, meeting: &Meeting) -> Option<Conflict> {
@@ -130,7 +151,14 @@ fn of_foreigner(scene: &Scene<'_>, url: &str, meeting: &Meeting) -> Option<Confl
     let has_lost_data = !own_claim.has_first_directory;
     // A standby or a witness may have all that is left of a lost site.
     let may_leave = has_lost_data || MemberKind::of(own.member_id) == MemberKind::Full;
-    let duty = if is_weaker && may_leave && own.cluster_id == other.cluster_id {
+    // A restored cluster that could serve alone would do so at its next start before its parent.
+    let is_mistake = is_restored_from(own, other) && own.origin == 0 && own.leader != 0;
+    let duty = if is_weaker && is_mistake && other.leader != 0 {
+        let id = other.cluster_id;
+        Duty::Replaced(format!(
+            "cluster {id:x} at {url}, which still served when its backup was restored here,"
+        ))
+    } else if is_weaker && may_leave && own.cluster_id == other.cluster_id {
         Duty::Leave(if has_lost_data {
             Lack::Directory
         } else if own_claim.has_data {
@@ -216,8 +244,15 @@ fn precedence(own: Claim, other: Claim) -> &'static str {
     }
 }
 
-/// Explains a fork to an operator. `apart` is the side that gives way.
-fn explain_fork(apart: &ClusterAnswer, rest: &ClusterAnswer, fork: u64, has_join: bool) -> String {
+/// Explains a fork to an operator. `apart` is the side that gives way, and `listed` the member that
+/// the rest lists in its place.
+fn explain_fork(
+    apart: &ClusterAnswer,
+    listed: Option<&ClusterMember>,
+    rest: &ClusterAnswer,
+    fork: u64,
+    has_join: bool,
+) -> String {
     let (id, revision) = (apart.member_id, apart.revision);
     // A witness that has restarted knows no names.
     let mut members = rest.members.iter().chain(&apart.members);
@@ -227,11 +262,17 @@ fn explain_fork(apart: &ClusterAnswer, rest: &ClusterAnswer, fork: u64, has_join
     let mut others: Vec<_> = connected.filter(|it| it.id != id).map(name).collect();
     others.sort();
     let others = others.join(", ");
-    let replacement = if has_join {
-        format!("member remove {id:x}")
-    } else {
-        let urls = apart.peer_urls.join(",");
-        format!("member replace {id:x} {own} --peer-urls={urls}")
+    let replacement = match listed {
+        Some(member) if has_join => format!("run `quorate member remove {:x}`", member.id),
+        Some(member) => format!(
+            "run `quorate member replace {:x} {own} --peer-urls={}`",
+            member.id,
+            member.peer_urls.join(",")
+        ),
+        None => format!(
+            "stop the process at {}, and move its data directory away",
+            apart.peer_urls.join(",")
+        ),
     };
     let recovery = match MemberKind::of(id) {
         MemberKind::Witness => "stop all members, and put their newest directories back".to_owned(),
@@ -243,7 +284,7 @@ fn explain_fork(apart: &ClusterAnswer, rest: &ClusterAnswer, fork: u64, has_join
     format!(
         "{own} has another history than {others}, from entry {fork} on. It has reached revision \
          {revision}, and serves no clients. One side was probably started on old copies of its data, \
-         and each may have writes that the other lacks. To keep the history of {others}, run \
-         `quorate {replacement}`. To keep that of {own}, {recovery}"
+         and each may have writes that the other lacks. To keep the history of {others}, \
+         {replacement}. To keep that of {own}, {recovery}"
     )
 }

@@ -1,7 +1,8 @@
 //! Decides what a newcomer does.
 //!
 //! Only the first full member of the list founds a cluster, and it does so alone. All
-//! others join it. So founders need not agree on anything, and a restore runs once.
+//! others join it. So founders need not agree on anything, and a restore runs once. If a founder has
+//! a marker, only the members that restore a backup count.
 
 use quorate_peer::join::Report;
 use quorate_proto::MemberKind;
@@ -98,11 +99,13 @@ fn check_founders(survey: &Survey) -> Result<(), String> {
         ));
     }
     let is_full = |it: &&&Report| MemberKind::of(it.id) == MemberKind::Full;
-    let Some(first) = founders.iter().find(is_full) else {
+    let Some(mut first) = founders.iter().find(is_full) else {
         return Err("a witness or a standby cannot found a cluster; list a full member".into());
     };
-    if !first.newcomer().is_some_and(|it| it.restores) {
-        check_markers(&founders)?;
+    if let Err(refusal) = check_markers(&founders) {
+        let restores = |it: &&&Report| it.newcomer().is_some_and(|it| it.restores);
+        let mut full = founders.iter().filter(is_full);
+        first = full.find(restores).ok_or(refusal)?;
     }
     if first.id != own.id {
         return Err(format!("{} is to found the cluster", first.name));
