@@ -12,6 +12,7 @@ use std::{
 };
 
 use clap::Parser;
+use quorate_escape::shell_word;
 use quorate_net::tls::authority::{Authority, Subject};
 use quorate_platform::StopSignals;
 use tokio::{
@@ -139,7 +140,7 @@ impl Cli {
         }
         output::line(&format!("Data and logs: {}", dir.display()))?;
         for (flag, value) in client {
-            let value = shlex::try_quote(&value).expect("a path has no zero byte");
+            let value = shell_word(&value);
             output::line(&format!("export ETCDCTL_{}={value}", flag.to_uppercase()))?;
         }
         note("Ctrl-C stops the cluster and deletes its data.");

@@ -4,13 +4,14 @@ use std::{env, ffi::OsString, fs, path::Path};
 
 use bytes::Bytes;
 use quorate_client::{Client, gotext::quote, keys::requests};
+use quorate_escape::shell_word;
 use quorate_platform::StopSignals;
 use quorate_proto::mvccpb::KeyValue;
 use quorate_tools::keys::write::set_value_if;
 
 use super::support::{
     context::Session,
-    error::{CliError, Kind, note},
+    error::{CliError, Kind, styled_note},
     key,
     keys::text_diff,
     output::{self, Decode, row},
@@ -70,7 +71,7 @@ impl Args {
             );
         }
         if self.dry_run {
-            return output::line(&text_diff::lines(
+            return output::styled_line(&text_diff::lines(
                 &old.value,
                 &new,
                 Decode::Auto,
@@ -147,7 +148,7 @@ fn explain_conflict(old: &KeyValue, now: &KeyValue, file: &Path, endpoints: &[St
         Decode::Auto,
         console::colors_enabled_stderr(),
     );
-    note(format_args!("The other change:\n{change}"));
+    styled_note(&format!("The other change:\n{change}"));
     let key = quote(&old.key);
     let verb = if now.mod_revision == 0 {
         "deleted"
@@ -162,25 +163,14 @@ fn explain_conflict(old: &KeyValue, now: &KeyValue, file: &Path, endpoints: &[St
     let cluster = if is_in_environment {
         String::new()
     } else {
-        format!(
-            " --endpoints {}",
-            shell_word(endpoints.join(",").as_bytes())
-        )
+        format!(" --endpoints {}", shell_word(&endpoints.join(",")))
     };
     let command = format!(
         "quorate cas{cluster} --if-mod-rev {} --file {} -- {}",
         now.mod_revision,
-        file.display(),
+        shell_word(file.as_os_str().as_encoded_bytes()),
         shell_word(&old.key)
     );
     let remedy = format!("Merge the other change into that file, then run:\n  {command}");
     CliError::new(Kind::Unmet, format!("{key} was {verb} while you edited it")).hint(remedy)
-}
-
-/// Quotes a key for a shell. In double quotes, the shell would run a `$(command)` in the key.
-fn shell_word(key: &[u8]) -> String {
-    match str::from_utf8(key) {
-        Ok(text) if !text.contains(|c: char| c == '\'' || c.is_control()) => format!("'{text}'"),
-        _ => format!("$'{}'", key.escape_ascii()),
-    }
 }

@@ -84,7 +84,7 @@ impl Args {
                     jiff::ZonedDateTime::now().strftime("%T"),
                     format_duration(interval)
                 );
-                output::line(&style(title).dim().to_string())?;
+                output::styled_line(&style(title).dim().to_string())?;
             }
             match &latest {
                 Ok(view) => {
@@ -122,7 +122,7 @@ fn print_page(
     let verdict = style(verdict).fg(colour);
     let revision = revision(view).map_or_default(|revision| format!("; revision {revision}"));
     let rate = writes_per_second.map_or_default(|rate| format!(", {rate:.0} writes/s"));
-    output::line(&format!("{}: {tally}{revision}{rate}\n", verdict.bold()))?;
+    output::styled_line(&format!("{}: {tally}{revision}{rate}\n", verdict.bold()))?;
     output.rows(&rows)?;
     let releases = overview::releases(view);
     if !releases.is_empty() {

@@ -50,7 +50,7 @@ impl Args {
             }
         };
         if !output.has_layout() {
-            output::line(&directory_label(
+            output::styled_line(&directory_label(
                 &name(&root.prefix),
                 root.scan.count as i64,
             ))?;
@@ -79,7 +79,7 @@ impl Args {
                 } else {
                     name
                 };
-                output::line(&format!("{indent}{branch}{label}"))?;
+                output::styled_line(&format!("{indent}{branch}{label}"))?;
             }
             if child.is_directory && levels.len() < usize::from(self.depth) {
                 levels.push((Children::of(client, child.path, revision).await?, below));

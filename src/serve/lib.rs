@@ -53,6 +53,7 @@ pub use initial_restore::{Backups, InitialRestore};
 use notify::notify_ready;
 use quorate_command_line::Program;
 use quorate_core::{config::limits, startup};
+use quorate_escape::escape_controls;
 use quorate_logging::{EXIT, FATAL, LogConfig, LogFormat, LogOutput};
 use settings::{Action, Settings, without_secrets};
 
@@ -195,5 +196,5 @@ fn print(text: &str) -> ExitCode {
 
 /// Writes to stderr. If that fails, the exit code still reports the failure.
 fn print_error(text: &str) {
-    drop(std::io::stderr().write_all(text.as_bytes()));
+    drop(std::io::stderr().write_all(escape_controls(text).as_bytes()));
 }

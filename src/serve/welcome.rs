@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use quorate_core::{config::ServerConfig, runtime::clock};
+use quorate_escape::shell_word;
 use quorate_net::tls::{
     IdentityFiles, TlsSettings,
     check::{CheckRequest, check},
@@ -19,7 +20,7 @@ pub(super) fn text(server: &ServerConfig, urls: &[String]) -> Option<String> {
     if program.contains('/') {
         program = absolute(Path::new(&program));
     }
-    let mut words = vec![quoted(&program)];
+    let mut words = vec![shell_word(&program)];
     if is_tls(url) {
         // Certificates name the advertised host, and no address such as 0.0.0.0.
         let mut advertised = server.advertise_client_urls.iter();
@@ -79,12 +80,7 @@ fn is_accepted(tls: &TlsSettings, files: &IdentityFiles) -> bool {
 }
 
 fn flag(name: &str, value: &str) -> String {
-    format!("--{name}={}", quoted(value))
-}
-
-/// Quotes a word for the shell. A word with a zero byte cannot be quoted, and stays as it is.
-fn quoted(word: &str) -> String {
-    shlex::try_quote(word).unwrap_or(word.into()).into_owned()
+    format!("--{name}={}", shell_word(value))
 }
 
 /// Returns the path as it is valid in any directory, unless the current directory is unknown.

@@ -2,6 +2,7 @@
 
 use std::{path::PathBuf, process::ExitCode};
 
+use quorate_escape::shell_word;
 use quorate_net::tls::authority::{Authority, AuthorityError, Subject};
 
 use crate::cmd::support::{
@@ -67,7 +68,7 @@ impl Args {
         for subject in subjects {
             let mut flags = Vec::new();
             for (name, value) in authority.issue(subject, self.days)? {
-                let value = shlex::try_quote(&value).expect("a path has no zero byte");
+                let value = shell_word(&value);
                 flags.push(format!("--{name}={value}"));
             }
             output::line(&format!("# {}\n{}", subject.title, flags.join(" ")))?;

@@ -2,6 +2,7 @@
 
 use quorate_client::keys::requests::run_if;
 use quorate_core::startup::discovery::registry;
+use quorate_escape::shell_word;
 use quorate_proto::etcdserverpb::{
     Compare, PutRequest,
     compare::{CompareResult, CompareTarget, TargetUnion},
@@ -77,8 +78,8 @@ impl Args {
                 format!("the discovery token {token} is in use already"),
             )
             .hint(format!(
-                "Inspect it with quorate discovery show {token}, or leave out \
-                    --token to get a new one"
+                "Inspect it with quorate discovery show {}, or leave out --token to get a new one",
+                shell_word(&token)
             )));
         }
         let endpoints = &context.global.endpoints;

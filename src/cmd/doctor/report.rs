@@ -52,9 +52,9 @@ fn print_finding(finding: &Finding) -> Result<(), CliError> {
         Some(member) => format!("{member}: {}", verdict.evidence),
         None => verdict.evidence.clone(),
     };
-    output::line(&format!("{severity:8} {check:12} {}", wrap(&evidence)))?;
+    output::styled_line(&format!("{severity:8} {check:12} {}", wrap(&evidence)))?;
     if let Some(remedy) = &verdict.remedy {
-        output::line(&format!("{:INDENT$}{}", "", style(wrap(remedy)).bold()))?;
+        output::styled_line(&format!("{:INDENT$}{}", "", style(wrap(remedy)).bold()))?;
     }
     Ok(())
 }

@@ -45,7 +45,7 @@ pub(crate) fn print(
     };
     let program = personality.program();
     // Usage lines written by hand begin with quorate's name.
-    output::line(
+    output::styled_line(
         text.replace("Usage: quorate ", &format!("Usage: {program} "))
             .trim_end(),
     )?;

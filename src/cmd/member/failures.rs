@@ -1,6 +1,7 @@
 //! Explains refusals with a remedy.
 
 use quorate_client::Error as RpcError;
+use quorate_escape::shell_word;
 use quorate_tools::{
     cluster::view::{MemberView, View},
     membership::{
@@ -75,8 +76,8 @@ pub(crate) fn explain_obstacle(view: &View, refusal: &Obstacle) -> CliError {
         Obstacle::UnknownOld { new, .. } => cli.hint(format!(
             "Check the id or name. If it was removed before, continue with: quorate member add \
              {} --peer-urls={} --wait",
-            new.name,
-            new.peer_urls.join(",")
+            shell_word(&new.name),
+            shell_word(&new.peer_urls.join(","))
         )),
     }
 }

@@ -3,6 +3,7 @@
 use std::{ffi::OsString, time::Duration};
 
 use quorate_client::gotext::parse_duration;
+use quorate_escape::shell_word;
 use quorate_proto::MemberKind;
 use quorate_tools::{
     cluster::view::{Found, View},
@@ -123,8 +124,9 @@ fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goa
     if old == new.name && u64::from_str_radix(old, 16) != Ok(id) {
         let text = format!("the old member and the new one are both called {old}");
         let hint = format!(
-            "Name the old one by its id: quorate member replace {id:x} {old} --peer-urls={}",
-            new.peer_urls.join(",")
+            "Name the old one by its id: quorate member replace {id:x} {} --peer-urls={}",
+            shell_word(old),
+            shell_word(&new.peer_urls.join(","))
         );
         return Err(CliError::new(Kind::BadArgs, text).hint(hint));
     }

@@ -9,6 +9,7 @@ use quorate_core::{
         recovery::{Facts, Plan, Quorum, Rebuild, Rebuilt},
     },
 };
+use quorate_escape::shell_word;
 use quorate_proto::{is_standby, is_witness};
 
 /// The suffix of the directories that `recover plan` suggests.
@@ -227,7 +228,8 @@ fn not_lost(facts: &Facts, quorum: &Quorum) -> String {
         for member in dead {
             text += &format!(
                 "  quorate member remove {:x}    # {}\n",
-                member.id, member.name
+                member.id,
+                shell_word(&member.name)
             );
         }
     }
@@ -324,8 +326,8 @@ fn apply_words(place: &DataPaths, name: &str, urls: &str) -> String {
     let to = path_flags(&recovered_place(place), "--data-dir", "--wal-dir");
     format!(
         "quorate recover apply {from} {to} --name {} --initial-advertise-peer-urls {}",
-        word(name),
-        word(urls)
+        shell_word(name),
+        shell_word(urls)
     )
 }
 
@@ -347,13 +349,13 @@ fn serve_command(place: &DataPaths, name: &str, urls: &str, list: &str, token: &
     let paths = path_flags(place, "--data-dir", "--wal-dir");
     let cluster = format!(
         "--initial-cluster {} --initial-cluster-token {}",
-        word(list),
-        word(token)
+        shell_word(list),
+        shell_word(token)
     );
     format!(
         "quorate serve --name {} {paths} --initial-advertise-peer-urls {} {cluster}",
-        word(name),
-        word(urls)
+        shell_word(name),
+        shell_word(urls)
     )
 }
 
@@ -366,31 +368,14 @@ fn path_flags(place: &DataPaths, data_flag: &str, wal_flag: &str) -> String {
     format!("{data_flag} {}{wal}", quoted(&place.data_dir))
 }
 
-fn word(text: &str) -> String {
-    quoted(Path::new(text))
-}
-
-/// Quotes a word for a shell.
+/// Quotes a path for a shell.
 fn quoted(path: &Path) -> String {
-    let text = path.display().to_string();
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c);
-    if !text.is_empty() && text.chars().all(plain) {
-        text
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
+    shell_word(path.as_os_str().as_encoded_bytes())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn words_are_quoted_for_a_shell() {
-        assert_eq!(quoted(Path::new("/var/lib/m1")), "/var/lib/m1");
-        assert_eq!(quoted(Path::new("a b's")), r"'a b'\''s'");
-        assert_eq!(quoted(Path::new("")), "''");
-    }
 
     #[test]
     fn recovered_directory_is_next_to_the_old_one() {

@@ -5,9 +5,15 @@
 use std::{fmt, io, io::Write, path::Path, process::ExitCode};
 
 use quorate_command_line::Mistake;
+use quorate_escape::escape_controls;
 
-/// Prints a line to stderr. A closed stderr is ignored.
+/// Prints a line to stderr, without control characters. A closed stderr is ignored.
 pub(crate) fn note(text: impl fmt::Display) {
+    styled_note(&escape_controls(&text.to_string()));
+}
+
+/// Like [`note`], for a text with colours whose other parts are escaped already.
+pub(crate) fn styled_note(text: &str) {
     let _ = writeln!(io::stderr(), "{text}");
 }
 
@@ -142,7 +148,7 @@ impl CliError {
                 text.push('\n');
             }
             // A closed stderr is ignored: the exit code still reports the failure.
-            let _ = io::stderr().write_all(text.as_bytes());
+            let _ = io::stderr().write_all(escape_controls(&text).as_bytes());
         }
         ExitCode::from(self.kind().code())
     }

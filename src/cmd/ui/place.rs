@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use quorate_client::gotext::Hex16;
+use quorate_escape::shell_word;
 use quorate_proto::storage::ClientSelection;
 
 /// The seconds that the page Top adds up.
@@ -128,7 +129,7 @@ impl Place {
                 let words = [text.as_bytes(), prefix]
                     .into_iter()
                     .filter(|it| !it.is_empty());
-                let words: Vec<_> = words.map(word).collect();
+                let words: Vec<_> = words.map(shell_word).collect();
                 format!("find -i{separator} {}", words.join(" "))
             }
             Self::Space { prefix, by_key } => format!("du{}{}", keys_flag(by_key), operand(prefix)),
@@ -187,7 +188,7 @@ fn flag(name: &str, value: &str) -> String {
     if value.is_empty() {
         String::new()
     } else {
-        format!(" --{name} {}", word(value.as_bytes()))
+        format!(" --{name} {}", shell_word(value.as_bytes()))
     }
 }
 
@@ -195,20 +196,7 @@ fn flag(name: &str, value: &str) -> String {
 fn operand(bytes: &[u8]) -> String {
     match bytes {
         [] => String::new(),
-        [b'-', ..] => format!(" -- {}", word(bytes)),
-        _ => format!(" {}", word(bytes)),
-    }
-}
-
-/// Quotes bytes for a shell, so that the command can be pasted whatever a key contains.
-fn word(bytes: &[u8]) -> String {
-    let is_plain = |byte: &u8| byte.is_ascii_graphic() || *byte == b' ';
-    if bytes.iter().all(is_plain) {
-        let text = String::from_utf8_lossy(bytes);
-        shlex::try_quote(&text)
-            .expect("it has no zero byte")
-            .into_owned()
-    } else {
-        format!("$'{}'", bytes.escape_ascii())
+        [b'-', ..] => format!(" -- {}", shell_word(bytes)),
+        _ => format!(" {}", shell_word(bytes)),
     }
 }

@@ -3,6 +3,7 @@
 use std::fmt::{self, Write};
 
 use jiff::{Timestamp, tz::TimeZone};
+use quorate_escape::escape_controls;
 use tracing::{
     Event, Level, Metadata,
     field::{Field, Visit},
@@ -136,7 +137,7 @@ impl LogLine {
         push_caller(text, metadata);
         text.push('\t');
         // A line break in the text would split the line.
-        text.push_str(&self.fields.message.replace('\n', "\\n"));
+        text.push_str(&escape_controls(&self.fields.message).replace('\n', "\\n"));
         if let Some(fields) = self.fields.rest.strip_prefix(", ") {
             push(text, format_args!("\t{{{fields}}}"));
         }
@@ -260,7 +261,8 @@ fn push(text: &mut String, arguments: fmt::Arguments<'_>) {
 
 /// Appends a JSON string.
 fn push_quoted(text: &mut String, value: &str) {
-    push(text, format_args!("{}", serde_json::Value::from(value)));
+    let json = serde_json::Value::from(value).to_string();
+    text.push_str(&escape_controls(&json));
 }
 
 #[cfg(test)]

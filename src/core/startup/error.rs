@@ -1,6 +1,7 @@
 //! The reasons why a member does not start, or stops without being told to.
 
 use quorate_config::{BootstrapError, MemberKind, etcd_releases::UnsupportedEtcd};
+use quorate_escape::shell_word;
 use quorate_listener::traces::TracesError;
 use quorate_net::tls::TlsError;
 use quorate_offline::OfflineError;
@@ -140,8 +141,8 @@ pub enum ServeError {
         "this member was not repaired, because the cluster lacks entries that it has committed, \
          from entry {index} on. To keep them, stop the other members, and restore the cluster from \
          `quorate recover salvage`. To give them up, move this member's data directory away, and \
-         run `quorate member replace {id:x} {name} --peer-urls={}`",
-        .peer_urls.join(",")
+         run `quorate member replace {id:x} {}`",
+        arguments(.name, .peer_urls)
     )]
     RepairWouldOverwrite {
         id: u64,
@@ -173,8 +174,8 @@ pub enum JoinError {
     Unreachable { tried: Vec<String> },
     #[error(
         "this member, {name} at {}, is not in the cluster {cluster_id:x}, whose members are {}; \
-         add it first: quorate member add {name}{} --peer-urls={}",
-        .peer_urls.join(","), .cluster.join(", "), flag_of(*.kind), .peer_urls.join(",")
+         add it first: quorate member add {}{}",
+        .peer_urls.join(","), .cluster.join(", "), arguments(.name, .peer_urls), flag_of(*.kind)
     )]
     NotInCluster {
         kind: MemberKind,
@@ -214,8 +215,8 @@ pub enum JoinError {
          member of cluster {cluster_id:x}, but --data-dir={data_dir} is empty. A member that \
          lost its data must not return under its old id, because it may have lost votes or \
          entries that it had confirmed. Put the data directory back, or give the member a new \
-         id: quorate member replace {id:x} {name} --peer-urls={}",
-        .peer_urls.join(",")
+         id: quorate member replace {id:x} {}",
+        arguments(.name, .peer_urls)
     )]
     AlreadyStarted {
         id: u64,
@@ -227,10 +228,10 @@ pub enum JoinError {
     },
     #[error(
         "member {id:x} ({name}) has already been bootstrapped, and was removed from cluster \
-         {cluster_id:x}, according to {asked}; add it again: quorate member add {name} \
-         --peer-urls={} (unless `member replace` did that), and start it with \
+         {cluster_id:x}, according to {asked}; add it again: quorate member add {} \
+         (unless `member replace` did that), and start it with \
          --initial-cluster-state=existing and an empty --data-dir",
-        .peer_urls.join(",")
+        arguments(.name, .peer_urls)
     )]
     Removed {
         id: u64,
@@ -257,11 +258,10 @@ pub enum JoinError {
     #[error("the cluster has added this member as a witness; start it with --witness")]
     AddedAsWitness,
     #[error(
-        "the cluster has not added this member as a {kind}; run `quorate member add {name} \
-         --{kind} --peer-urls={urls}` and start with the settings that it prints, or use --join. \
-         If the cluster lists {id:x}, as after a restore, run `quorate member replace {id:x} \
-         {name} --{kind} --peer-urls={urls}` instead",
-        urls = .peer_urls.join(",")
+        "the cluster has not added this member as a {kind}; run `quorate member add {arguments} \
+         --{kind}` and start with the settings that it prints, or use --join. If the cluster lists \
+         {id:x}, as after a restore, run `quorate member replace {id:x} {arguments} --{kind}` instead",
+        arguments = arguments(.name, .peer_urls)
     )]
     NotAddedAs {
         id: u64,
@@ -279,4 +279,10 @@ impl JoinError {
             Self::NotInCluster { .. } | Self::OtherCount { .. } | Self::NoSuchMember { .. }
         )
     }
+}
+
+/// Returns the arguments that name a new member in a command, quoted for a shell.
+fn arguments(name: &str, peer_urls: &[String]) -> String {
+    let urls = shell_word(&peer_urls.join(","));
+    format!("{} --peer-urls={urls}", shell_word(name))
 }

@@ -1,6 +1,7 @@
 //! The checks of a single member. Times are in seconds. `docs/doctor.md` lists the thresholds.
 
 use quorate_client::gotext::human_bytes;
+use quorate_escape::shell_word;
 use quorate_net::tls::check::relative_time;
 
 use super::{
@@ -89,7 +90,10 @@ fn space(member: &Facts) -> Option<Verdict> {
     } else {
         size
     };
-    let defrag = format!("`quorate defrag --endpoints {}`", status.endpoint);
+    let defrag = format!(
+        "`quorate defrag --endpoints {}`",
+        shell_word(&status.endpoint)
+    );
     let first_steps = shrinking_steps(member, (!is_quorate).then_some(defrag.as_str()));
     let shrink = &format!(
         "{first_steps}While space is short, delete keys (see `quorate du`) and compact, or raise \

@@ -45,7 +45,7 @@ pub(crate) fn print_change(
     ))
     .bold();
     let lines = lines(&old, &new, output.decode(), console::colors_enabled());
-    output::line(format!("{title}\n{lines}").trim_end_matches('\n'))
+    output::styled_line(format!("{title}\n{lines}").trim_end_matches('\n'))
 }
 
 /// Returns removed lines after `-` and added lines after `+`, with the lines around them.

@@ -32,4 +32,6 @@ pub(crate) use layout::Layout;
 pub(crate) use quorate_tools::values::lossless::{from_lossless, lossless};
 use quorate_tools::values::{kubernetes, lossless};
 pub(crate) use reply_rows::{event_cell, health_cell, key_row};
-pub(crate) use stdout::{FirstRow, List, Mode, Output, OutputOptions, clear_screen, line};
+pub(crate) use stdout::{
+    FirstRow, List, Mode, Output, OutputOptions, clear_screen, line, styled_line,
+};

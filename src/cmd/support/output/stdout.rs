@@ -6,6 +6,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_escape::escape_controls;
 
 use super::{
     cell::{Cell, Row},
@@ -101,7 +102,8 @@ impl Output {
             // Raw bytes could control a terminal, so they are always decoded for people.
             let default_decode = self.is_for_person().then_some(Decode::Auto);
             let decode = self.options.decode.or(default_decode);
-            return printer(format, self.options.hex, decode).print(out, reply);
+            let printer = printer(format, self.options.hex, decode);
+            return escape_if(self.is_for_person(), out, |out| printer.print(out, reply));
         }
 
         let rows = reply_rows::rows(reply);
@@ -216,8 +218,16 @@ impl Output {
     fn write_page(&self, out: &mut dyn Write, rows: &[Row<'_>]) -> Result<(), CliError> {
         self.check_rows()?;
         self.remember(|| rows.first().cloned());
-        let mut writer = self.writer.lock();
-        Ok(writer.page(out, self.layout(), self.decode(), rows)?)
+        let layout = self.layout();
+        let escapes = match layout {
+            Layout::Json | Layout::Ndjson => true,
+            Layout::Csv | Layout::Yaml => io::stdout().is_terminal(),
+            // Their cells are escaped, and a table has colours.
+            Layout::Plain | Layout::Table => false,
+        };
+        escape_if(escapes, out, |out| {
+            Ok(self.writer.lock().page(out, layout, self.decode(), rows)?)
+        })
     }
 
     fn end_list(&self, out: &mut dyn Write) -> io::Result<()> {
@@ -261,8 +271,30 @@ impl List<'_> {
     }
 }
 
-/// Writes a line that is the same in every format, and flushes.
+/// Lets `write` write to `out`, and escapes the control characters of that on request.
+fn escape_if(
+    escapes: bool,
+    out: &mut dyn Write,
+    write: impl FnOnce(&mut dyn Write) -> Result<(), CliError>,
+) -> Result<(), CliError> {
+    if !escapes {
+        return write(out);
+    }
+    let mut text = Vec::new();
+    write(&mut text)?;
+    Ok(out.write_all(escape_controls(&text).as_bytes())?)
+}
+
+/// Writes a line that is the same in every format, and flushes. It cannot control a terminal.
 pub(crate) fn line(text: &str) -> Result<(), CliError> {
+    if io::stdout().is_terminal() {
+        return styled_line(&escape_controls(text));
+    }
+    styled_line(text)
+}
+
+/// Like [`line()`], for a text with colours whose other parts are escaped already.
+pub(crate) fn styled_line(text: &str) -> Result<(), CliError> {
     let mut out = io::stdout().lock();
     writeln!(out, "{text}")?;
     Ok(out.flush()?)

@@ -18,6 +18,7 @@ mod file;
 use std::{io, path::PathBuf, sync::Arc, thread};
 
 pub use change::Change;
+use quorate_escape::escape_controls;
 use quorate_raft::Committed;
 use quorate_runtime::clock;
 use quorate_state::{apply::Applied, auth::Author};
@@ -182,9 +183,8 @@ fn line(caller: &Caller, change: &Change, verdict: &str) -> Vec<u8> {
         change,
         verdict,
     };
-    let mut text = serde_json::to_vec(&line).expect("strings and numbers have a JSON form");
-    text.push(b'\n');
-    text
+    let json = serde_json::to_string(&line).expect("strings and numbers have a JSON form");
+    format!("{}\n", escape_controls(&json)).into_bytes()
 }
 
 /// Writes the lines of the queue until the log is dropped.

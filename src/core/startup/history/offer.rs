@@ -1,6 +1,7 @@
 //! Keeps the offer of `quorate recover in-place` in the data directory up to date.
 
 use jiff::Timestamp;
+use quorate_escape::shell_word;
 use quorate_proto::is_standby;
 use quorate_server::{
     ServerHandle,
@@ -51,7 +52,7 @@ impl Offers {
             self.write();
         }
 
-        let dir = self.server.config.data_dir.display();
+        let dir = shell_word(self.server.config.data_dir.as_os_str().as_encoded_bytes());
         let advice = match findings.prospect.as_ref()? {
             Prospect::LeaderAt(_) if !findings.conflicts.is_empty() => return None,
             Prospect::LeaderAt(name) => {

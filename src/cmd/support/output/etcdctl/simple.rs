@@ -258,6 +258,13 @@ fn member_add(
     start_settings(out, name, peer_urls, reply)
 }
 
+/// Quotes a value as etcdctl does, because scripts cut it out of the double quotes. A shell and systemd
+/// read the two further escapes alike.
+fn variable(value: &str) -> String {
+    let quoted = quote(value.as_bytes());
+    quoted.replace('$', r"\$").replace('`', r"\`")
+}
+
 /// Writes the environment variables for the first start of the new member.
 fn start_settings(
     out: &mut dyn Write,
@@ -266,16 +273,16 @@ fn start_settings(
     reply: &MemberAddResponse,
 ) -> io::Result<()> {
     writeln!(out)?;
-    writeln!(out, "ETCD_NAME={}", quote(name.as_bytes()))?;
+    writeln!(out, "ETCD_NAME={}", variable(name))?;
     writeln!(
         out,
         "ETCD_INITIAL_CLUSTER={}",
-        quote(columns::initial_cluster(name, reply).join(",").as_bytes())
+        variable(&columns::initial_cluster(name, reply).join(","))
     )?;
     writeln!(
         out,
         "ETCD_INITIAL_ADVERTISE_PEER_URLS={}",
-        quote(peer_urls.as_bytes())
+        variable(peer_urls)
     )?;
     writeln!(out, "ETCD_INITIAL_CLUSTER_STATE=\"existing\"")?;
     match MemberKind::of(reply.member.as_ref().map_or(0, |member| member.id)) {

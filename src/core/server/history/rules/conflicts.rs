@@ -4,6 +4,7 @@
 //! the stronger [`Claim`] serves. Both sides compare the same facts, and so choose the same one.
 //! Nothing is merged or deleted.
 
+use quorate_escape::shell_word;
 use quorate_peer::history::{
     Meeting, Verdict, are_related, is_restored_from, knows_other_directory,
 };
@@ -265,9 +266,10 @@ fn explain_fork(
     let replacement = match listed {
         Some(member) if has_join => format!("run `quorate member remove {:x}`", member.id),
         Some(member) => format!(
-            "run `quorate member replace {:x} {own} --peer-urls={}`",
+            "run `quorate member replace {:x} {} --peer-urls={}`",
             member.id,
-            member.peer_urls.join(",")
+            shell_word(&own),
+            shell_word(&member.peer_urls.join(","))
         ),
         None => format!(
             "stop the process at {}, and move its data directory away",
