@@ -111,13 +111,35 @@ async fn run_editor(file: &Path, old: &[u8]) -> Result<Bytes, CliError> {
             format!("the editor {editor:?} failed ({status}); nothing was written"),
         ));
     }
-    let mut new = fs::read(file).map_err(CliError::of_file(file))?;
-    if !old.ends_with(b"\n") && new.ends_with(b"\n") {
-        // Most editors add a final newline.
-        new.pop();
+    let saved = fs::read(file).map_err(CliError::of_file(file))?;
+    let new = without_additions(&saved, old);
+    if new != saved {
         fs::write(file, &new).map_err(CliError::of_file(file))?;
     }
     Ok(new.into())
+}
+
+/// Removes what editors add, unless the old value has it too: a byte order mark, the line ends of
+/// Windows, and a final line end.
+fn without_additions(saved: &[u8], old: &[u8]) -> Vec<u8> {
+    let had_mark = old.starts_with("\u{feff}".as_bytes());
+    let decoded = if had_mark {
+        saved.to_vec()
+    } else {
+        quorate_net::text::decode(saved)
+    };
+    let keeps_returns = old.contains(&b'\r');
+    let mut lines = decoded.split_inclusive(|byte| *byte == b'\n').peekable();
+    let mut new = Vec::new();
+    while let Some(line) = lines.next() {
+        let content = line.strip_suffix(b"\r\n").or(line.strip_suffix(b"\n"));
+        match content {
+            Some(content) if lines.peek().is_none() && !old.ends_with(b"\n") => new.extend(content),
+            Some(content) if !keeps_returns => new.extend([content, b"\n"].concat()),
+            _ => new.extend(line),
+        }
+    }
+    new
 }
 
 /// Writes the value if the key is unchanged, and returns the new revision.

@@ -166,7 +166,7 @@ fn parse_public_key(text: &str) -> Result<Arc<dyn Recipient + Send + Sync>> {
 }
 
 fn read_secret_keys(path: &Path) -> io::Result<Vec<Box<dyn Identity + Send + Sync>>> {
-    let file = IdentityFile::from_buffer(BufReader::new(std::fs::File::open(path)?))?;
+    let file = IdentityFile::from_buffer(quorate_net::text::read(path)?.as_bytes())?;
     let keys = file.into_identities().map_err(io::Error::other)?;
     if keys.is_empty() {
         return Err(io::Error::other("it has no key"));

@@ -199,12 +199,6 @@ impl Interpreter {
                 &until_signal(async { Ok(self.client.txn(request).await?) }).await?,
             ));
         }
-        let mut before_last = tokens.iter().rev().skip(1);
-        if before_last.any(|token| token.text.ends_with(';')) {
-            return Err(invalid(
-                "write one command on each line, or put the word with ; in quotes",
-            ));
-        }
         let line = self.scope.command(tokens)?;
         ignored::check_lock(Personality::Quorate, &line)?;
         if line.help.is_some()

@@ -20,20 +20,23 @@ mod scope;
 mod transaction;
 
 use std::{
-    io::{self, IsTerminal},
+    fs::File,
+    io::{self, IsTerminal, Read},
     path::Path,
 };
 
 use error::invalid;
 use interpreter::Interpreter;
 use jobs::print;
+use quorate_net::text;
 use quorate_platform::StopSignals;
-use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
+use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt};
 
 use super::support::{
     context::Context,
     error::{CliError, Kind},
     terminal,
+    text_input::{self, StandardInput},
 };
 
 /// A statement may have this many times `--max-request-bytes`, because of escapes.
@@ -54,19 +57,17 @@ pub(crate) async fn run(file: Option<&Path>, context: &Context) -> Result<(), Cl
             .flags
             .push(("password".into(), context.global.password.clone().into()));
     }
-    let script: Box<dyn AsyncRead + Unpin> = match file {
-        Some(path) => Box::new(
-            tokio::fs::File::open(path)
-                .await
-                .map_err(CliError::of_file(path))?,
-        ),
+    let script: Box<dyn Read + Send> = match file {
+        Some(path) => Box::new(text::reader(
+            File::open(path).map_err(CliError::of_file(path))?,
+        )),
         None if io::stdin().is_terminal() => return prompt::run(context).await,
-        None => Box::new(tokio::io::stdin()),
+        None => Box::new(StandardInput),
     };
     let bytes_max = (context.global.request_bytes_max() as u64).saturating_mul(TEXT_BYTES_PER_BYTE);
     run_script(
         Interpreter::new(context, Box::new(print))?,
-        BufReader::new(script),
+        text_input::in_background(script),
         bytes_max,
     )
     .await
@@ -75,7 +76,7 @@ pub(crate) async fn run(file: Option<&Path>, context: &Context) -> Result<(), Cl
 /// Runs the statements of a script. Stops at the first error, and adds the line number to it.
 async fn run_script(
     mut shell: Interpreter,
-    mut script: BufReader<Box<dyn AsyncRead + Unpin>>,
+    mut script: impl AsyncBufRead + Unpin,
     bytes_max: u64,
 ) -> Result<(), CliError> {
     // This listener also receives signals between commands, and those that a command handles
@@ -107,7 +108,7 @@ async fn run_script(
 
 /// Reads a line and its continuations. The result is empty at the end of the script.
 async fn read_statement(
-    script: &mut BufReader<Box<dyn AsyncRead + Unpin>>,
+    script: &mut (impl AsyncBufRead + Unpin),
     bytes_max: u64,
 ) -> Result<String, CliError> {
     let mut text = String::new();
@@ -126,6 +127,12 @@ async fn read_statement(
         if is_end {
             return Err(invalid("the script ends after a \\"));
         }
+    }
+    // The lines after a comment would be ignored, and the others would be read as arguments.
+    if text.lines().any(|line| line.trim_end().contains('\r')) {
+        return Err(invalid(
+            "a line ends with a carriage return alone; save the script with other line ends",
+        ));
     }
     Ok(text)
 }

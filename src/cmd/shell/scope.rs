@@ -22,6 +22,7 @@ use crate::cmd::{
         args::operands::{Operand, operand},
         error::CliError,
         output::{Cell, Decode},
+        stray_syntax,
     },
 };
 
@@ -199,6 +200,7 @@ impl Scope {
             return Err(invalid("a \\ continues a line only as its last character"));
         }
         let Some(opening) = lexer::opening_quote(text) else {
+            stray_syntax::refuse(text)?;
             return self.expand(text, false);
         };
         let closing = lexer::closing_quote(text, opening);

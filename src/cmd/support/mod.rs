@@ -3,6 +3,7 @@
 //! | purpose | modules |
 //! |---|---|
 //! | reading the command line | [`args`], [`key`], [`terminal`] |
+//! | reading scripts and other text | [`text_input`], [`stray_syntax`] |
 //! | running a command | [`context`], [`runtime`], [`error`] |
 //! | talking to a cluster | [`client`] |
 //! | output and progress for many keys | [`keys`] |
@@ -21,4 +22,6 @@ pub(crate) mod output;
 pub(crate) mod proxy;
 pub(crate) mod rows;
 pub(crate) mod runtime;
+pub(crate) mod stray_syntax;
 pub(crate) mod terminal;
+pub(crate) mod text_input;

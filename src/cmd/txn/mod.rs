@@ -18,6 +18,7 @@ use super::support::{
     context::Context,
     error::{CliError, Kind},
     output::{self, Reply},
+    text_input::StandardInput,
 };
 
 /// How long to wait for the end of the input. A script may keep it open until it has the result.
@@ -46,7 +47,7 @@ impl Args {
             return Err(CliError::bad_args("txn command does not accept argument"));
         }
         let session = context.session()?;
-        let mut input = BufReader::new(io::stdin());
+        let mut input = BufReader::new(StandardInput);
         let request = read(&mut input, self.interactive, context.personality)?;
         // A person, or a script for etcdctl, may wait for the result before it ends the input.
         let reads_to_end = context.personality == Personality::Quorate
@@ -116,7 +117,7 @@ fn has_text(input: impl BufRead) -> Result<bool, CliError> {
 }
 
 /// Like [`has_text`], but input that arrives after [`END_WAIT`] does not count.
-fn has_text_soon(input: BufReader<io::Stdin>) -> Result<bool, CliError> {
+fn has_text_soon(input: BufReader<StandardInput>) -> Result<bool, CliError> {
     if has_text(input.buffer())? {
         return Ok(true);
     }

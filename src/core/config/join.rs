@@ -1,6 +1,6 @@
 //! The settings of a member that manages its membership: `--join` and the flags around it.
 
-use std::{collections::BTreeSet, fmt, fs, path::PathBuf, time::Duration};
+use std::{collections::BTreeSet, fmt, path::PathBuf, time::Duration};
 
 use quorate_state::membership::parse_url;
 
@@ -58,7 +58,7 @@ impl JoinList {
             Self::File(path) => path,
         };
         let failure = |why: &dyn fmt::Display| format!("--join-file={}: {why}", path.display());
-        let text = fs::read_to_string(path).map_err(|error| failure(&error))?;
+        let text = quorate_net::text::read(path).map_err(|error| failure(&error))?;
         let mut urls = BTreeSet::new();
         for url in text.split(',').flat_map(str::split_whitespace) {
             parse_url(url).map_err(|error| failure(&error))?;

@@ -12,6 +12,7 @@
 //! | [`early_response`] | delivers a response to a client that is still sending |
 //! | [`joined_writes`] | joins small HTTP/2 frames into one system call |
 //! | [`file_changes`] | detects when certificate and key files have changed |
+//! | [`text`] | reads the text that people write: byte order marks, UTF-16 and line ends |
 //! | [`log_limiter`] | limits the log lines that other programs can cause |
 //! | [`clock`] | the system's clocks |
 
@@ -31,4 +32,5 @@ pub mod http_limits;
 pub mod joined_writes;
 pub mod log_limiter;
 mod tcp;
+pub mod text;
 pub mod tls;

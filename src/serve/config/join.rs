@@ -1,8 +1,9 @@
 //! `--join` and the flags around it, and the file of initial users.
 
-use std::{collections::BTreeMap, fmt, fs, path::Path};
+use std::{collections::BTreeMap, fmt, path::Path};
 
 use quorate_core::config::{InitialUser, JoinConfig, JoinList, MemberKind, Secret, ServerConfig};
+use quorate_net::text;
 use serde::Deserialize;
 
 use crate::{
@@ -95,7 +96,7 @@ pub(super) fn initial_users(settings: &Settings) -> Result<Vec<InitialUser>, Con
         return Ok(Vec::new());
     };
     let unusable = |why: &dyn fmt::Display| unusable(flags::INITIAL_USERS_FILE, &path, why);
-    let text = fs::read_to_string(&path).map_err(|error| unusable(&error))?;
+    let text = text::read(&path).map_err(|error| unusable(&error))?;
     let users: BTreeMap<String, User> = serde_norway::from_str(&text).map_err(|error| {
         // The parser's message may quote a password.
         let line = error.location().map_or(1, |at| at.line());
@@ -107,7 +108,8 @@ pub(super) fn initial_users(settings: &Settings) -> Result<Vec<InitialUser>, Con
         return Err(unusable(&"it must have the user root"));
     }
     let convert = |(name, user): (String, User)| {
-        let can_log_in = match &user.password {
+        let password = user.password.as_deref().map(text::without_line_end);
+        let can_log_in = match password {
             Some(password) => !password.is_empty(),
             None => settings.get(flags::CLIENT_CERT_AUTH),
         };
@@ -118,7 +120,7 @@ pub(super) fn initial_users(settings: &Settings) -> Result<Vec<InitialUser>, Con
         }
         Ok(InitialUser {
             name,
-            password: user.password.map(Secret),
+            password: password.map(|password| Secret(password.to_owned())),
             read: user.read,
             write: user.write,
         })
@@ -139,7 +141,7 @@ fn secret(settings: &Settings, server: &ServerConfig) -> Result<Secret, ConfigEr
         });
     };
     let unusable = |why: &dyn fmt::Display| unusable(flags::JOIN_SECRET_FILE, &path, why);
-    let text = fs::read_to_string(&path).map_err(|error| unusable(&error))?;
+    let text = text::read(&path).map_err(|error| unusable(&error))?;
     if text.trim().len() < SECRET_BYTES_MIN {
         return Err(unusable(&format!(
             "it must have at least {SECRET_BYTES_MIN} characters"

@@ -438,3 +438,15 @@ fn settings_that_can_never_take_effect_cause_warnings() {
         assert!(!warns(&format!("{given} {remedy}")), "{given} {remedy}");
     }
 }
+
+#[test]
+fn line_end_is_no_part_of_a_setting() {
+    let args = [
+        "--name=a\r\n",
+        "--data-dir=/nonexistent/d\r",
+        "--pre-vote=true\n",
+    ];
+    let server = plan_of(&args).unwrap().server;
+    assert_eq!(server.name, "a");
+    assert_eq!(server.data_dir, PathBuf::from("/nonexistent/d"));
+}

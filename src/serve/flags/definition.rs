@@ -3,7 +3,12 @@
 //! [`super::table`] lists all flags. Parsing, environment variables, the configuration file,
 //! the help text and the clap command are made from that one list.
 
-use std::{marker::PhantomData, ops::Deref, path::PathBuf, time::Duration};
+use std::{
+    marker::PhantomData,
+    ops::Deref,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use quorate_client::gotext::{from_nanos, parse_bool, parse_int, parse_nanos, parse_uint};
 
@@ -180,6 +185,7 @@ impl Syntax {
     /// # Errors
     /// What was expected instead, for the end of the error message.
     pub(crate) fn parse(self, text: &str) -> Result<Value, String> {
+        let text = without_line_end(text)?;
         match self {
             Syntax::Bool => parse_bool(text)
                 .map(Value::Bool)
@@ -359,4 +365,22 @@ fn quoted(words: &[&str]) -> String {
         .map(|word| format!("\"{word}\""))
         .collect();
     words.join(", ")
+}
+
+/// Removes a final line end, which comes from a file with the line ends of Windows, from a secret
+/// of Kubernetes, or from a block of YAML.
+fn without_line_end(given: &str) -> Result<&str, String> {
+    let text = quorate_net::text::without_line_end(given);
+    if text.contains('\r') {
+        return Err("expected no carriage return in it".to_owned());
+    }
+    // etcd keeps the line end. A member must not overlook such a directory, and start empty.
+    let is_in_use = |suffix| Path::new(&format!("{given}{suffix}")).exists();
+    if text != given && ["", ".etcd"].into_iter().any(is_in_use) {
+        return Err(
+            "expected no line end in the name of an existing file or directory; rename it"
+                .to_owned(),
+        );
+    }
+    Ok(text)
 }

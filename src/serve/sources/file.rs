@@ -40,7 +40,7 @@ pub(crate) fn read(path: &Path) -> Result<(Settings, Vec<String>), ConfigError> 
             "it has {length} bytes, and the limit is {FILE_BYTES_MAX}"
         )));
     }
-    let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string()))?;
+    let text = quorate_net::text::read(path).map_err(|error| failed(error.to_string()))?;
     parse(&text).map_err(|problem| match problem {
         Problem::Syntax(why) => failed(why),
         Problem::Value { key, expected } => ConfigError::FileValue {

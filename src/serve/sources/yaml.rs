@@ -20,14 +20,14 @@ pub(crate) enum Node {
 
 /// Parses the first document of a file.
 pub(crate) fn parse(text: &str) -> Result<Node, serde_norway::Error> {
-    serde_norway::Deserializer::from_str(text.trim_start_matches('\u{feff}'))
+    serde_norway::Deserializer::from_str(text)
         .next()
         .map_or(Ok(Node::Null), Node::deserialize)
 }
 
 /// Whether a file has a second document that is not empty.
 pub(crate) fn has_second_document(text: &str) -> bool {
-    let second = serde_norway::Deserializer::from_str(text.trim_start_matches('\u{feff}')).nth(1);
+    let second = serde_norway::Deserializer::from_str(text).nth(1);
     second.is_some_and(|document| !matches!(Node::deserialize(document), Ok(Node::Null)))
 }
 

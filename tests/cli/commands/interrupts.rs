@@ -27,7 +27,7 @@ async fn killed_import_resumes_and_writes_no_key_twice() {
     .await;
     let versions = run(
         &cluster,
-        "quorate export | cmp - in; quorate get k --prefix -o plain | cut -f3 | uniq",
+        "quorate export | tr -d '[:blank:]' | cmp - in; quorate get k --prefix -o plain | cut -f3 | uniq",
     )
     .await;
     assert_eq!(versions, "1\n");

@@ -213,7 +213,8 @@ async fn more_directories_and_ttls_than_one_response_are_copied() {
         .await
         .unwrap();
     run(&cluster, "mv -r /a /b").await.unwrap();
-    assert!(run(&cluster, "export").await.unwrap() == lines.replace("/a/", "/b/"));
+    let exported = run(&cluster, "export").await.unwrap();
+    assert!(exported.replace([' ', '\t'], "") == lines.replace("/a/", "/b/"));
 }
 
 #[tokio::test]

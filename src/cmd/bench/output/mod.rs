@@ -53,7 +53,7 @@ impl Results {
                 serde_json::to_string(comparison)? + "\n"
             }
             (ReportFormat::Json, Self::Suite(suite)) => serde_json::to_string(suite)? + "\n",
-            (ReportFormat::Csv, _) => csv::table(self)?,
+            (ReportFormat::Csv, _) => csv::table(self),
             (ReportFormat::Html, _) => html::page(self),
             (ReportFormat::Benchmark, _) => self
                 .reports()

@@ -6,14 +6,17 @@ use quorate_client::gotext::unquote;
 use quorate_command_line::Personality;
 
 use super::ignored;
-use crate::cmd::support::error::{CliError, Kind};
+use crate::cmd::support::{
+    error::{CliError, Kind},
+    stray_syntax,
+};
 
 /// Splits a line into words by white space, except inside `"…"`, which may have escapes, and `'…'`,
 /// which may not. Quotes have a meaning only at the start of a word.
 ///
 /// # Errors
 /// A double-quoted word with a wrong escape: exit code 3. For a quote that is not closed, see
-/// [`ignored::report`].
+/// [`ignored::report`]. Under the name `quorate`, also those of [`stray_syntax::refuse`].
 pub(crate) fn words(
     line: impl AsRef<[u8]>,
     personality: Personality,
@@ -47,6 +50,9 @@ pub(crate) fn words(
             }
             _ => {
                 let (word, tail) = split_once(rest, u8::is_ascii_whitespace).unwrap_or((rest, b""));
+                if personality == Personality::Quorate {
+                    stray_syntax::refuse(&String::from_utf8_lossy(word))?;
+                }
                 (word.into(), tail)
             }
         };

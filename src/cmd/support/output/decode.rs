@@ -1,5 +1,7 @@
 //! `--decode`: how the bytes of keys and values are shown.
 
+use std::borrow::Cow;
+
 use base64::{Engine, prelude::BASE64_STANDARD};
 use quorate_client::gotext::quote;
 use serde_json::Value;
@@ -16,6 +18,9 @@ pub(crate) enum Decode {
     Base64,
     Json,
     K8s,
+    /// Nothing is decoded.
+    #[value(skip)]
+    Exact,
 }
 
 impl Decode {
@@ -35,18 +40,24 @@ impl Decode {
 
     /// Decodes bytes for people.
     pub(crate) fn display(self, bytes: &[u8]) -> String {
+        printable(&self.unescaped(bytes))
+    }
+
+    /// Like [`Self::display`], for a caller that escapes the result itself.
+    pub(crate) fn unescaped(self, bytes: &[u8]) -> Cow<'_, [u8]> {
         let text = match self.decoded(bytes) {
-            None => return printable(bytes),
+            None => return bytes.into(),
             Some(value) if self == Self::Json => format!("{value:#}"),
             Some(Value::String(text)) => text,
             Some(value) => yaml::to_string(&value).trim_end().to_owned(),
         };
-        printable(text.as_bytes())
+        text.into_bytes().into()
     }
 
     /// Returns `None` if the bytes are not of this kind.
     fn decoded(self, bytes: &[u8]) -> Option<Value> {
         match self {
+            Self::Exact => None,
             Self::Auto => kubernetes::decode(bytes),
             Self::Utf8 => Some(String::from_utf8_lossy(bytes).into()),
             Self::Hex => Some(

@@ -2,10 +2,15 @@
 
 use std::io::{self, Write};
 
-use quorate_client::gotext::quote;
+use quorate_tools::values::{csv, lossless::from_lossless, plain};
 use serde::{Serialize, Serializer};
 
-use super::{cell::Row, decode::Decode, table::PagedTable, yaml};
+use super::{
+    cell::{Cell, Row},
+    decode::Decode,
+    table::PagedTable,
+    yaml,
+};
 
 /// A layout of rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -42,7 +47,7 @@ impl RowWriter {
         let names: Vec<String> = first.iter().map(|(name, _)| (*name).to_owned()).collect();
         if names != self.names {
             if layout == Layout::Csv {
-                write_csv(out, &names)?;
+                write!(out, "{}", csv::row(&names))?;
             }
             self.names = names;
             self.table = PagedTable::default();
@@ -63,13 +68,15 @@ impl RowWriter {
                 }
                 Layout::Ndjson => writeln!(out, "{}", serde_json::to_string(&object)?)?,
                 Layout::Yaml => write!(out, "{}", yaml::to_string(&[object]))?,
-                Layout::Csv => write_csv(
-                    out,
-                    &cells.map(|cell| cell.text(decode)).collect::<Vec<_>>(),
-                )?,
+                Layout::Csv => {
+                    write!(
+                        out,
+                        "{}",
+                        csv::row(cells.map(|cell| csv_cell(cell, decode)))
+                    )?;
+                }
                 Layout::Plain | Layout::Table => {
-                    let fields: Vec<_> =
-                        cells.map(|cell| one_field(cell.display(decode))).collect();
+                    let fields: Vec<_> = cells.map(|cell| plain_field(cell, decode)).collect();
                     writeln!(out, "{}", fields.join("\t"))?;
                 }
             }
@@ -97,19 +104,16 @@ impl Serialize for Object<'_> {
     }
 }
 
-/// Quotes text that would otherwise look like several fields or rows.
-fn one_field(text: String) -> String {
-    if text.contains(['\t', '\n']) {
-        quote(text.as_bytes())
-    } else {
-        text
-    }
+/// Returns text and binary data as they are, and anything else as text for programs.
+fn csv_cell(cell: &Cell, decode: Decode) -> Vec<u8> {
+    from_lossless(&cell.data(decode)).unwrap_or_else(|| cell.text(decode).into())
 }
 
-/// Formats in memory, because the errors of `csv` would hide a broken pipe.
-fn write_csv(out: &mut dyn Write, fields: &[String]) -> io::Result<()> {
-    let mut line = csv::Writer::from_writer(Vec::new());
-    line.write_record(fields)?;
-    line.flush()?;
-    out.write_all(line.get_ref())
+fn plain_field(cell: &Cell, decode: Decode) -> String {
+    match cell {
+        Cell::Key(key) => plain::field(&decode.for_keys().unescaped(key)),
+        Cell::Value(value) => plain::field(&decode.unescaped(value)),
+        Cell::Size(_) => cell.display(decode),
+        Cell::Data(_) | Cell::Coloured(..) => plain::field(cell.text(decode).as_bytes()),
+    }
 }

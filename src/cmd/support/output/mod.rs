@@ -29,7 +29,7 @@ pub(crate) use cell::{Cell, Row, row};
 pub(crate) use decode::{Decode, printable};
 pub(crate) use etcdctl::{AuthReply, Format, Health, Reply, unsupported, write_range};
 pub(crate) use layout::Layout;
-pub(crate) use quorate_tools::values::lossless::{from_lossless, lossless};
+pub(crate) use quorate_tools::values::lossless::lossless;
 use quorate_tools::values::{kubernetes, lossless};
 pub(crate) use reply_rows::{event_cell, health_cell, key_row};
 pub(crate) use stdout::{

@@ -221,12 +221,18 @@ impl Output {
         let layout = self.layout();
         let escapes = match layout {
             Layout::Json | Layout::Ndjson => true,
-            Layout::Csv | Layout::Yaml => io::stdout().is_terminal(),
+            Layout::Yaml => io::stdout().is_terminal(),
             // Their cells are escaped, and a table has colours.
-            Layout::Plain | Layout::Table => false,
+            Layout::Csv | Layout::Plain | Layout::Table => false,
+        };
+        // In these layouts, `import` could not tell a decoded value from a stored one.
+        let is_flat = matches!(self.mode, Mode::Rows(Layout::Csv | Layout::Plain));
+        let decode = match self.decode() {
+            Decode::Auto if is_flat => Decode::Exact,
+            decode => decode,
         };
         escape_if(escapes, out, |out| {
-            Ok(self.writer.lock().page(out, layout, self.decode(), rows)?)
+            Ok(self.writer.lock().page(out, layout, decode, rows)?)
         })
     }
 

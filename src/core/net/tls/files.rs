@@ -12,7 +12,7 @@ use super::{
     pem::{PemSection, is_comment, pem_sections},
     settings_error::TlsError,
 };
-use crate::file_changes;
+use crate::{file_changes, text};
 
 /// First byte of a DER file.
 const DER_SEQUENCE: u8 = 0x30;
@@ -44,7 +44,7 @@ impl Contents {
                 path: path.clone(),
                 reason: error.to_string(),
             };
-            contents.insert(path.clone(), read.map_err(failed)?);
+            contents.insert(path.clone(), text::decode(&read.map_err(failed)?));
         }
         Ok(Self(contents))
     }

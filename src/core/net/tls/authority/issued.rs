@@ -9,6 +9,7 @@ use std::{
 use x509_parser::{extensions::GeneralName, parse_x509_certificate, pem::parse_x509_pem};
 
 use super::{Authority, AuthorityError, Result, Subject, at, now};
+use crate::text;
 
 /// A certificate of an authority.
 pub struct Issued {
@@ -52,8 +53,8 @@ impl Authority {
     /// [`AuthorityError::File`] if it cannot be read, and [`AuthorityError::NotIssued`] if it is
     /// something else, or the certificate of the authority itself.
     pub fn read_issued(&self, path: &Path) -> Result<Issued> {
-        let text = fs::read(path).map_err(at(path))?;
-        self.parse_issued(path, &text)
+        let file = fs::read(path).map_err(at(path))?;
+        self.parse_issued(path, &file)
             .ok_or_else(|| AuthorityError::NotIssued(path.into()))
     }
 
@@ -66,16 +67,16 @@ impl Authority {
         for entry in fs::read_dir(&self.dir).map_err(at(&self.dir))? {
             let path = entry.map_err(at(&self.dir))?.path();
             if path.extension().is_some_and(|extension| extension == "pem") {
-                let text = fs::read(&path).map_err(at(&path))?;
-                all.extend(self.parse_issued(&path, &text).filter(|it| !it.has_expired));
+                let file = fs::read(&path).map_err(at(&path))?;
+                all.extend(self.parse_issued(&path, &file).filter(|it| !it.has_expired));
             }
         }
         all.sort_by(|one, other| one.path.cmp(&other.path));
         Ok(all)
     }
 
-    fn parse_issued(&self, path: &Path, text: &[u8]) -> Option<Issued> {
-        let (_, pem) = parse_x509_pem(text).ok()?;
+    fn parse_issued(&self, path: &Path, file: &[u8]) -> Option<Issued> {
+        let (_, pem) = parse_x509_pem(&text::decode(file)).ok()?;
         let (_, certificate) = parse_x509_certificate(&pem.contents).ok()?;
         let issuer = certificate
             .issuer()

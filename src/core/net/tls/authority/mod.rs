@@ -26,7 +26,7 @@ use x509_parser::{parse_x509_certificate, pem::parse_x509_pem};
 
 pub use self::{issued::Issued, revocation::REVOCATION_LIST, succession::BOTH_AUTHORITIES};
 use super::{self_signed::BACKDATED, settings::IdentityFiles};
-use crate::clock;
+use crate::{clock, text};
 
 /// The common name of all members. The peer port admits no other, so a client cannot join.
 const MEMBER_NAME: &str = "quorate-member";
@@ -144,10 +144,10 @@ impl Authority {
     /// files are not such a pair, and [`AuthorityError::Expired`] if the certificate has expired.
     pub fn open(dir: &Path) -> Result<Self> {
         let IdentityFiles { cert, key } = files(dir, "ca");
-        let cert = fs::read(&cert).map_err(at(&cert))?;
-        let key = fs::read_to_string(&key).map_err(at(&key))?;
-        let authority =
-            Self::parse(dir, &cert, &key).ok_or_else(|| AuthorityError::Foreign(dir.into()))?;
+        let cert = text::read(&cert).map_err(at(&cert))?;
+        let key = text::read(&key).map_err(at(&key))?;
+        let authority = Self::parse(dir, cert.as_bytes(), &key)
+            .ok_or_else(|| AuthorityError::Foreign(dir.into()))?;
         if authority.not_after <= now() {
             return Err(AuthorityError::Expired(dir.into()));
         }

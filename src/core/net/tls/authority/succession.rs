@@ -1,9 +1,9 @@
 //! Prepares the authority that replaces another one.
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{collections::BTreeMap, path::Path};
 
 use super::{Authority, AuthorityError, Issued, Result, at, files, write_new};
-use crate::tls::settings::IdentityFiles;
+use crate::{text, tls::settings::IdentityFiles};
 
 /// The bundle with the old and the new authority, in the folder of the new one.
 pub const BOTH_AUTHORITIES: &str = "both-ca.pem";
@@ -34,7 +34,7 @@ impl Authority {
     /// [`AuthorityError::NotSuccessor`] if it is any other folder, and those of [`Self::open`].
     pub fn open_successor(&self, to: &Path) -> Result<Self> {
         let not_successor = || AuthorityError::NotSuccessor(to.into());
-        let both = fs::read_to_string(to.join(BOTH_AUTHORITIES)).map_err(|_| not_successor())?;
+        let both = text::read(&to.join(BOTH_AUTHORITIES)).map_err(|_| not_successor())?;
         let successor = Self::open(to)?;
         if both != self.bundle_with(&successor)? {
             return Err(not_successor());
@@ -71,7 +71,7 @@ impl Authority {
         let paths = [self, other].map(|authority| files(&authority.dir, "ca").cert);
         paths
             .iter()
-            .map(|path| fs::read_to_string(path).map_err(at(path)))
+            .map(|path| text::read(path).map_err(at(path)))
             .collect()
     }
 }

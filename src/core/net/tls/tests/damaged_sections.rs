@@ -57,6 +57,19 @@ async fn certificate_may_have_headers_and_authority_any_label() {
     assert!(is_served(&pki, &pki.server()).await);
 }
 
+#[tokio::test]
+async fn files_may_be_saved_as_on_windows() {
+    let pki = TestPki::new();
+    change(&pki, "server.pem", |text| format!("\u{feff}{text}"));
+    for name in ["server.key", "ca.pem"] {
+        let text = fs::read_to_string(pki.path(name)).unwrap();
+        let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+        let bytes: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        fs::write(pki.path(name), bytes).unwrap();
+    }
+    assert!(is_served(&pki, &pki.server()).await);
+}
+
 /// Returns changed forms of a section that etcd does not read.
 fn unreadable_forms(section: &str) -> [String; 9] {
     [

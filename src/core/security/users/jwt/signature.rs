@@ -224,7 +224,7 @@ impl From<KeyRejected> for KeyError {
 /// skipped, as in etcd.
 fn first_section(text: &[u8], kinds: &[&str]) -> Result<(String, Vec<u8>), KeyError> {
     let mut error = KeyError::Missing;
-    for section in tls::pem_sections(text) {
+    for section in tls::pem_sections(&quorate_net::text::decode(text)) {
         match section {
             Ok(section) if kinds.contains(&section.label.as_str()) => {
                 return Ok((section.label, section.der));
