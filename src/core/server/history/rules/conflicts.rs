@@ -213,10 +213,14 @@ fn claims(scene: &Scene<'_>, other: &ClusterAnswer, list: Option<&[String]>) -> 
         }
     };
     let is_against = |voter: &ClusterMember| {
-        let mut opponents = scene
-            .verdicts()
-            .filter(|(.., verdict)| matches!(verdict, Verdict::Diverged(_) | Verdict::Foreign));
-        !voter.is_connected && opponents.any(|(_, it, _)| is_at(voter, &it.history))
+        scene.verdicts().any(|(_, it, verdict)| match verdict {
+            // A link may be from the time when the voter was only behind.
+            Verdict::Diverged(_) if it.history.member_id == voter.id => true,
+            Verdict::Diverged(_) | Verdict::Foreign => {
+                !voter.is_connected && is_at(voter, &it.history)
+            }
+            _ => false,
+        })
     };
     // An old leader that was frozen still believes in voters that are on this side now.
     let is_with_us = |voter: &ClusterMember| {

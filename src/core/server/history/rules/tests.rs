@@ -148,6 +148,15 @@ fn diverged_minority_gives_way_and_both_sides_name_it() {
 }
 
 #[test]
+fn link_from_before_the_fork_is_no_quorum() {
+    // m2 was only behind when it opened its link to m3, and has followed m1 since.
+    let mut apart = side(&[1, 2, 3], &[3, 2], |it| it.leader = 0);
+    apart.truncate(1);
+    let serving = side(&[1, 2, 3], &[1, 2], with_term(2));
+    assert_eq!(duties([serving, apart], [0, 0]), SECOND_HAS_DIVERGED);
+}
+
+#[test]
 fn thawed_leader_does_not_stop_the_members_that_it_believes_to_lead() {
     let thawed = side(&[1, 2, 3], &[3, 1, 2], |_| {})[..1].to_vec();
     let serving = side(&[1, 2, 3], &[1, 2], with_term(2));
