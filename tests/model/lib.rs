@@ -5,7 +5,7 @@
 //!
 //! | model | real code | mechanisms |
 //! |---|---|---|
-//! | `consensus` | `Node`, `Witness`, `InFlight`, `recover`, `is_logged`, `start_after_repair` | bound proposals, applying before the sync, repair, the witness |
+//! | `consensus` | `Node`, `Witness`, `InFlight`, `recover`, `is_logged`, `start_after_repair` | bound proposals, applying before the sync, repair, the witness, rollbacks |
 //! | `founding` | `entering::decide` | founding with `--join` |
 //! | `freezes` | `Freezes`, `Confirmation` | writes that are cancelled during a freeze |
 //! | `revisions` | `RevisionRaise` | the first revision after a restore |

@@ -9,9 +9,9 @@ use bytes::Bytes;
 use quorate_peer::message_type::PROPOSE;
 use quorate_proto::{is_witness, peer as wire};
 use quorate_raft::{
-    APPEND_BYTES_MAX, AppliedState, Committed, Configuration, HardState, LogPoint, LogStore,
-    LogWrite, Node, NodeOptions, Role, Witness, WitnessState, is_logged, memory_log::MemoryLog,
-    recover, start_after_repair,
+    APPEND_BYTES_MAX, AppliedState, Committed, Configuration, HardState, LogEntry, LogPoint,
+    LogStore, LogWrite, Node, NodeOptions, Role, Witness, WitnessState, is_logged,
+    memory_log::MemoryLog, recover, start_after_repair,
 };
 use quorate_server::consensus::node_loop::in_flight::{InFlight, Sent};
 use quorate_state::apply::{Command, Proposal};
@@ -43,6 +43,12 @@ pub(super) enum Input {
     Crash,
     /// The member loses its whole disk, and starts from a snapshot at this position.
     Repair(LogPoint),
+    /// The member starts on the copy of its disk from the time when its log ended here.
+    RollBack(LogPoint),
+    /// The link to this other member has ended.
+    Unreachable(u64),
+    /// One heartbeat interval passes.
+    Tick,
 }
 
 /// An entry that a member has applied.
@@ -67,6 +73,7 @@ pub(super) struct Facts {
     pub leader: u64,
     pub leads: bool,
     pub is_stale: bool,
+    pub has_met_fork: bool,
     pub applied: LogPoint,
     /// The last entry of the durable log, or the mark of a witness.
     pub durable: LogPoint,
@@ -98,17 +105,7 @@ impl Member {
             configuration,
             ..AppliedState::default()
         };
-        let log = Arc::new(MemoryLog::default());
-        let first = LogWrite {
-            reset: Some(START),
-            hard_state: Some(HardState {
-                term: START.term,
-                vote: 0,
-                commit: START.index,
-            }),
-            ..LogWrite::default()
-        };
-        log.write(&[first]).unwrap();
+        let log = committed_log(Vec::new(), START, 0);
         Self::Full(Box::new(FullMember::start(id, 0, log, state, bug)))
     }
 
@@ -146,6 +143,28 @@ impl Member {
                 durable: witness.state().mark,
                 ..Facts::default()
             },
+        }
+    }
+
+    /// Returns the durable entries.
+    pub(super) fn log(&self) -> Vec<Applied> {
+        let Self::Full(member) = self else {
+            return Vec::new();
+        };
+        let describe = |LogEntry {
+                            index, term, data, ..
+                        }| Applied {
+            point: LogPoint { index, term },
+            proposal: Proposal::id_of(&data).unwrap_or(0),
+        };
+        member.log.all().into_iter().map(describe).collect()
+    }
+
+    /// Returns the history that the member reports when it opens a link.
+    pub(super) fn history(&self) -> wire::LogHistory {
+        match self {
+            Self::Full(member) => member.node.history().into(),
+            Self::Witness(..) => wire::LogHistory::default(),
         }
     }
 
@@ -221,6 +240,9 @@ impl FullMember {
             Input::Suspect(member) => self.node.report_stopped(member),
             Input::Campaign => self.node.campaign(),
             Input::StepDown => self.node.step_down(),
+            Input::Unreachable(member) => self.node.report_unreachable(member),
+            Input::Tick => self.node.tick(),
+            Input::RollBack(last) => self.roll_back(last),
             Input::Crash => self.restart(Arc::clone(&self.log)),
             Input::Repair(point) => {
                 let log = Arc::new(MemoryLog::default());
@@ -241,7 +263,22 @@ impl FullMember {
         *self = Self::start(self.id, self.starts + 1, log, flushed, self.bug);
     }
 
+    fn roll_back(&mut self, last: LogPoint) {
+        let mut entries = self.log.all();
+        entries.retain(|entry| entry.index <= last.index);
+        let HardState { term, vote, .. } = self.log.state().unwrap().hard_state;
+        let vote = if term == last.term { vote } else { 0 };
+        self.restart(committed_log(entries, last, vote));
+    }
+
     fn receive(&mut self, mut message: wire::Message) {
+        match (self.bug, &mut message.history) {
+            (Some(Bug::IgnoresHistory), history) => *history = None,
+            (Some(Bug::DropsChecksums), Some(history)) => {
+                history.terms.iter_mut().for_each(|term| term.checksum = 0);
+            }
+            _ => {}
+        }
         if message.r#type == PROPOSE && self.bug == Some(Bug::IgnoresBinding) {
             message.term = self.node.status().term;
         }
@@ -326,6 +363,7 @@ impl FullMember {
             leader: status.leader,
             leads: status.role == Role::Leader,
             is_stale: status.is_stale,
+            has_met_fork: self.node.fork().is_some(),
             applied: self.applied.point(),
             durable: self.log.state().unwrap().last,
             has_unsynced_writes: !self.unsynced.is_empty(),
@@ -349,12 +387,29 @@ impl FullMember {
         }
         let last_write = self.unsynced.last().and_then(|write| write.hard_state);
         last_write.map(|it| it.commit).hash(hasher);
-        (&self.queued, self.next_number).hash(hasher);
+        (&self.queued, self.next_number, self.node.fork()).hash(hasher);
         for term in START.term..=self.node.status().term {
             let bound: Vec<_> = self.in_flight.bound_to(term).collect();
             bound.hash(hasher);
         }
     }
+}
+
+/// Returns a log whose entries end at `last`, with a vote in that term.
+fn committed_log(entries: Vec<LogEntry>, last: LogPoint, vote: u64) -> Arc<MemoryLog> {
+    let log = Arc::new(MemoryLog::default());
+    let write = LogWrite {
+        reset: Some(START),
+        entries,
+        hard_state: Some(HardState {
+            term: last.term,
+            vote,
+            commit: last.index,
+        }),
+        ..LogWrite::default()
+    };
+    log.write(&[write]).unwrap();
+    log
 }
 
 fn encode(id: u64) -> Bytes {

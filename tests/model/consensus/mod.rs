@@ -1,7 +1,7 @@
-//! Three members that replicate a few entries, with crashes and lost messages.
+//! Three members that replicate a few entries, with crashes, lost messages and rollbacks.
 //!
 //! ```text
-//!  cluster.rs   all orders of actions, within a budget of faults; the invariants
+//!  cluster/     all orders of actions, within a budget of faults; the invariants
 //!      │ inputs                ▲ messages, applied entries
 //!  replay.rs    gives each state of a member a number, and remembers its transitions
 //!      │
@@ -30,4 +30,8 @@ enum Bug {
     ForgetsMark,
     /// A witness loses its vote in a restart.
     ForgetsVote,
+    /// A follower ignores the history that its leader sends.
+    IgnoresHistory,
+    /// A leader sends its terms without their checksums.
+    DropsChecksums,
 }

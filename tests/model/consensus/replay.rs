@@ -10,7 +10,9 @@ use std::{
 };
 
 use prost::Message;
+use quorate_peer::message_type::APPEND_RESPONSE;
 use quorate_proto::peer as wire;
+use quorate_raft::{LogPoint, find_fork};
 
 use super::{
     Bug,
@@ -23,14 +25,30 @@ pub(super) struct Transition {
     /// The receiver and the number of each message that was sent.
     pub sent: Vec<(u64, u32)>,
     pub applied: Vec<Applied>,
+    /// The receiver, the term and the index of each acknowledgement of entries.
+    pub acknowledged: Vec<(u64, LogPoint)>,
     pub sends_entries_to_witness: bool,
 }
 
 struct Known {
     id: u64,
     facts: Facts,
+    log: Vec<Applied>,
+    history: wire::LogHistory,
     /// The state and the input by which this one was first reached.
     origin: Option<(u32, Input)>,
+}
+
+impl Known {
+    fn new(id: u64, member: &Member, origin: Option<(u32, Input)>) -> Self {
+        Self {
+            id,
+            facts: member.facts(),
+            log: member.log(),
+            history: member.history(),
+            origin,
+        }
+    }
 }
 
 /// All states, messages and transitions that were seen. The first three states are the initial ones.
@@ -47,11 +65,7 @@ pub(super) struct Replay {
 
 impl Replay {
     pub(super) fn new(voters: [u64; 3], bug: Option<Bug>) -> Self {
-        let initial = |id| Known {
-            id,
-            facts: Member::new(id, voters, bug).facts(),
-            origin: None,
-        };
+        let initial = |id| Known::new(id, &Member::new(id, voters, bug), None);
         Self {
             voters,
             bug,
@@ -65,6 +79,23 @@ impl Replay {
 
     pub(super) fn facts(&self, state: u32) -> Facts {
         self.states[state as usize].facts
+    }
+
+    /// Returns the durable entries.
+    pub(super) fn log(&self, state: u32) -> &[Applied] {
+        &self.states[state as usize].log
+    }
+
+    /// Returns the durable entries that the member knows to be committed.
+    pub(super) fn committed(&self, state: u32) -> &[Applied] {
+        let (log, last) = (self.log(state), self.facts(state).applied.index);
+        &log[..log.partition_point(|it| it.point.index <= last)]
+    }
+
+    /// Whether two members in these states would refuse a link.
+    pub(super) fn finds_fork(&self, one: u32, other: u32) -> bool {
+        let history = |state: u32| &self.states[state as usize].history;
+        find_fork(history(one), history(other)).is_some()
     }
 
     /// Returns what `input` does in `state`, or `None` if the member stops with a fault.
@@ -89,14 +120,18 @@ impl Replay {
             .entry(member.fingerprint())
             .or_insert(fresh);
         if next == fresh {
-            self.states.push(Known {
-                id: self.states[state as usize].id,
-                facts: member.facts(),
-                origin: Some((state, input)),
-            });
+            let id = self.states[state as usize].id;
+            self.states
+                .push(Known::new(id, &member, Some((state, input))));
         }
+        let acknowledgement = |it: &wire::Message| {
+            let (index, term) = (it.index, it.term);
+            (it.r#type == APPEND_RESPONSE && !it.reject)
+                .then_some((it.to, LogPoint { index, term }))
+        };
         Some(Transition {
             state: next,
+            acknowledged: output.sent.iter().filter_map(acknowledgement).collect(),
             sends_entries_to_witness: output.sent.iter().any(has_data),
             sent: output
                 .sent

@@ -17,6 +17,8 @@ const ONE_PROPOSAL: Bounds = Bounds {
     lost_messages: 0,
     flushes: 0,
     repairs: 0,
+    repeated_probes: 0,
+    has_rollback: false,
     leader_loses_disk_and_link: false,
 };
 
@@ -37,8 +39,12 @@ fn assert_found(third: MemberKind, bounds: Bounds, bug: Bug, expected: &[Violati
     assert!(expected.contains(&state.violation.unwrap()), "{state:?}");
 }
 
-/// A member that gets another entry for a committed index applies it, or notices that and stops.
-const LOST_ENTRY: &[Violation] = &[Violation::Diverged, Violation::MemberStopped];
+/// A member that gets another entry for a committed index applies it, stops, or finds a fork.
+const LOST_ENTRY: &[Violation] = &[
+    Violation::Diverged,
+    Violation::MemberStopped,
+    Violation::Forked,
+];
 
 #[test]
 fn repeated_proposal_is_applied_once() {
@@ -99,6 +105,20 @@ fn leader_without_disk_and_link_frees_the_witness() {
         ..ELECTION_AND_CRASH
     };
     exhaust(Cluster::new(Witness, bounds, None));
+}
+
+#[test]
+fn rollback_overwrites_no_committed_entry() {
+    let bounds = Bounds {
+        proposals: 2,
+        suspicions: 1,
+        repeated_probes: 1,
+        has_rollback: true,
+        ..ONE_PROPOSAL
+    };
+    check(Full, bounds, Bug::DropsChecksums, &[Violation::Overwritten]);
+    let unprotected = [Violation::Overwritten, Violation::MemberStopped];
+    assert_found(Full, bounds, Bug::IgnoresHistory, &unprotected);
 }
 
 #[test]

@@ -2,6 +2,8 @@
 //!
 //! Each link delivers in order, like TCP, but after any delay. Members are given by their position.
 
+mod rollbacks;
+
 use parking_lot::Mutex;
 use quorate_proto::{MemberKind, is_witness};
 use quorate_raft::LogPoint;
@@ -29,6 +31,10 @@ pub(super) struct Bounds {
     pub lost_messages: u8,
     pub flushes: u8,
     pub repairs: u8,
+    /// After a rollback, a leader that has got no response asks a follower for its log again.
+    pub repeated_probes: u8,
+    /// Two disks are put back after the first proposal. Syncs take no time.
+    pub has_rollback: bool,
     /// Two lasting faults: the first leader syncs nothing, and is cut off from the second member.
     pub leader_loses_disk_and_link: bool,
 }
@@ -46,6 +52,10 @@ pub(super) enum Action {
     Damage(usize),
     /// This member helps with the repair, and proposes [`ALARM`].
     Help(usize),
+    /// These members start on the copies of their disks whose logs end here.
+    RollBack([usize; 2], LogPoint),
+    /// This leader probes the member that was not put back again.
+    RepeatProbe(usize),
 }
 
 /// Why a run is wrong.
@@ -60,6 +70,12 @@ pub(super) enum Violation {
     WitnessGotEntries,
     /// The mark keeps a full member from being elected, although none was suspected.
     NeedlessMark,
+    /// A member has lost an entry that it knew to be committed, or takes another one for it.
+    Overwritten,
+    /// A fork is reported without a rollback.
+    Forked,
+    /// Two members have applied different entries at one index, and would still get a link.
+    MissedFork,
 }
 
 /// The steps of a repair.
@@ -78,6 +94,9 @@ pub(super) struct State {
     network: Vec<(u8, u8, u32)>,
     left: Bounds,
     repair: Repair,
+    rolled_back: [bool; 3],
+    /// After a rollback, the run ends when a member notices that and stops.
+    is_over: bool,
     /// The entries that any member has applied, after [`START`].
     decided: Vec<Applied>,
     /// The terms that have had a leader, each with that leader.
@@ -108,6 +127,10 @@ impl Cluster {
     fn facts(&self, state: &State) -> [Facts; 3] {
         let replay = self.replay.lock();
         state.members.map(|member| replay.facts(member))
+    }
+
+    fn position_of(&self, id: u64) -> usize {
+        self.voters.iter().position(|it| *it == id).unwrap()
     }
 
     fn has_witness(&self) -> bool {
@@ -178,13 +201,18 @@ impl Cluster {
     /// Gives an input to a member, and checks what follows from it.
     fn give(&self, state: &mut State, at: usize, input: Input) {
         let mut replay = self.replay.lock();
-        let Some(transition) = replay.step(state.members[at], input) else {
-            state.violation = Some(Violation::MemberStopped);
+        let before = state.members[at];
+        let Some(transition) = replay.step(before, input) else {
+            if state.rolled_back[at] {
+                state.is_over = true;
+            } else {
+                state.violation = Some(Violation::MemberStopped);
+            }
             return;
         };
         state.members[at] = transition.state;
         for &(to, number) in &transition.sent {
-            let to = self.voters.iter().position(|id| *id == to).unwrap();
+            let to = self.position_of(to);
             if state.repair.damaged != Some(to) {
                 let link = (at as u8, to as u8);
                 let end = state.network.partition_point(|it| (it.0, it.1) <= link);
@@ -192,14 +220,24 @@ impl Cluster {
             }
         }
         let facts = replay.facts(transition.state);
-        if facts.leads {
-            state.record_leader(facts.term, at as u8);
+        // Raft's own promises end with a rollback.
+        if !state.has_rollback() {
+            if facts.leads {
+                state.record_leader(facts.term, at as u8);
+            }
+            for applied in &transition.applied {
+                state.record_applied(*applied);
+            }
         }
-        for applied in &transition.applied {
-            state.record_applied(*applied);
-        }
+        let of_histories = self.check_histories(&replay, state, (at, before), &transition);
+        state.violation = state.violation.or(of_histories);
         if transition.sends_entries_to_witness {
             state.violation = Some(Violation::WitnessGotEntries);
+        }
+        state.is_over |= facts.has_met_fork;
+        drop(replay);
+        if self.bounds.has_rollback && facts.has_unsynced_writes {
+            self.give(state, at, Input::Sync);
         }
     }
 
@@ -279,6 +317,8 @@ impl Model for Cluster {
             network: Vec::new(),
             left: Bounds::default(),
             repair: Repair::default(),
+            rolled_back: [false; 3],
+            is_over: false,
             decided: Vec::new(),
             leaders: Vec::new(),
             violation: None,
@@ -297,10 +337,16 @@ impl Model for Cluster {
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        if state.violation.is_some() {
+        if state.violation.is_some() || state.is_over {
             return;
         }
         self.add_progress(state, actions);
+        if state.has_rollback() {
+            return self.add_events_after_rollback(state, actions);
+        }
+        if self.bounds.has_rollback {
+            return self.add_rollbacks(state, actions);
+        }
         if state.left.lost_messages > 0 {
             for action in actions.clone() {
                 if let Action::Deliver(from, to) = action {
@@ -345,6 +391,8 @@ impl Model for Cluster {
                 state.repair.helper = Some(at);
                 self.give(&mut state, at, Input::Propose(ALARM));
             }
+            Action::RepeatProbe(at) => self.repeat_probe(&mut state, at),
+            Action::RollBack(victims, copy) => self.roll_back(&mut state, victims, copy),
             Action::At(at, input) => {
                 match input {
                     Input::Propose(_) => state.left.proposals -= 1,
@@ -354,7 +402,12 @@ impl Model for Cluster {
                     Input::StepDown => state.left.resignations -= 1,
                     Input::Crash => state.left.crashes -= 1,
                     Input::Repair(_) => state.repair = Repair::default(),
-                    Input::Receive(_) | Input::Sync | Input::Campaign => {}
+                    Input::Receive(_)
+                    | Input::Sync
+                    | Input::Campaign
+                    | Input::Tick
+                    | Input::Unreachable(_)
+                    | Input::RollBack(_) => {}
                 }
                 self.give(&mut state, at, input);
             }
@@ -375,6 +428,7 @@ impl Model for Cluster {
             proposals,
             suspicions,
             repairs,
+            has_rollback,
             ..
         } = self.bounds;
         let may_elect =
@@ -385,7 +439,7 @@ impl Model for Cluster {
             |_, state| state.has_commit_after_election(),
         );
         expect(
-            proposals > 0 && !self.has_witness(),
+            proposals > 0 && !self.has_witness() && !has_rollback,
             "an entry is applied before its sync",
             |cluster, state| {
                 let facts = cluster.facts(state);
@@ -400,6 +454,9 @@ impl Model for Cluster {
             "a member is stale",
             |cluster, state| cluster.facts(state).iter().any(|it| it.is_stale),
         );
+        expect(has_rollback, "a member meets a fork", |cluster, state| {
+            cluster.facts(state).iter().any(|it| it.has_met_fork)
+        });
         properties
     }
 }
