@@ -26,6 +26,7 @@
 //! | `recorder`, `configurations` | checks on members during a run |
 //! | `planted` | deliberate bugs, which the simulator must find |
 //! | `managed` | a separate search for members with `--join` |
+//! | `histories` | a separate search for rollbacks and recoveries |
 //! | `report` | runs a seed, and reduces a run with findings to a smaller one |
 //!
 //! Not simulated: HTTP/2, real files (`tests/disk` covers them), and threads that run in parallel
@@ -42,6 +43,8 @@ mod configurations;
 mod disk;
 mod fault_pairs;
 pub mod faults;
+#[cfg(test)]
+mod histories;
 #[cfg(test)]
 mod managed;
 mod member;
