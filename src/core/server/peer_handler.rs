@@ -218,6 +218,7 @@ impl Inbound for PeerHandler {
             last_term: last.term,
             last_index: last.index,
             origin: known.origin().unwrap_or_default(),
+            ancestors: known.ancestors().to_vec(),
             revision,
             ..wire::ClusterAnswer::default()
         }
@@ -234,7 +235,6 @@ impl Inbound for PeerHandler {
             member_id: server.identity.member_id,
             leader: if hears_leader { status.leader } else { 0 },
             log: Some(server.node.history().into()),
-            ancestors: server.state.members.read().ancestors().to_vec(),
             is_empty: has_replayed && cluster.revision <= 1,
             is_stale: status.is_stale,
             ..cluster

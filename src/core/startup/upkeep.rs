@@ -187,8 +187,10 @@ pub(crate) fn last_run(server: &ServerHandle) -> LastRun {
         .into_iter()
         .partition(|member| member.id == server.identity.member_id);
     let wal_dir = server.config.wal_dir.as_ref();
+    // `etcd_mode` takes this lock too. With the lock held, it would wait for a writer that waits for it.
+    let origin = server.state.members.read().origin().unwrap_or_default();
     let mut last_run = LastRun {
-        origin: server.state.members.read().origin().unwrap_or_default(),
+        origin,
         own_peer_urls: own
             .into_iter()
             .flat_map(|member| member.peer_urls)

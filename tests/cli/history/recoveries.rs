@@ -8,9 +8,10 @@ use super::layout::{Layout, STANDBY, Site, WITNESS};
 use crate::common::{
     command::{put_with_retries, quorate, stdout},
     faults::network::{From, Rule},
+    http::metric,
     remedies::{attempt, fault, refused_step, step},
     sites::{CUT, Sites},
-    wait_until,
+    wait_for, wait_until,
 };
 
 const HAS_REPLACED: &str = "has replaced the cluster of this member";
@@ -175,10 +176,25 @@ async fn copy_that_is_made_a_cluster_elsewhere_does_not_disturb_the_original() {
     site.write(3, "elsewhere").await;
     assert_eq!(site.keys(3).await, ["copied", "elsewhere"]);
     assert_eq!(site.keys(0).await, ["copied", "later"]);
-    assert_eq!(
-        site.cluster.clients().await.status().await.unwrap().errors,
-        [""; 0]
-    );
+    let mut clients = site.cluster.clients().await;
+    assert_eq!(clients.status().await.unwrap().errors, [""; 0]);
+    let endpoint = site.at(1).endpoint();
+    let is_calm = async || metric(&endpoint, "quorate_history_conflicts").await == 0.0;
+    wait_until("no conflict is left", is_calm).await;
+}
+
+#[tokio::test]
+async fn forced_survivor_does_not_give_way_to_the_members_that_it_has_removed() {
+    let mut site = Site::start(Layout::new(3, None, false), &[]).await;
+    site.terminate(&[0]).await;
+    site.write(1, "lost").await;
+    site.at(0).add_flags(&["--force-new-cluster"]);
+    site.restart(&[0]).await;
+    site.write(0, "forced").await;
+    for at in 1..3 {
+        wait_for("the member exits", async || site.at(at).exited()).await;
+    }
+    assert_eq!(site.keys(0).await, ["forced"]);
 }
 
 /// The first member has no link to the standby, in either direction.

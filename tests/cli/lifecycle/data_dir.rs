@@ -24,9 +24,7 @@ use crate::common::{
     blocking::{make_dir, quorate},
     command, http,
     migration::text,
-    put,
-    remedies::fault,
-    wait_until,
+    put, wait_until,
 };
 
 const WAL: &str = "member/wal/0000000000000000-0000000000000000.wal";
@@ -473,13 +471,11 @@ async fn empty_founder_gets_the_data_of_restored_ones() {
 }
 
 #[tokio::test]
-async fn quorum_of_empty_founders_stops_beside_a_restored_member() {
+async fn quorum_of_empty_founders_gives_way_to_a_restored_member() {
     let mut cluster = start_partly_restored(1).await;
-    let log = fault(&mut cluster.members[0]).await;
-    assert!(
-        log.contains("restore every member from the same file"),
-        "{log}"
-    );
+    let founder = &cluster.members[0];
+    let gives_way = async || founder.log_text().contains("m1 has another history");
+    wait_until("the founder gives way", gives_way).await;
     let snapshot = cluster.dir().join("snapshot");
     for member in &mut cluster.members {
         member.kill();

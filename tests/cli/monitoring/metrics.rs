@@ -34,6 +34,7 @@ const MAY_BE_ZERO: &[&str] = &[
     "witness_down",
     "stale",
     "standby",
+    "recovery_needed",
 ];
 
 fn run(member: &Member, line: &str) {

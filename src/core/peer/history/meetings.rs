@@ -39,6 +39,7 @@ impl Meeting {
 /// Describes this process to others, and records what they report.
 pub struct Meetings {
     describe: Box<dyn Fn() -> ClusterAnswer + Send + Sync>,
+    is_removed: Box<dyn Fn(&ClusterAnswer) -> bool + Send + Sync>,
     met: Mutex<Met>,
     /// Notified after each meeting with another history.
     pub conflict: Notify,
@@ -51,10 +52,21 @@ impl Meetings {
     pub fn new(describe: impl Fn() -> ClusterAnswer + Send + Sync + 'static) -> Self {
         Self {
             describe: Box::new(describe),
+            is_removed: Box::new(|_| false),
             met: Mutex::default(),
             conflict: Notify::new(),
             refusal: Notify::new(),
         }
+    }
+
+    /// Ignores the processes that the cluster has removed. After `--force-new-cluster`, they may have
+    /// another history and a quorum.
+    pub(crate) fn without(
+        self,
+        is_removed: impl Fn(&ClusterAnswer) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        let is_removed = Box::new(is_removed);
+        Self { is_removed, ..self }
     }
 
     /// Returns the history of this process.
@@ -64,7 +76,9 @@ impl Meetings {
 
     /// Locks the recorded meetings.
     pub fn met(&self) -> MutexGuard<'_, Met> {
-        self.met.lock()
+        let mut met = self.met.lock();
+        met.retain(|_, it| !(self.is_removed)(&it.history));
+        met
     }
 
     /// Records the history of a process under the URL that it advertises, and compares it.

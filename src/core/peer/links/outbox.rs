@@ -166,11 +166,15 @@ impl Outbox {
         let directories = Arc::new(directories);
         self.dialer.directories = Arc::clone(&directories);
         let (inbound, own_urls) = (Arc::clone(&self.inbound), Arc::clone(&self.own_urls));
-        self.dialer.meetings = Arc::new(Meetings::new(move || {
+        let meetings = Meetings::new(move || {
             let mut history = inbound.history();
             history.peer_urls = own_urls.to_vec();
             directories.add_to(&mut history);
             history
+        });
+        let (inbound, cluster_id) = (Arc::clone(&self.inbound), self.dialer.ids.cluster_id);
+        self.dialer.meetings = Arc::new(meetings.without(move |other| {
+            other.cluster_id == cluster_id && inbound.is_removed(other.member_id)
         }));
         self
     }

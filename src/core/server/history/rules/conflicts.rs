@@ -76,6 +76,12 @@ pub fn judge(scene: &Scene<'_>) -> (Duty, Vec<Conflict>) {
     for (url, meeting, verdict) in scene.verdicts() {
         let other = &meeting.history;
         match verdict {
+            // A copy of a member was forced into a cluster of its own, at another address.
+            Verdict::Diverged(_)
+                if other.was_removed && listed_at(scene.own, url, other).is_none() =>
+            {
+                continue;
+            }
             Verdict::Replaced if other.successor.is_empty() => {
                 let successor = format!(
                     "the recovered or restored cluster {:x} at {url}",
@@ -91,7 +97,6 @@ pub fn judge(scene: &Scene<'_>) -> (Duty, Vec<Conflict>) {
         if other.was_removed
             && other.cluster_id == scene.own.cluster_id
             && verdict != Verdict::Foreign
-            && (verdict.is_one_history() || listed_at(scene.own, url, other).is_some())
         {
             duty = duty.max(Duty::AwaitRemoval);
         }
@@ -268,6 +273,10 @@ fn explain_fork(
     others.sort();
     let others = others.join(", ");
     let replacement = match listed {
+        _ if !is_quorum(rest, |it| it.is_connected && it.id != id) => format!(
+            "stop all other members, and run `quorate recover in-place DATA-DIR --without-silent` \
+             where {others} runs"
+        ),
         Some(member) if has_join => format!("run `quorate member remove {:x}`", member.id),
         Some(member) => format!(
             "run `quorate member replace {:x} {} --peer-urls={}`",
@@ -289,8 +298,8 @@ fn explain_fork(
     };
     format!(
         "{own} has another history than {others}, from entry {fork} on. It has reached revision \
-         {revision}, and serves no clients. One side was probably started on old copies of its data, \
-         and each may have writes that the other lacks. To keep the history of {others}, \
+         {revision}, and serves no clients. One side was probably started on old copies of its data \
+         or restored alone, and each may have writes that the other lacks. To keep the history of {others}, \
          {replacement}. To keep that of {own}, {recovery}"
     )
 }
