@@ -251,9 +251,9 @@ impl Assembly {
             compact_hashes,
             metrics: Arc::clone(&metrics),
             auth,
+            state: state.clone(),
             install_received: install_received(Arc::clone(&log), received),
             member_id: identity.member_id,
-            members: Arc::clone(&state.members),
             on_members_changed: update_peers(
                 Arc::clone(&state.members),
                 transport,

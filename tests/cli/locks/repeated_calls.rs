@@ -3,8 +3,9 @@
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
-        AlarmRequest, AlarmType, AuthRoleRevokePermissionRequest, AuthUserChangePasswordRequest,
-        DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, alarm_request::AlarmAction,
+        AlarmRequest, AlarmType, AuthDisableRequest, AuthEnableRequest,
+        AuthRoleRevokePermissionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest,
+        alarm_request::AlarmAction,
     },
     v3electionpb::{CampaignRequest, election_client::ElectionClient},
     v3lockpb::{LockRequest, lock_client::LockClient},
@@ -110,14 +111,15 @@ async fn repeated_call_wins_while_space_is_exhausted() {
 async fn waiting_call_outlives_its_token() {
     for service in [Service::Lock, Service::Election] {
         let (_cluster, mut clients, root, waiting) = wait_as_alice(service).await;
-        // This ends her tokens.
-        let change = AuthUserChangePasswordRequest {
-            name: "alice".into(),
-            password: "another".into(),
-            ..Default::default()
-        };
-        let changed = clients.auth.user_change_password(with_token(&root, change));
-        changed.await.unwrap();
+        // This ends all tokens, and keeps the passwords.
+        let disable = with_token(&root, AuthDisableRequest {});
+        clients.auth.auth_disable(disable).await.unwrap();
+        clients
+            .auth
+            .auth_enable(AuthEnableRequest {})
+            .await
+            .unwrap();
+        let root = log_in(&mut clients, "root").await;
         revoke(&mut clients, &root, HOLDER).await;
         outcome(waiting).await.unwrap();
         assert_eq!(queue(&mut clients, &root).await, ["job/2"]);

@@ -18,7 +18,6 @@ use quorate_server::{
         stream::{WatchRequests, WatchResponses},
     },
 };
-use quorate_state::auth::ROOT;
 use quorate_watch::{Filters, Notice, WatchSpec};
 use tonic::{Request, Status};
 
@@ -27,6 +26,7 @@ use crate::{
     grpc::{
         audited::audited,
         credentials::{RequestCredentials, check_metadata},
+        stream_user::StreamUser,
         unary_request::UnaryRequest,
         watch_permission::WatchPermission,
     },
@@ -101,7 +101,7 @@ pub(crate) struct CallerClient {
     pub(super) local: LocalClient,
     pub(super) credentials: RequestCredentials,
     /// If it is set, the client acts as this user, and no longer needs its token.
-    user: Option<String>,
+    user: Option<StreamUser>,
 }
 
 /// The result of a transaction.
@@ -130,14 +130,13 @@ impl CallerClient {
     /// Those of [`RequestCredentials::authorize`].
     pub(super) async fn identified(self, name: &[u8]) -> Result<Self, Status> {
         let queue = Queue::new(name);
+        let mut user = None;
         let caller = self.credentials.authorize(self.server(), |auth, author| {
+            user = Some(self.credentials.stream_user(auth, author));
             auth.check_range(author, queue.prefix(), queue.end())
         });
-        let user = caller.await.map_err(|status| relayed(&status))?.author.user;
-        Ok(Self {
-            user: Some(user).filter(|user| !user.is_empty()),
-            ..self
-        })
+        caller.await.map_err(|status| relayed(&status))?;
+        Ok(Self { user, ..self })
     }
 
     /// Returns a client whose writes continue although the caller has gone.
@@ -151,7 +150,7 @@ impl CallerClient {
     /// Returns a client with all permissions.
     pub(super) fn into_root(self) -> Self {
         Self {
-            user: Some(ROOT.into()),
+            user: Some(StreamUser::root()),
             ..self
         }
     }
@@ -160,7 +159,7 @@ impl CallerClient {
     fn current_credentials(&self) -> RequestCredentials {
         let credentials = self.credentials.clone();
         match &self.user {
-            Some(user) => credentials.acting_as(user),
+            Some(user) => credentials.acting_as(user.clone()),
             None => credentials,
         }
     }
@@ -276,9 +275,11 @@ impl CallerClient {
             range_end: range_end.clone(),
             ..WatchCreateRequest::default()
         };
-        let caller = self.current_credentials().caller(self.server()).await;
-        caller
-            .and_then(|it| permission.check_watcher(self.server(), &it.author, &key, &create))
+        let credentials = self.current_credentials();
+        let caller = credentials.caller(self.server()).await;
+        let author = caller.map_err(|_| WatchEnd::Refused)?.author;
+        permission
+            .check_watcher(self.server(), &credentials, &author, &key, &create)
             .map_err(|_| WatchEnd::Refused)?;
         let (requests, responses) = self.local.0.hub.open_stream();
         requests
@@ -329,9 +330,14 @@ impl KeyWatch {
     /// If the watcher has ended.
     pub(crate) async fn next(&mut self) -> Result<(ResponseHeader, Vec<Event>), WatchEnd> {
         loop {
-            let mut delivery = poll_fn(|cx| self.responses.poll_next(cx))
-                .await
-                .map_err(|_| WatchEnd::Stopped)?;
+            let delivery = tokio::select! {
+                biased;
+                delivery = poll_fn(|cx| self.responses.poll_next(cx)) => delivery,
+                _ = self.permission.login_ended(self.client.server()) => {
+                    return Err(WatchEnd::Refused);
+                }
+            };
+            let mut delivery = delivery.map_err(|_| WatchEnd::Stopped)?;
             self.permission
                 .check_delivery(self.client.server(), &mut delivery)
                 .map_err(|_| WatchEnd::Refused)?;

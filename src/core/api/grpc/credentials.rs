@@ -29,6 +29,8 @@ use quorate_state::{
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Status};
 
+use super::stream_user::StreamUser;
+
 /// Metadata that marks calls of the JSON gateway. Their certificate is the JSON gateway's, not the
 /// user's. Source: etcd 3.7, `server/auth/store.go`.
 const GATEWAY_METADATA: &str = "grpcgateway-accept";
@@ -68,7 +70,7 @@ enum Verified {
     /// Its password was checked at this revision of the auth store, by the HTTP keys API.
     At(Author),
     /// Each check uses the permissions that it has at that time.
-    User(String),
+    User(StreamUser),
 }
 
 impl RequestCredentials {
@@ -143,10 +145,16 @@ impl RequestCredentials {
         }
     }
 
-    /// Returns credentials of `user` that stay valid when users and roles change.
-    pub(crate) fn acting_as(self, user: &str) -> Self {
+    /// Remembers `author` for a call that may outlive its token. `auth` must be the users against
+    /// which the call was checked.
+    pub fn stream_user(&self, auth: &AuthStore, author: &Author) -> StreamUser {
+        StreamUser::new(auth, &author.user, self.token.is_some())
+    }
+
+    /// Returns credentials of `user` that stay valid when roles change, until its login ends.
+    pub(crate) fn acting_as(self, user: StreamUser) -> Self {
         Self {
-            verified: Some(Arc::new(Verified::User(user.into()))),
+            verified: Some(Arc::new(Verified::User(user))),
             ..self
         }
     }
@@ -211,10 +219,9 @@ impl RequestCredentials {
         };
         let author = match self.verified.as_deref() {
             Some(Verified::At(author)) => author.clone(),
-            Some(Verified::User(user)) => Author {
-                user: user.clone(),
-                revision: server.state.auth.revision(),
-            },
+            Some(Verified::User(user)) => user
+                .author(&server.state.auth.read())
+                .ok_or(ApiError::from(AuthRefusal::PermissionDenied))?,
             None if !server.state.auth.is_enabled() => Author::default(),
             None => self.unless_gone(identify(server, credentials)).await??,
         };

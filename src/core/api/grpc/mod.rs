@@ -21,6 +21,7 @@ pub mod reads;
 pub(crate) mod response_body;
 pub mod router;
 pub mod space_quota;
+pub mod stream_user;
 pub(crate) mod streaming;
 pub mod unary;
 pub(crate) mod unary_request;

@@ -1,6 +1,7 @@
 //! The permission to watch, which is checked when a watcher is created and again for its events.
 //!
-//! etcd checks only the creation. There, a user keeps getting events after it has lost its role.
+//! etcd checks only the creation. There, a user keeps getting events after it has lost its role or
+//! its password.
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -10,14 +11,17 @@ use quorate_state::auth::Author;
 use quorate_watch::{Delivery, Events, Notice};
 use tonic::Status;
 
+use super::{credentials::RequestCredentials, stream_user::StreamUser};
+
 /// What the checks of the watchers of a stream have found.
 #[derive(Default)]
 pub(crate) struct WatchPermission(Mutex<Checked>);
 
 #[derive(Default)]
 struct Checked {
-    /// The user of the stream, with the revision of users at which all its watchers were permitted.
-    author: Author,
+    user: StreamUser,
+    /// The revision of users at which all watchers were permitted, or 0.
+    revision: u64,
     has_watchers: bool,
     /// Whether the newest watcher has the options that etcd's `grpc-proxy` always sets.
     may_be_of_proxy: bool,
@@ -31,25 +35,25 @@ impl WatchPermission {
     pub(crate) fn check_watcher(
         &self,
         server: &ServerHandle,
+        credentials: &RequestCredentials,
         author: &Author,
         key: &Bytes,
         create: &WatchCreateRequest,
     ) -> Result<(), Status> {
-        let mut checked = Author::default();
+        let mut user = StreamUser::default();
+        let mut revision = 0;
         if server.state.auth.is_enabled() {
             let auth = server.state.auth.read();
             auth.check_range(author, key, &create.range_end)
                 .map_err(ApiError::from)?;
-            checked.user.clone_from(&author.user);
-            checked.revision = auth.revision();
+            user = credentials.stream_user(&auth, author);
+            revision = auth.revision();
         }
         let mut known = self.0.lock();
-        if known.author.is_anonymous() {
+        if known.user.name().is_empty() {
             // Watchers from before users were required were never checked.
-            if known.has_watchers {
-                checked.revision = 0;
-            }
-            known.author = checked;
+            known.revision = if known.has_watchers { 0 } else { revision };
+            known.user = user;
         }
         known.has_watchers = true;
         known.may_be_of_proxy = create.prev_kv && create.progress_notify;
@@ -58,7 +62,21 @@ impl WatchPermission {
 
     /// Returns the user of the stream, or an empty name.
     pub(crate) fn user(&self) -> String {
-        self.0.lock().author.user.clone()
+        self.0.lock().user.name().to_owned()
+    }
+
+    /// Waits until the login of the stream has ended. A stream that may be of etcd's `grpc-proxy`
+    /// is left to [`Self::check_delivery`].
+    pub(crate) async fn login_ended(&self, server: &ServerHandle) -> Status {
+        let user = {
+            let known = self.0.lock();
+            if known.may_be_of_proxy {
+                StreamUser::default()
+            } else {
+                known.user.clone()
+            }
+        };
+        user.ended(server).await
     }
 
     /// Withholds events that the user may no longer read.
@@ -83,10 +101,10 @@ impl WatchPermission {
             return Ok(());
         }
         let known = self.0.lock();
-        if may_read(server, &known.author, events) {
+        if may_read(server, &known, events) {
             return Ok(());
         }
-        tracing::warn!("ended a watch whose user has lost a permission");
+        tracing::warn!("ended a watch whose user has lost a permission or its password");
         if !known.may_be_of_proxy {
             let text = "quorate: the permissions of this watch stream have changed";
             return Err(Status::unavailable(text));
@@ -101,15 +119,14 @@ impl WatchPermission {
 }
 
 /// Whether the user may read the keys of these events now. Its token does not matter any more.
-fn may_read(server: &ServerHandle, checked: &Author, events: &Events) -> bool {
+fn may_read(server: &ServerHandle, checked: &Checked, events: &Events) -> bool {
     let auth = &server.state.auth;
-    if !checked.is_anonymous() && checked.revision == auth.revision() {
+    if checked.revision == auth.revision() {
         return true;
     }
     let auth = auth.read();
-    let author = Author {
-        user: checked.user.clone(),
-        revision: auth.revision(),
+    let Some(author) = checked.user.author(&auth) else {
+        return false;
     };
     let may_read_key = |key| auth.check_range(&author, &key, &Bytes::new()).is_ok();
     auth.check_root(&author).is_ok()

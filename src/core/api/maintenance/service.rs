@@ -275,11 +275,12 @@ impl maintenance_server::Maintenance for MaintenanceService {
     ) -> Result<Response<Self::SnapshotStream>, Status> {
         let format = snapshot::Format::asked_for(request.metadata());
         let (credentials, SnapshotRequest {}) = accept_request(&self.server, request)?;
-        self.require_root(&credentials).await?;
+        let caller = self.require_root(&credentials).await?;
+        let user = credentials.stream_user(&self.server.state.auth.read(), &caller.author);
         let client = credentials.address();
-        Ok(Response::new(
-            snapshot::send_snapshot(&self.server, &self.snapshots, client, format).await?,
-        ))
+        let messages = snapshot::send_snapshot(&self.server, &self.snapshots, client, format);
+        let limited = user.limit(self.server.clone(), messages.await?);
+        Ok(Response::new(Box::pin(limited)))
     }
 
     async fn move_leader(

@@ -103,6 +103,7 @@ async fn serve_requests(
     loop {
         let message = tokio::select! {
             message = incoming.next(), if client_sends => message,
+            status = permission.login_ended(&server) => return hub.end(status),
             () = Clock::System.sleep_until(next_progress) => {
                 next_progress = progress_after(clock::now(), progress_interval);
                 if wants_progress {
@@ -166,7 +167,7 @@ async fn admit_watcher(
     let caller = credentials.caller(server).await;
     let author = caller.map_err(|status| refuse("", status))?.author;
     permission
-        .check_watcher(server, &author, &key, create)
+        .check_watcher(server, credentials, &author, &key, create)
         .map_err(|status| refuse(&author.user, status))?;
     count(&author.user, None);
     if !author.is_anonymous() {

@@ -13,10 +13,7 @@ use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 use quorate_listener::http::handler::Body;
 use quorate_server::{ServerHandle, api_error::read_fault};
-use quorate_state::{
-    auth::Author,
-    tree::{EventFilter, HISTORY_REVISIONS, Scope},
-};
+use quorate_state::tree::{EventFilter, HISTORY_REVISIONS, Scope};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -29,6 +26,7 @@ use super::{
 };
 use quorate_api::grpc::{
     blocking::run_blocking, credentials::RequestCredentials, reads::admit_long_read,
+    stream_user::StreamUser,
 };
 
 /// How long a stream stays open after a past event. etcd sends nothing more and never closes it, so
@@ -44,7 +42,11 @@ pub(crate) async fn serve(
 ) -> Answer {
     let server = &api.server;
     let author = credentials.caller(server).await?.author;
-    let scope = Scope::for_reading(&server.state.auth.read(), &author, &call.path)?;
+    let (scope, user) = {
+        let auth = server.state.auth.read();
+        let scope = Scope::for_reading(&auth, &author, &call.path)?;
+        (scope, credentials.stream_user(&auth, &author))
+    };
     let wanted = i64::try_from(parameters.wait_index).unwrap_or(i64::MAX);
     let subscription = api
         .feed
@@ -53,7 +55,7 @@ pub(crate) async fn serve(
     let mut wait = Wait {
         server: server.clone(),
         credentials: credentials.clone(),
-        user: author.user,
+        user,
         filter: EventFilter {
             path: call.path.clone(),
             recursive: parameters.recursive,
@@ -84,7 +86,7 @@ pub(crate) async fn serve(
 struct Wait {
     server: ServerHandle,
     credentials: RequestCredentials,
-    user: String,
+    user: StreamUser,
     filter: EventFilter,
     is_stream: bool,
     /// The first revision that is not checked yet.
@@ -138,23 +140,26 @@ impl Wait {
     }
 
     async fn next_event(&mut self) -> Result<Bytes, Error> {
-        while let Some(revision) = self.subscription.revisions.recv().await {
+        loop {
+            let revision = tokio::select! {
+                _ = self.user.ended(&self.server) => return Err(Error::denied()),
+                revision = self.subscription.revisions.recv() => revision,
+            };
+            let Some(revision) = revision else {
+                return Err(self.history_cleared());
+            };
             self.next = revision;
             self.check_permission()?;
             if let Some(line) = self.first_event(revision).await? {
                 return Ok(line);
             }
         }
-        Err(self.history_cleared())
     }
 
     /// Checks the permissions that the user has now.
     fn check_permission(&mut self) -> Result<(), Error> {
         let auth = self.server.state.auth.read();
-        let author = Author {
-            user: self.user.clone(),
-            revision: auth.revision(),
-        };
+        let author = self.user.author(&auth).ok_or_else(Error::denied)?;
         let EventFilter {
             path,
             recursive,

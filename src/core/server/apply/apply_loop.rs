@@ -8,14 +8,16 @@ use std::{
     vec::Drain,
 };
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use quorate_platform::major_page_faults;
 use quorate_raft::{Committed, EntryKind};
 use quorate_runtime::clock::Clock;
 use quorate_security::users::Authenticator;
 use quorate_state::{
-    apply::{Applied, Applier, Effect, Fault, Reads, first_written_key, request_written_keys},
-    membership::Membership,
+    apply::{
+        Applied, Applier, Effect, Fault, Reads, SharedState, first_written_key,
+        request_written_keys,
+    },
     mvcc::{RevisionChanges, StoredRevisions},
 };
 use quorate_storage::backend::{Backend, Durable};
@@ -67,9 +69,9 @@ pub struct ApplyLoop {
     pub compact_hashes: Arc<CompactHashes>,
     pub metrics: Arc<Metrics>,
     pub auth: Arc<Authenticator>,
+    pub state: SharedState,
     pub install_received: InstallReceived,
     pub member_id: u64,
-    pub members: Arc<RwLock<Membership>>,
     pub on_members_changed: Box<dyn Fn() + Send>,
     pub clock: Clock,
     /// The last known leader; 0 before the first one.
@@ -331,7 +333,9 @@ impl ApplyLoop {
             counts,
             ..
         } = batch;
-        self.progress.set_role(&self.members.read(), self.member_id);
+        self.progress
+            .set_role(&self.state.members.read(), self.member_id);
+        self.progress.set_users_revision(self.state.auth.revision());
         // Renewals rely on the leases being as new as the applied index.
         self.leases.applied(last.term, &effects, self.clock.now());
         let is_new_term = last.term != self.progress.term();
@@ -414,7 +418,7 @@ impl ApplyLoop {
                         &self.backend,
                         *revision,
                         *previous,
-                        &self.members.read(),
+                        &self.state.members.read(),
                     );
                     // So must the events of earlier revisions, which need their previous values.
                     self.watch.keep_until_delivered(*revision, sweep_on_drop);
@@ -486,7 +490,9 @@ impl ApplyLoop {
             "a received state is at least as new as its message"
         );
 
-        self.progress.set_role(&self.members.read(), self.member_id);
+        self.progress
+            .set_role(&self.state.members.read(), self.member_id);
+        self.progress.set_users_revision(self.state.auth.revision());
         self.leases.reload();
         self.progress.advance(applied.index, applied.term);
         self.progress.cluster_changed.notify_waiters();

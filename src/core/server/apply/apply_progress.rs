@@ -17,6 +17,10 @@ pub struct ApplyProgress {
     moved: Notify,
     /// Notified when an entry has begun a term, or changed the members, an alarm or a version.
     pub(crate) cluster_changed: Notify,
+    /// The revision of users and roles at the last notification.
+    users_revision: AtomicU64,
+    /// Notified when a user or a role has changed.
+    pub users_changed: Notify,
 }
 
 impl ApplyProgress {
@@ -35,6 +39,13 @@ impl ApplyProgress {
             members.get(id).is_some_and(|member| member.is_learner),
             Ordering::SeqCst,
         );
+    }
+
+    /// Records the revision of users and roles.
+    pub(crate) fn set_users_revision(&self, revision: u64) {
+        if self.users_revision.swap(revision, Ordering::SeqCst) != revision {
+            self.users_changed.notify_waiters();
+        }
     }
 
     pub fn is_learner(&self) -> bool {
