@@ -24,14 +24,16 @@ const INDEX: &str = "X-Etcd-Index";
 
 #[tokio::test]
 async fn responses_match_the_recording() {
-    let cluster = Cluster::start(1, &["--bcrypt-cost=4"]).await;
+    let cluster = Cluster::start(1, &["--bcrypt-cost=4", "--cors=*"]).await;
     let mut replay = Replay {
         client: Client::of(&cluster.members[0]),
         base: 0,
     };
     let mut section = Value::Null;
     let mut differences = Vec::new();
-    for line in RECORDING.lines() {
+    // Unlike in etcd, guests begin without permissions.
+    let is_shared = |line: &&str| !line.contains("by+a+guest");
+    for line in RECORDING.lines().filter(is_shared) {
         let mut expected: Value = serde_json::from_str(line).unwrap();
         if section != expected["section"] {
             section = expected["section"].clone();

@@ -2,14 +2,16 @@
 
 use std::fs;
 
-use quorate_proto::{authpb::permission::Type, etcdserverpb::AuthRoleAddRequest};
+use quorate_proto::{
+    authpb::permission::Type,
+    etcdserverpb::{AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest},
+};
 use serde_json::{Value, json};
 
 use super::{Client, FORM, children, event, summary};
 use crate::common::{
     Cluster,
     auth::{self, PASSWORD},
-    http::call,
     wait_until,
 };
 
@@ -104,54 +106,78 @@ async fn enabling_users_in_v3_admits_no_guests() {
 }
 
 #[tokio::test]
-async fn guests_are_admitted_only_until_users_are_disabled() {
-    for has_role in [false, true] {
-        let cluster = Cluster::start(1, &["--bcrypt-cost=4"]).await;
-        let guest = Client::of(&cluster.members[0]);
-        let v3 = async |path: &str, token: &str, body: Value| {
-            let headers = [("authorization", token)];
-            let (status, answer) = call(
-                &guest.endpoint,
-                path,
-                if token.is_empty() { &[] } else { &headers },
-                &body,
-            )
-            .await;
-            assert_eq!(status, 200, "{answer}");
-            answer
-        };
-        let root = json!({"name": "root", "password": PASSWORD});
-        v3("/v3/auth/user/add", "", root.clone()).await;
-        v3(
-            "/v3/auth/user/grant",
-            "",
-            json!({"user": "root", "role": "root"}),
-        )
-        .await;
-        if has_role {
-            v3("/v3/auth/role/add", "", json!({"name": "guest"})).await;
-        }
-        assert_eq!(
-            guest
-                .send("PUT", "/v2/auth/enable", FORM, "")
-                .await
-                .status(),
-            200
-        );
-        assert_eq!(
-            guest.ask("PUT", "/a", "").await.0,
-            if has_role { 401 } else { 201 }
-        );
-        let login = v3("/v3/auth/authenticate", "", root).await;
-        v3(
-            "/v3/auth/disable",
-            login["token"].as_str().unwrap(),
-            json!({}),
-        )
-        .await;
-        v3("/v3/auth/enable", "", json!({})).await;
-        assert_eq!(guest.ask("PUT", "/a", "").await.0, 401);
+async fn guests_get_only_the_directories_that_are_granted_to_them() {
+    let cluster = Cluster::start(1, &["--bcrypt-cost=4"]).await;
+    let guest = Client::of(&cluster.members[0]);
+    let root = guest.with_login("root", PASSWORD);
+    let change = async |path: &str, body: Value| {
+        let body = body.to_string();
+        root.send("PUT", path, "application/json", &body)
+            .await
+            .status()
+    };
+    let user = json!({"user": "root", "password": PASSWORD});
+    assert_eq!(change("/v2/auth/users/root", user).await, 201);
+    assert_eq!(change("/v2/auth/enable", json!({})).await, 200);
+    for method in ["GET", "PUT", "DELETE"] {
+        assert_eq!(guest.ask(method, "/a", "").await.0, 401, "{method}");
     }
+    assert_eq!(
+        guest.send("GET", "/v2/members", FORM, "").await.status(),
+        401
+    );
+
+    let grant = |pattern| json!({"role": "guest", "grant": {"kv": {"write": [pattern]}}});
+    assert_eq!(change("/v2/auth/roles/guest", grant("/*")).await, 403);
+    assert_eq!(
+        change("/v2/auth/roles/guest", grant("/public/*")).await,
+        200
+    );
+    assert_eq!(guest.ask("PUT", "/public/a", "").await.0, 201);
+    assert_eq!(guest.ask("PUT", "/a", "").await.0, 401);
+
+    let mut v3 = cluster.clients().await;
+    let token = auth::log_in(&mut v3, "root").await;
+    let disable = auth::with_token(&token, AuthDisableRequest {});
+    v3.auth.auth_disable(disable).await.unwrap();
+    v3.auth.auth_enable(AuthEnableRequest {}).await.unwrap();
+    assert_eq!(guest.ask("PUT", "/public/a", "").await.0, 401);
+}
+
+/// Release 0.1.0 gave the role of guests all paths.
+#[tokio::test]
+async fn role_with_all_paths_admits_no_guests() {
+    let cluster = Cluster::start(1, &["--bcrypt-cost=4"]).await;
+    let guest = Client::of(&cluster.members[0]);
+    let mut v3 = cluster.clients().await;
+    let name = "v2-guest".into();
+    v3.auth.role_add(AuthRoleAddRequest { name }).await.unwrap();
+    let grant = auth::grant("v2-guest", Type::Readwrite, "/", "0");
+    v3.auth.role_grant_permission(grant).await.unwrap();
+    let user = json!({"user": "root", "password": PASSWORD}).to_string();
+    guest
+        .send("PUT", "/v2/auth/users/root", "application/json", &user)
+        .await;
+    assert_eq!(
+        guest
+            .send("PUT", "/v2/auth/enable", FORM, "")
+            .await
+            .status(),
+        200
+    );
+    assert_eq!(guest.ask("GET", "/", "").await.0, 401);
+}
+
+#[tokio::test]
+async fn new_password_ends_a_wait() {
+    let cluster = auth::cluster(1, &[], &GRANTS).await;
+    let [root, alice] = root_and_alice(&cluster);
+    let wait = alice.wait("/single", "").await;
+    let user = json!({"user": "alice", "password": "new"}).to_string();
+    let changed = root.send("PUT", "/v2/auth/users/alice", "application/json", &user);
+    assert_eq!(changed.await.status(), 200);
+    root.put("/single", "value=secret").await;
+    assert_eq!(event(wait).await["errorCode"], 110);
 }
 
 #[tokio::test]

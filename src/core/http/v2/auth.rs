@@ -4,7 +4,7 @@ use http::{Method, StatusCode};
 use quorate_listener::http::handler::{JSON, complete};
 use quorate_proto::{
     authpb::UserAddOptions,
-    etcdserverpb::{AuthDisableRequest, AuthEnableRequest, AuthUserAddRequest},
+    etcdserverpb::{AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthUserAddRequest},
 };
 use quorate_security::audit::Change;
 use quorate_server::api_error::ApiError;
@@ -71,7 +71,7 @@ pub(crate) async fn serve(admin: Admin<'_>, call: &Call) -> Answer {
     Ok(complete(StatusCode::OK, JSON, ""))
 }
 
-/// Turns authentication on. As in etcd, guests may use all paths unless their role exists already.
+/// Turns authentication on. Unlike in etcd, the role of guests begins without permissions.
 async fn enable(admin: Admin<'_>) -> Result<(), Error> {
     if admin.read(AuthStore::is_enabled) {
         return Err(conflict("already enabled"));
@@ -80,17 +80,10 @@ async fn enable(admin: Admin<'_>) -> Result<(), Error> {
         return Err(conflict("No root user available, please create one"));
     }
     if admin.read(|auth| auth.role(GUEST).is_none()) {
-        // The operator has made the role with the v3 API, and does not expect the default
-        // permissions.
-        if admin.read(|auth| auth.role("guest").is_some()) {
-            return admin
-                .change(vec![AuthCommand::Enable(AuthEnableRequest {})])
-                .await;
-        }
-        admin.change(roles::add_guest()).await?;
-        tracing::warn!(
-            "clients without a password may read and write /v2/keys; see /v2/auth/roles/guest"
-        );
+        // As in etcd, this takes an index of its own.
+        let name = GUEST.to_owned();
+        let add = AuthCommand::RoleAdd(AuthRoleAddRequest { name });
+        admin.change(vec![add]).await?;
     }
     let mut commands = Vec::new();
     if admin.read(|auth| auth.user(GUEST).is_none()) {

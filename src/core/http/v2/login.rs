@@ -2,7 +2,7 @@
 //!
 //! 1. a name and a password (`Authorization: Basic`)
 //! 2. a token or a client certificate, as in the v3 API
-//! 3. the user [`GUEST`], if it exists
+//! 3. the user [`GUEST`], if its role has permissions for some paths
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use http::{header::AUTHORIZATION, request::Parts};
@@ -13,7 +13,10 @@ use quorate_server::{
 };
 use quorate_state::auth::{Author, GUEST};
 
-use super::error::{Error, Invalid};
+use super::{
+    error::{Error, Invalid},
+    roles::admits_guests,
+};
 use quorate_api::grpc::{audited, credentials::RequestCredentials};
 
 /// Returns credentials that name the verified user. A wrong password is written to the audit log.
@@ -39,10 +42,7 @@ pub(crate) async fn log_in(
         None => credentials.caller(server).await?.author,
     };
     let auth = server.state.auth.read();
-    let is_guest = author.is_anonymous()
-        && auth
-            .user(GUEST)
-            .is_some_and(|guest| guest.has_no_password());
+    let is_guest = author.is_anonymous() && admits_guests(&auth);
     Ok(credentials.verified_as(if is_guest {
         Author {
             user: GUEST.to_owned(),

@@ -15,7 +15,7 @@ use quorate_proto::{
     },
 };
 use quorate_state::{
-    auth::{AuthCommand, AuthStore, GUEST, ROOT},
+    auth::{AuthCommand, AuthStore, GUEST, ROOT, User},
     key_range::prefix_end,
     tree::path,
 };
@@ -92,6 +92,12 @@ pub(crate) async fn put(admin: Admin<'_>, name: &str, change: RoleChange) -> Ans
     let initial = parse(change.permissions)?;
     let granted = parse(change.grant)?;
     let revoked = parse(change.revoke)?;
+    if stored_name(name) == GUEST && (opens_all_paths(&initial) || opens_all_paths(&granted)) {
+        return Err(Error::new(
+            StatusCode::FORBIDDEN,
+            "auth: Guests cannot get all paths. Name a directory, such as /public/*.",
+        ));
+    }
     let creates = granted.is_empty() && revoked.is_empty();
     let (status, commands) = match admin.read(|auth| held_by(auth, name)) {
         None if creates => (StatusCode::CREATED, add(stored_name(name), &initial)),
@@ -123,9 +129,21 @@ pub(crate) async fn delete(admin: Admin<'_>, name: &str) -> Result<(), Error> {
         .await
 }
 
-/// Returns the commands that add the role of guests, with access to all paths.
-pub(crate) fn add_guest() -> Vec<AuthCommand> {
-    add(GUEST, &all_paths())
+/// Whether clients without credentials act as the user of guests. That needs a permission for some
+/// paths. One for all paths admits no guest, because it would expose the keys of v3 clients.
+pub(crate) fn admits_guests(auth: &AuthStore) -> bool {
+    let has_user = auth.user(GUEST).is_some_and(User::has_no_password);
+    let is_limited = |grants: Grants| !grants.is_empty() && !opens_all_paths(&grants);
+    has_user && held_by(auth, GUEST).is_some_and(is_limited)
+}
+
+/// Whether one of the grants covers all paths.
+fn opens_all_paths(grants: &Grants) -> bool {
+    let (first, end) = path::range_below(b"");
+    grants.iter().any(|((key, range_end), _)| {
+        let has_no_end = **range_end == [0];
+        *key <= first && (has_no_end || *range_end >= end)
+    })
 }
 
 fn check_changeable(name: &str) -> Result<(), Error> {
