@@ -6,6 +6,7 @@
 //! | what clients do, and which leases and locks they hold | [`activity`] |
 //! | finding problems and their remedies | [`doctor`] |
 //! | adding, removing and replacing members | [`membership`] |
+//! | checking that a revocation list is in force | [`revocation`] |
 //! | replacing the certificate authority | [`rotation`] |
 //! | listing, searching, copying and renaming directories of keys | [`keys`] |
 //! | keeping a copy in another cluster | [`mirror`] |
@@ -24,5 +25,6 @@ pub mod doctor;
 pub mod keys;
 pub mod membership;
 pub mod mirror;
+pub mod revocation;
 pub mod rotation;
 pub mod values;

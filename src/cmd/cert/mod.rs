@@ -13,7 +13,7 @@ use super::support::error::CliError;
 
 /// Make and check TLS files
 ///
-/// These commands work on files, and only `rotate` connects to servers. A running server
+/// These commands work on files, and only `revoke` and `rotate` connect to servers. A running server
 /// reports in its metric quorate_tls_expiry_timestamp_seconds when its files expire.
 #[derive(Parser, Debug)]
 #[command(

@@ -1,19 +1,28 @@
-//! `cert revoke`: adds certificates to the revocation list, and says how to put it into force.
+//! `cert revoke`: adds certificates to the revocation list, and reports where it is not in force.
 
-use std::{collections::BTreeSet, path::PathBuf, process::ExitCode};
+use std::{path::PathBuf, process::ExitCode};
 
+use quorate_client::{Client, Options};
 use quorate_net::tls::authority::{Authority, Issued};
+use quorate_tools::revocation::{Gap, Survey, survey};
 
 use crate::cmd::support::{
     error::{CliError, Kind, note},
     output,
+    runtime::runtime,
 };
+
+const DEFAULT_ENDPOINT: &str = "127.0.0.1:2379";
 
 /// Revoke certificates of the authority of `cert init`
 ///
 /// They are added to revoked.crl in its folder. Members load a new copy of that file without a
-/// restart, but need --client-crl-file and --peer-crl-file once. Without certificates, the command
-/// writes an empty list, so that these flags can be set in advance.
+/// restart, and end the connections with these certificates. They need --client-crl-file and
+/// --peer-crl-file once. Without certificates, the command writes an empty list, so that these flags
+/// can be set in advance.
+///
+/// The command then names each member that does not use the list. With --endpoints, the exit code
+/// is 7 until all members use it.
 #[derive(clap::Args, Debug)]
 pub(crate) struct Args {
     /// Certificates to revoke
@@ -25,6 +34,12 @@ pub(crate) struct Args {
     /// Folder of the authority and the certificates
     #[arg(long, value_name = "DIR", default_value = "certs")]
     dir: PathBuf,
+    /// Addresses of one or more members, separated by commas (default 127.0.0.1:2379)
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    endpoints: Vec<String>,
+    /// Connect with the certificate of this client
+    #[arg(long, value_name = "NAME", default_value = "root")]
+    connect_as: String,
 }
 
 impl Args {
@@ -35,25 +50,74 @@ impl Args {
         for certificate in &certificates {
             output::line(&format!("Revoked {}", certificate.path.display()))?;
         }
-        note(format_args!(
-            "Copy {} to every member, as the file of --client-crl-file and --peer-crl-file.",
-            list.display()
-        ));
-
-        let (members, clients): (Vec<_>, Vec<_>) =
-            certificates.iter().partition(|it| it.is_of_member());
-        let names: BTreeSet<_> = clients.iter().map(|client| &client.common_name).collect();
-        for name in names {
-            note(format_args!(
-                "Open connections stay. End them afterwards with `quorate client close --name {name}`."
-            ));
-        }
-        if !members.is_empty() {
+        if certificates.iter().any(Issued::is_of_member) {
             note(
                 "Give the member a new certificate first, or remove it with `quorate member remove`.",
             );
         }
-        Ok(ExitCode::SUCCESS)
+        let has_endpoints = !self.endpoints.is_empty();
+        let is_preparation = certificates.is_empty() && !has_endpoints;
+        if !is_preparation && self.report(&authority) {
+            return Ok(ExitCode::SUCCESS);
+        }
+        note(format_args!(
+            "Copy {} to every member, as the file of --client-crl-file and --peer-crl-file.",
+            list.display()
+        ));
+        note("Then check the members with `quorate cert revoke --endpoints LIST`.");
+        Ok(if has_endpoints {
+            Kind::Unmet.code().into()
+        } else {
+            ExitCode::SUCCESS
+        })
+    }
+
+    /// Names the members that may accept a revoked certificate. Returns whether there are none.
+    fn report(&self, authority: &Authority) -> bool {
+        let found = match self.ask_members(authority) {
+            Ok(found) => found,
+            Err(error) => {
+                note(format_args!(
+                    "The list may not be in force, because no member could be asked: {error}"
+                ));
+                return false;
+            }
+        };
+        for (member, gap) in &found.gaps {
+            note(match gap {
+                Gap::NoList(flag) => format!(
+                    "Not in force: {member} does not read a revocation list. Restart it with {flag}."
+                ),
+                Gap::OtherList(flag) => format!(
+                    "Not in force: {member} does not report this list as the file of {flag}."
+                ),
+                Gap::Unknown(problem) => format!("Not checked: {member}: {problem}"),
+            });
+        }
+        if found.gaps.is_empty() {
+            note("The list is in force at all members with data.");
+        }
+        if let Some(witness) = found.witness {
+            note(format_args!(
+                "The witness {witness} cannot be checked. It needs the list too."
+            ));
+        }
+        found.gaps.is_empty()
+    }
+
+    fn ask_members(&self, authority: &Authority) -> Result<Survey, CliError> {
+        let mut options = if self.endpoints.is_empty() {
+            Options::new([DEFAULT_ENDPOINT])
+        } else {
+            Options::new(&self.endpoints)
+        };
+        options.tls_by_default = true;
+        options.fails_fast = true;
+        options.tls.ca = Some(self.dir.join("ca.pem"));
+        options.tls.identity = authority.files_of_client(&self.connect_as)?;
+        let client = Client::new(options)?;
+        let digest = authority.list_digest()?;
+        Ok(runtime()?.block_on(survey(&client, &authority.name(), &digest))?)
     }
 
     fn select(&self, authority: &Authority) -> Result<Vec<Issued>, CliError> {

@@ -9,7 +9,7 @@ use quorate_client::{
 };
 use quorate_net::tls::{
     AutoTls, ClientTlsSettings, IdentityFiles, PeerCertificate, Protocols, ServerTls, TlsSettings,
-    TlsVersion,
+    TlsVersion, reload,
 };
 use quorate_proxy::{endpoints::DIAL_TIMEOUT, grpc::Config};
 
@@ -302,11 +302,9 @@ impl Flags {
         if !settings.can_serve() && !settings.demands_certificates() {
             return Ok(None);
         }
-        Ok(Some(Arc::new(ServerTls::new(
-            "proxy",
-            "trusted-ca-file",
-            &settings,
-        )?)))
+        let tls = ServerTls::new("proxy", "trusted-ca-file", &settings)?;
+        reload::watch(vec![tls.watched()])?;
+        Ok(Some(Arc::new(tls)))
     }
 
     /// Whether endpoints without a scheme use TLS.

@@ -7,7 +7,8 @@ use http::Uri;
 use parking_lot::Mutex;
 use quorate_config::ServerConfig;
 use quorate_net::tls::{
-    ClientTls, Expiries, Expiry, PeerCertificate, ServerTls, TlsError, TlsSettings, reload,
+    ClientTls, Expiries, Expiry, ExpiryKind, PeerCertificate, ServerTls, TlsError, TlsSettings,
+    reload,
 };
 use quorate_server::metrics::Metrics;
 
@@ -104,7 +105,7 @@ fn reporter(
     side: &'static str,
 ) -> impl Fn(&Expiries, bool) + use<> {
     let metrics = Arc::clone(metrics);
-    let reported = Mutex::<BTreeSet<(&str, String)>>::default();
+    let reported = Mutex::<BTreeSet<(ExpiryKind, String)>>::default();
     move |expiries, are_refused| {
         let refused = metrics.tls_files_refused.with_label_values(&[side]);
         refused.set(are_refused.into());
@@ -113,24 +114,26 @@ fn reporter(
             kind,
             path,
             until,
-            authorities,
+            names,
             ..
         } in expiries
         {
             let labels = [port, kind.name(), &path.display().to_string()];
             metrics.tls_expiry.with_label_values(&labels).set(*until);
-            for name in authorities {
-                let labels = [side, kind.name(), name];
-                metrics.tls_authority.with_label_values(&labels).set(1);
-                current.insert((kind.name(), name.clone()));
-            }
+            current.extend(names.iter().map(|name| (*kind, name.clone())));
         }
         let mut reported = reported.lock();
-        for (kind, name) in reported.difference(&current) {
-            let removed = metrics
-                .tls_authority
-                .remove_label_values(&[side, kind, name]);
-            removed.expect("an earlier call has added the series");
+        for series @ (kind, name) in current.symmetric_difference(&reported) {
+            let (metric, labels) = match kind {
+                ExpiryKind::RevocationList => (&metrics.tls_revocation_list, vec![side, name]),
+                _ => (&metrics.tls_authority, vec![side, kind.name(), name]),
+            };
+            if current.contains(series) {
+                metric.with_label_values(&labels).set(1);
+            } else {
+                let removed = metric.remove_label_values(&labels);
+                removed.expect("an earlier call has added the series");
+            }
         }
         *reported = current;
     }

@@ -4,9 +4,9 @@ use std::{fs, path::PathBuf};
 
 use crate::common::{
     Cluster, ServerCommand,
-    command::{output, quorate},
+    command::{Running, output, quorate},
     doctor::{assert_has, examine},
-    issued::cert,
+    issued::{self, cert},
     wait_for, wait_until,
 };
 
@@ -100,6 +100,14 @@ impl Secured {
         examine(&self.cluster, &flags).await
     }
 
+    /// Runs `cert revoke` against the first member. Returns its exit code and its report.
+    async fn revoke(&self, args: &[&str]) -> (Option<i32>, String) {
+        let [endpoint, ..] = self.client("", "");
+        let mut revoke = quorate(&[], &["cert", "revoke", "--dir=old", &endpoint]);
+        let done = output(revoke.args(args).current_dir(self.cluster.dir())).await;
+        (done.status.code(), String::from_utf8(done.stderr).unwrap())
+    }
+
     /// Runs `cert rotate` until the members have loaded their files. Returns its exit code.
     async fn rotate_until(&self, expected: &str) -> i32 {
         let [endpoint, ..] = self.client("", "");
@@ -125,12 +133,8 @@ async fn revoked_client_is_refused_without_a_restart_and_gets_no_new_certificate
     };
     wait_until("the cluster serves", async || accepts("ann").await).await;
 
-    cert(&old, &["revoke", "--client=ann"]).await;
-    cert(
-        &old,
-        &["revoke", old.join("client-bob.pem").to_str().unwrap()],
-    )
-    .await;
+    secured.revoke(&["--client=ann"]).await;
+    secured.revoke(&["old/client-bob.pem"]).await;
     secured.install(0, "old/revoked.crl", "crl");
     wait_until("the list is loaded", async || !accepts("bob").await).await;
     assert!(!accepts("ann").await && !accepts("ann+2").await);
@@ -158,11 +162,7 @@ async fn revoked_client_is_refused_without_a_restart_and_gets_no_new_certificate
     assert_eq!(fs::read(old.join("revoked.crl")).unwrap(), list);
 
     secured.rotate_until("Step 1 of 3").await;
-    cert(
-        &old,
-        &["revoke", old.join("member-127.0.0.1.pem").to_str().unwrap()],
-    )
-    .await;
+    secured.revoke(&["old/member-127.0.0.1.pem"]).await;
     secured.install(0, "old/revoked.crl", "crl");
     assert_eq!(secured.rotate_until("between members are refused").await, 1);
     let has_successor = |name| secured.path(&format!("new/client-{name}.pem")).exists();
@@ -170,6 +170,69 @@ async fn revoked_client_is_refused_without_a_restart_and_gets_no_new_certificate
         ["root", "ann", "bob"].map(has_successor),
         [true, false, false]
     );
+}
+
+#[tokio::test]
+async fn revocation_ends_open_connections_and_names_the_members_without_the_list() {
+    let secured = Secured::start().await;
+    let put = async || secured.accepts("old/ca.pem", "old/client-root").await;
+    wait_until("the cluster serves", put).await;
+    let [mut ann, mut root] = ["ann", "root"].map(|name| {
+        let flags = secured.client("old/ca.pem", &format!("old/client-{name}"));
+        Running::start(quorate(&[], &["watch", "k", "--rev=1"]).args(flags))
+    });
+    ann.lines(3).await;
+    root.lines(3).await;
+
+    let (code, report) = secured.revoke(&["--client=ann"]).await;
+    assert_eq!(
+        (code, report.matches("Not in force").count()),
+        (Some(7), 4),
+        "{report}"
+    );
+    for at in 0..2 {
+        secured.install(at, "old/revoked.crl", "crl");
+    }
+    let is_in_force = async || secured.revoke(&[]).await.0 == Some(0);
+    wait_until("the list is in force", is_in_force).await;
+
+    let mut list = quorate(&[], &["client", "list"]);
+    list.args(secured.client("old/ca.pem", "old/client-root"));
+    wait_until("only the connection of root is left", async || {
+        let clients = String::from_utf8(output(&mut list).await.stdout).unwrap();
+        clients.contains("root") && !clients.contains("ann")
+    })
+    .await;
+    let log = secured.cluster.members[0].log_text();
+    assert_eq!(
+        log.matches("whose certificate is revoked").count(),
+        1,
+        "{log}"
+    );
+}
+
+#[tokio::test]
+async fn revocation_ends_the_links_of_a_member() {
+    let secured = Secured::start().await;
+    let put = async || secured.accepts("old/ca.pem", "old/client-root").await;
+    wait_until("the cluster serves", put).await;
+    secured.revoke(&["old/member-127.0.0.1.pem"]).await;
+    secured.install(1, "old/revoked.crl", "crl");
+    wait_until("there is no quorum", async || !put().await).await;
+}
+
+#[tokio::test]
+async fn revocation_names_the_flags_that_members_lack() {
+    let (cluster, _) = issued::cluster(&ServerCommand::under_test()).await;
+    let endpoint = format!("--endpoints={}", cluster.members[0].endpoint());
+    let mut revoke = quorate(&[], &["cert", "revoke", "--dir=.", &endpoint]);
+    let done = output(revoke.current_dir(cluster.dir())).await;
+    let report = String::from_utf8(done.stderr).unwrap();
+    assert_eq!(done.status.code(), Some(7), "{report}");
+    for flag in ["--client-crl-file", "--peer-crl-file"] {
+        let remedy = format!("does not read a revocation list. Restart it with {flag}");
+        assert_eq!(report.matches(&remedy).count(), 2, "{report}");
+    }
 }
 
 #[tokio::test]

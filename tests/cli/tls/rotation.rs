@@ -167,7 +167,7 @@ async fn tls_files_are_replaced_without_failed_requests() {
     kit.files().write("ca.pem", &next.pem);
     wait_for_reload("only the new CA", true).await;
 
-    // Revoke the client certificate: open connections stay, new ones are refused.
+    // Revoke the client certificate: open connections end, and new ones are refused.
     progress.stop.store(true, Ordering::SeqCst);
     while let Some(ended) = load.join_next().await {
         ended.unwrap().unwrap_or_else(|error| panic!("{error}"));
@@ -182,7 +182,7 @@ async fn tls_files_are_replaced_without_failed_requests() {
         }
     })
     .await;
-    put(&mut open).await.unwrap();
+    put(&mut open).await.unwrap_err();
     // The client may get the alert before the member has written its log.
     wait_until("the log names the certificate", async || {
         let log = cluster.members[0].log_text();

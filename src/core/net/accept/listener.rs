@@ -139,7 +139,7 @@ impl Accepted {
         let Some(tls) = self.tls else {
             return Ok(Stream::Plain(self.socket));
         };
-        let config = || match offer {
+        let config = |tls: &ServerTls| match offer {
             Offer::Both => tls.both(),
             Offer::Http2 => tls.http_2(),
             Offer::Http1First => {
@@ -149,7 +149,7 @@ impl Accepted {
             }
         };
         handshakes
-            .open(half_open, self.socket, self.allows_plain, config)
+            .open(half_open, self.socket, self.allows_plain, &tls, config)
             .await
     }
 }

@@ -28,6 +28,7 @@ use tokio_rustls::{LazyConfigAcceptor, server::TlsStream};
 
 use super::{
     handshake_error::explain,
+    server::ServerTls,
     stream::{Socket, Stream},
 };
 use crate::early_response::linger;
@@ -124,9 +125,10 @@ impl Handshakes {
         half_open: &mut HalfOpen,
         socket: Socket,
         plain: bool,
-        config: impl FnOnce() -> Arc<ServerConfig>,
+        tls: &ServerTls,
+        config: impl FnOnce(&ServerTls) -> Arc<ServerConfig>,
     ) -> Result<Stream, HandshakeError> {
-        let handshake = half_open.unless_evicted(self.negotiate(socket, plain, config));
+        let handshake = half_open.unless_evicted(self.negotiate(socket, plain, tls, config));
         match timeout(self.within, handshake).await {
             Ok(Some(opened)) => opened,
             Ok(None) => Err(HandshakeError::Evicted),
@@ -139,7 +141,8 @@ impl Handshakes {
         &self,
         socket: Socket,
         plain: bool,
-        config: impl FnOnce() -> Arc<ServerConfig>,
+        tls: &ServerTls,
+        config: impl FnOnce(&ServerTls) -> Arc<ServerConfig>,
     ) -> Result<Stream, HandshakeError> {
         if let Socket::Tcp(stream) = &socket {
             let mut first = [0];
@@ -149,8 +152,8 @@ impl Handshakes {
                 Ok(_) | Err(_) => return Err(HandshakeError::Gone),
             }
         }
-        match self.tls_handshake(socket, config).await {
-            Ok(stream) => Ok(Stream::Tls(Box::new(stream.into()))),
+        match self.tls_handshake(socket, || config(tls)).await {
+            Ok(stream) => Ok(Stream::secured(stream.into(), tls.revocations.clone())),
             Err(error) if is_gone(&error) => Err(HandshakeError::Gone),
             Err(error) => Err(HandshakeError::Failed(error)),
         }

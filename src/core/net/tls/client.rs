@@ -19,6 +19,7 @@ use super::{
     identity,
     protocols::Protocols,
     reload::{Reloading, Watched},
+    revocable::Revocations,
     server::read_rules,
     settings::{IdentityFiles, TlsSettings},
     settings_error::TlsError,
@@ -43,6 +44,8 @@ pub struct ClientTlsSettings {
 pub struct ClientTls {
     setup: Arc<Reloading<ClientSetup>>,
     server_name: Option<String>,
+    /// `None` without a revocation list.
+    pub(super) revocations: Option<Arc<Revocations>>,
 }
 
 struct ClientSetup {
@@ -110,11 +113,19 @@ impl ClientTls {
         let settings = settings.clone();
         let files = settings.files(settings.client_identity.as_ref());
         let server_name = settings.server_name.clone();
-        let make =
-            Box::new(move |contents: &Contents| build_config(contents, &settings, skip_verify));
+        let revocations = settings.crl.is_some().then(Arc::<Revocations>::default);
+        let in_force = revocations.clone();
+        let make = Box::new(move |contents: &Contents| {
+            let (setup, expiries) = build_config(contents, &settings, skip_verify)?;
+            if let (Some(in_force), Some(verifier)) = (&in_force, &setup.verifier) {
+                in_force.replace(Arc::clone(&verifier.rules.revoked));
+            }
+            Ok((setup, expiries))
+        });
         Ok(Self {
             setup: Arc::new(Reloading::new(name, files, make)?),
             server_name,
+            revocations,
         })
     }
 

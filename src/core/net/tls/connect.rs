@@ -197,7 +197,7 @@ impl Connector {
         }
         let handshake = TlsConnector::from(config).connect(name, socket);
         match self.in_time(handshake).await? {
-            Ok(stream) => Ok(Stream::Tls(Box::new(stream.into()))),
+            Ok(stream) => Ok(Stream::secured(stream.into(), tls.revocations.clone())),
             Err(error) => Err(handshake_failed(&error)),
         }
     }

@@ -33,7 +33,8 @@ pub struct Expiry {
     /// The time at which the first item expires, in seconds since 1970.
     pub until: i64,
     /// The common names of the first 16 authorities of a bundle, or that of a certificate's issuer.
-    pub authorities: Vec<String>,
+    /// For revocation lists, a digest of the entries of each issuer.
+    pub names: Vec<String>,
     /// Lifetime of the item that expires first, in seconds.
     lifetime: i64,
 }
@@ -79,7 +80,7 @@ impl Expiry {
             path: path.to_owned(),
             from,
             until,
-            authorities: Vec::new(),
+            names: Vec::new(),
             lifetime: until - from,
         }
     }
@@ -104,7 +105,7 @@ impl Expiry {
             path: path.to_owned(),
             from,
             until,
-            authorities: authority_names(kind, certificates),
+            names: authority_names(kind, certificates),
             lifetime: until - begun,
         })
     }
@@ -118,7 +119,7 @@ impl Expiry {
             path: path.to_owned(),
             from,
             until,
-            authorities: Vec::new(),
+            names: revoked.digests().take(AUTHORITY_NAMES_MAX).collect(),
             lifetime: until - from,
         })
     }

@@ -124,6 +124,12 @@ impl Contents {
                 path: path.to_owned(),
             });
         }
+        if section.label == "OPENSSH PRIVATE KEY" {
+            return Err(TlsError::Key {
+                path: path.to_owned(),
+                reason: "it has the format of OpenSSH".to_owned(),
+            });
+        }
         key.map_err(|_| TlsError::Damaged {
             path: path.to_owned(),
             reason: "its key has none of the formats PKCS #8, PKCS #1 and SEC 1".to_owned(),

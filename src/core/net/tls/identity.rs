@@ -3,7 +3,6 @@
 use std::{path::Path, sync::Arc};
 
 use rustls::{
-    Error,
     crypto::CryptoProvider,
     sign::{CertifiedKey, SigningKey},
 };
@@ -11,6 +10,7 @@ use rustls::{
 use super::{
     certificate::parse,
     files::{CERTIFICATE, Contents},
+    key_problem::key_problem,
     settings::IdentityFiles,
     settings_error::TlsError,
 };
@@ -48,12 +48,13 @@ pub(crate) fn read_key(
     path: &Path,
     provider: &CryptoProvider,
 ) -> Result<Arc<dyn SigningKey>, TlsError> {
-    let unusable = |error: Error| TlsError::Key {
+    let key = contents.key(path)?;
+    let unusable = |_| TlsError::Key {
         path: path.to_owned(),
-        reason: error.to_string(),
+        reason: key_problem(key.secret_der()).unwrap_or_else(|| "it is damaged".to_owned()),
     };
     provider
         .key_provider
-        .load_private_key(contents.key(path)?)
+        .load_private_key(key.clone_key())
         .map_err(unusable)
 }

@@ -8,11 +8,12 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `files`, `pem`, `identity` | reading PEM files; certificate and key of this side |
+//! | `files`, `pem`, `identity`, `key_problem` | reading PEM files; certificate and key of this side |
 //! | `trust`, `chain`, `signature`, `revoked`, `verify` | verification of certificates |
 //! | `server`, `client`, `protocols` | rustls configurations, versions, cipher suites |
 //! | [`accept`], [`connect`] | incoming handshakes with limits; outgoing connections by URL |
 //! | [`reload`], `expiry` | reloading of changed files; warnings before they expire |
+//! | `revocable` | the end of open connections whose certificate is revoked |
 //! | `self_signed`, [`authority`] | certificates for `--auto-tls`, and for `quorate cert` |
 //! | [`check`], `handshake_error` | diagnosis of a set of files; error texts |
 //!
@@ -38,10 +39,12 @@ mod expiry;
 mod files;
 mod handshake_error;
 mod identity;
+mod key_problem;
 mod peer_address;
 mod pem;
 mod protocols;
 pub mod reload;
+mod revocable;
 mod revoked;
 mod self_signed;
 mod server;
@@ -59,6 +62,7 @@ pub use certificate::{PeerCertificate, public_key_of};
 pub use client::{ClientTls, ClientTlsSettings};
 pub use expiry::{Expiries, Expiry, ExpiryKind};
 pub use handshake_error::{NO_HTTP_2, is_rejection};
+pub use key_problem::key_problem;
 pub use peer_address::check_address;
 pub use pem::{PemSection, pem_sections};
 pub use protocols::{Protocols, TlsVersion};

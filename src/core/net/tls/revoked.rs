@@ -12,7 +12,10 @@ use std::{
     path::Path,
 };
 
-use aws_lc_rs::signature::{RSA_PKCS1_1024_8192_SHA1_FOR_LEGACY_USE_ONLY, UnparsedPublicKey};
+use aws_lc_rs::{
+    digest::{Context, SHA256},
+    signature::{RSA_PKCS1_1024_8192_SHA1_FOR_LEGACY_USE_ONLY, UnparsedPublicKey},
+};
 use rustls::pki_types::CertificateDer;
 use x509_parser::{
     certificate::X509Certificate,
@@ -118,6 +121,13 @@ impl Revoked {
         Ok(())
     }
 
+    /// Returns the [`list_digest`] of each issuer.
+    pub(crate) fn digests(&self) -> impl Iterator<Item = String> {
+        self.by_issuer
+            .values()
+            .map(|serials| list_digest(serials.iter()))
+    }
+
     /// Returns the serial number of the first revoked certificate, in hexadecimal.
     pub(crate) fn find_revoked<'c>(
         &self,
@@ -133,6 +143,18 @@ impl Revoked {
                 .then(|| certificate.raw_serial_as_string())
         })
     }
+}
+
+/// Returns a short name for these sorted serial numbers. It stays when a list is signed again.
+pub(super) fn list_digest<'s>(serials: impl Iterator<Item = &'s Vec<u8>>) -> String {
+    let mut digest = Context::new(&SHA256);
+    for serial in serials {
+        digest.update(&(serial.len() as u64).to_be_bytes());
+        digest.update(serial);
+    }
+    let digest = digest.finish();
+    let head = digest.as_ref().first_chunk().expect("SHA-256 has 32 bytes");
+    format!("{:016x}", u64::from_be_bytes(*head))
 }
 
 /// Returns whether an authority has signed a list.

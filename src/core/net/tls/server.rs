@@ -9,6 +9,7 @@ use super::{
     files::Contents,
     identity,
     reload::{Reloading, Watched},
+    revocable::Revocations,
     revoked::Revoked,
     self_signed,
     settings::TlsSettings,
@@ -25,6 +26,8 @@ const HTTP_2: &[&[u8]] = &[b"h2"];
 pub struct ServerTls {
     configs: Arc<Reloading<Configs>>,
     settings: TlsSettings,
+    /// `None` without a revocation list.
+    pub(super) revocations: Option<Arc<Revocations>>,
 }
 
 /// Configurations that differ in the HTTP versions they offer.
@@ -61,13 +64,21 @@ impl ServerTls {
             });
         }
         let for_making = settings.clone();
-        let make = Box::new(move |contents: &Contents| build_config(contents, &for_making));
+        let revocations = settings.crl.is_some().then(Arc::<Revocations>::default);
+        let in_force = revocations.clone();
+        let make = Box::new(move |contents: &Contents| {
+            build_config(contents, &for_making, in_force.as_deref())
+        });
         let configs = Arc::new(Reloading::new(
             name,
             settings.files(settings.identity.as_ref()),
             make,
         )?);
-        Ok(Self { configs, settings })
+        Ok(Self {
+            configs,
+            settings,
+            revocations,
+        })
     }
 
     /// Returns the configuration for a port that serves HTTP/2 and HTTP/1.1.
@@ -98,15 +109,18 @@ impl ServerTls {
 }
 
 /// Builds the configuration of rustls from the contents of the files. It runs at each reload.
+/// If all files are usable, their lists replace those in `revocations`.
 fn build_config(
     contents: &Contents,
     settings: &TlsSettings,
+    revocations: Option<&Revocations>,
 ) -> Result<(Configs, Expiries), TlsError> {
     let provider = settings.protocols.provider();
     let mut expiries = Expiries::new();
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&settings.protocols.versions())
         .map_err(|error| TlsError::Setup(error.to_string()))?;
+    let mut revoked = Arc::default();
     let builder = match &settings.ca {
         None => builder.with_no_client_auth(),
         Some(ca) => {
@@ -117,6 +131,7 @@ fn build_config(
                 &trust.certificates,
             ));
             let rules = read_rules(contents, settings, &trust, &mut expiries)?;
+            revoked = Arc::clone(&rules.revoked);
             builder.with_client_cert_verifier(Arc::new(ClientVerifier {
                 trust,
                 rules,
@@ -140,6 +155,9 @@ fn build_config(
         // since.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
+    }
+    if let Some(revocations) = revocations {
+        revocations.replace(revoked);
     }
 
     let offering = |protocols: &[&[u8]]| {
@@ -173,6 +191,6 @@ pub(crate) fn read_rules(
     Ok(Rules {
         allowed_cns: settings.allowed_cns.clone(),
         allowed_hostnames: settings.allowed_hostnames.clone(),
-        revoked,
+        revoked: Arc::new(revoked),
     })
 }

@@ -30,8 +30,8 @@ pub enum TlsError {
     )]
     KeyMismatch { cert: PathBuf, key: PathBuf },
     #[error(
-        "the key in {} can't be used: {reason} (RSA from 2048 bits, ECDSA P-256, P-384 and \
-         P-521, and Ed25519 can)",
+        "the key in {} can't be used: {reason}; make a new key with RSA of 2048 to 8192 bits, \
+         ECDSA P-256, P-384 or P-521, or Ed25519",
         .path.display()
     )]
     Key { path: PathBuf, reason: String },

@@ -4,6 +4,7 @@ use std::{
     io,
     os::fd::{AsFd, AsRawFd, RawFd},
     pin::Pin,
+    sync::Arc,
     task::{Context, Poll},
     time::Duration,
 };
@@ -18,6 +19,7 @@ use tokio_rustls::TlsStream;
 use super::{
     certificate::{PeerCertificate, parse},
     handshake_error::with_explanation,
+    revocable::{Revocable, Revocations},
 };
 
 /// Idle time after which TCP sends a keep-alive probe, and the time between two probes.
@@ -34,7 +36,7 @@ pub enum Socket {
 #[derive(Debug)]
 pub enum Stream {
     Plain(Socket),
-    Tls(Box<TlsStream<Socket>>),
+    Tls(Box<Revocable<Socket>>),
 }
 
 impl Socket {
@@ -74,6 +76,11 @@ impl Socket {
 }
 
 impl Stream {
+    /// Wraps a finished handshake. The connection ends if `revocations` list its other side.
+    pub(super) fn secured(tls: TlsStream<Socket>, revocations: Option<Arc<Revocations>>) -> Self {
+        Self::Tls(Box::new(Revocable::new(tls, revocations)))
+    }
+
     /// Makes the current runtime wait for this connection, instead of the one that opened it.
     ///
     /// # Errors
@@ -81,7 +88,7 @@ impl Stream {
     pub fn move_to_this_runtime(&mut self) -> io::Result<()> {
         let socket = match self {
             Self::Plain(socket) => socket,
-            Self::Tls(stream) => stream.get_mut().0,
+            Self::Tls(stream) => stream.tls.get_mut().0,
         };
         // TLS does not give its socket away, so a copy of the descriptor replaces it.
         *socket = match &*socket {
@@ -101,6 +108,7 @@ impl Stream {
     pub fn peer_expiry(&self) -> Option<i64> {
         let Self::Tls(stream) = self else { return None };
         stream
+            .tls
             .get_ref()
             .1
             .peer_certificates()?
@@ -116,6 +124,7 @@ impl Stream {
         match self {
             Self::Plain(_) => None,
             Self::Tls(stream) => stream
+                .tls
                 .get_ref()
                 .1
                 .peer_certificates()?
@@ -129,7 +138,7 @@ impl AsRawFd for Stream {
     fn as_raw_fd(&self) -> RawFd {
         let socket = match self {
             Self::Plain(socket) => socket,
-            Self::Tls(stream) => stream.get_ref().0,
+            Self::Tls(stream) => stream.tls.get_ref().0,
         };
         match socket {
             Socket::Tcp(stream) => stream.as_raw_fd(),

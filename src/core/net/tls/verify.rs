@@ -26,7 +26,7 @@ use super::{
 pub(crate) struct Rules {
     pub allowed_cns: Vec<String>,
     pub allowed_hostnames: Vec<String>,
-    pub revoked: Revoked,
+    pub revoked: Arc<Revoked>,
 }
 
 impl Rules {

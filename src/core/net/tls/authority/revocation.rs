@@ -14,6 +14,7 @@ use time::OffsetDateTime;
 use x509_parser::parse_x509_crl;
 
 use super::{Authority, AuthorityError, BACKDATED, Issued, Result, at, files, now};
+use crate::tls::revoked::list_digest;
 
 /// The name of the list in the folder of its authority.
 pub const REVOCATION_LIST: &str = "revoked.crl";
@@ -58,6 +59,14 @@ impl Authority {
         let path = self.dir.join(REVOCATION_LIST);
         replace(&path, list.signed_by(&self.issuer)?.der()).map_err(at(&path))?;
         Ok(path)
+    }
+
+    /// Returns the digest by which a member reports that it uses the present revocation list.
+    ///
+    /// # Errors
+    /// If the list cannot be read, or is not of this authority.
+    pub fn list_digest(&self) -> Result<String> {
+        Ok(list_digest(self.revocations()?.unwrap_or_default().keys()))
     }
 
     /// Reads the revocation list. Returns `None` if there is none.

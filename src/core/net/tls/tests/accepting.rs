@@ -10,7 +10,7 @@ use tokio_rustls::TlsConnector;
 
 use super::support::{DEADLINE, TestPki};
 use crate::tls::{
-    Socket, Stream,
+    ServerTls, Socket, Stream,
     accept::{HANDSHAKE_TIMEOUT, HandshakeError, Handshakes},
 };
 
@@ -48,7 +48,13 @@ async fn too_many_half_open_connections_close_the_oldest() {
         let mut half_open = handshakes.begin();
         tasks.push(tokio::spawn(async move {
             handshakes
-                .open(&mut half_open, Socket::Unix(ours), false, || server.both())
+                .open(
+                    &mut half_open,
+                    Socket::Unix(ours),
+                    false,
+                    &server,
+                    ServerTls::both,
+                )
                 .await
                 .map(drop)
         }));
@@ -62,7 +68,13 @@ async fn too_many_half_open_connections_close_the_oldest() {
     let (config, name) = client.config_for("localhost");
     let mut half_open = handshakes.begin();
     let (answered, called) = tokio::join!(
-        handshakes.open(&mut half_open, Socket::Unix(ours), false, || server.both()),
+        handshakes.open(
+            &mut half_open,
+            Socket::Unix(ours),
+            false,
+            &server,
+            ServerTls::both
+        ),
         TlsConnector::from(config).connect(name, theirs)
     );
     assert!(answered.is_ok() && called.is_ok());

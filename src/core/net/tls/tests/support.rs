@@ -123,7 +123,13 @@ pub(super) async fn handshake(
             .map_err(|error| explain(&error))
     };
     let mut half_open = handshakes.begin();
-    let answering = handshakes.open(&mut half_open, Socket::Unix(ours), false, || server.both());
+    let answering = handshakes.open(
+        &mut half_open,
+        Socket::Unix(ours),
+        false,
+        server,
+        ServerTls::both,
+    );
     let both = async { tokio::join!(answering, calling) };
     let (answered, called) = timeout(DEADLINE, both).await.unwrap();
     let answered = answered

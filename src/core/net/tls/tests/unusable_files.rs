@@ -9,6 +9,7 @@ use super::support::TestPki;
 use crate::tls::{
     IdentityFiles, PeerCertificate, ServerTls, TlsError, TlsSettings,
     files::{AUTHORITIES, Contents},
+    key_problem,
     revoked::Revoked,
     trust::Trust,
 };
@@ -142,4 +143,45 @@ fn key_may_have_any_label_and_headers() {
         pki.files().write("server.key", &text);
         pki.server();
     }
+}
+
+/// Encodes an item of DER with up to 65,535 bytes.
+fn der(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
+    let content = parts.concat();
+    let length = u16::try_from(content.len()).unwrap().to_be_bytes();
+    [&[tag, 0x82], &length[..], &content].concat()
+}
+
+#[test]
+fn unsupported_keys_get_their_cause() {
+    let sequence = |parts: &[&[u8]]| der(0x30, parts);
+    let one = &der(2, &[&[1]])[..];
+    let rsa = |bytes: usize, more: &[u8]| {
+        let modulus = der(2, &[&[0], &vec![0xff; bytes]]);
+        sequence(&[one, &modulus, &one.repeat(7), more])
+    };
+    let pkcs8 =
+        |algorithm: &[&[u8]], key: &[u8]| sequence(&[one, &sequence(algorithm), &der(4, &[key])]);
+    let rsa_id = &der(6, &[&[42, 134, 72, 134, 247, 13, 1, 1, 1]])[..];
+    let curve_id = &der(6, &[&[42, 134, 72, 206, 61, 2, 1]])[..];
+    let secp256k1 = &der(6, &[&[43, 129, 4, 0, 10]])[..];
+    let three_primes = rsa(384, &sequence(&[&sequence(&[one, one, one])]));
+    let sec1 = sequence(&[one, &der(4, &[&[1]]), &der(0xa0, &[secp256k1])]);
+    for (key, cause) in [
+        (pkcs8(&[rsa_id], &three_primes), "3 primes"),
+        (three_primes, "3 primes"),
+        (rsa(128, &[]), "of 1024 bits"),
+        (rsa(2048, &[]), "of 16384 bits"),
+        (pkcs8(&[curve_id, secp256k1], &[]), "curve is secp256k1"),
+        (sec1, "curve is secp256k1"),
+        (pkcs8(&[curve_id, &sequence(&[one])], &[]), "parameters"),
+        (pkcs8(&[&der(6, &[&[43, 101, 113]])], &[]), "is Ed448"),
+    ] {
+        let problem = key_problem(&key).unwrap_or_default();
+        assert!(problem.contains(cause), "{cause}: {problem}");
+        for length in 0..key.len() {
+            assert_eq!(key_problem(&key[..length]), None);
+        }
+    }
+    assert_eq!(key_problem(&rsa(256, &[])), None);
 }

@@ -96,12 +96,14 @@ pub(crate) static ALGORITHMS: [(&str, Algorithm); 13] = [
 ];
 
 /// Why a file has no usable key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum KeyError {
     #[error("it contains no key, or an encrypted one")]
     Missing,
     #[error("the key is damaged, or not for this sign-method")]
     Unusable,
+    #[error("the key is not supported: {0}")]
+    Unsupported(String),
 }
 
 /// The key that signs tokens.
@@ -125,21 +127,26 @@ impl Algorithm {
             first_section(text, &["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"])
                 .map(|(_, der)| der)
         };
+        let rejected =
+            |der: &[u8]| tls::key_problem(der).map_or(KeyError::Unusable, KeyError::Unsupported);
         Ok(match self {
             // An empty secret would let anyone sign tokens.
             Self::Hmac(_) if text.trim_ascii().is_empty() => return Err(KeyError::Missing),
             Self::Hmac(algorithm) => PrivateKey::Hmac(hmac::Key::new(algorithm, text)),
             Self::Rsa(encoding, _) => {
                 let der = der()?;
-                PrivateKey::Rsa(
-                    RsaKeyPair::from_pkcs8(&der).or_else(|_| RsaKeyPair::from_der(&der))?,
-                    encoding,
-                )
+                let pair = RsaKeyPair::from_pkcs8(&der).or_else(|_| RsaKeyPair::from_der(&der));
+                PrivateKey::Rsa(pair.map_err(|_| rejected(&der))?, encoding)
             }
             Self::Ecdsa(algorithm, _) => {
-                PrivateKey::Ecdsa(EcdsaKeyPair::from_private_key_der(algorithm, &der()?)?)
+                let der = der()?;
+                let pair = EcdsaKeyPair::from_private_key_der(algorithm, &der);
+                PrivateKey::Ecdsa(pair.map_err(|_| rejected(&der))?)
             }
-            Self::Ed25519 => PrivateKey::Ed25519(Ed25519KeyPair::from_pkcs8(&der()?)?),
+            Self::Ed25519 => {
+                let der = der()?;
+                PrivateKey::Ed25519(Ed25519KeyPair::from_pkcs8(&der).map_err(|_| rejected(&der))?)
+            }
         })
     }
 

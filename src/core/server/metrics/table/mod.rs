@@ -185,6 +185,8 @@ metrics! {
          or lists";
     tls_authority: IntGaugeVec("quorate_tls_authority_info", ["port", "kind", "name"]),
         "An authority that a port trusts (kind authority), or that has signed its certificate";
+    tls_revocation_list: IntGaugeVec("quorate_tls_revocation_list_info", ["port", "digest"]),
+        "A revocation list that a port uses, by a digest of its serial numbers";
     tls_files_refused: IntGaugeVec("quorate_tls_files_refused", ["port"]),
         "1 while the TLS files on disk cannot be used, so that a restart would fail";
     rate_limited: IntCounter("quorate_rate_limited_requests_total"),
