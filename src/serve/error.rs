@@ -30,6 +30,17 @@ pub enum ConfigError {
         key: String,
         expected: String,
     },
+    #[error("{}", .0.join("; "))]
+    Ignored(Vec<String>),
+    #[error(
+        "--{flag}={output} is no file: give {allowed}, or a path; begin a path that has a colon \
+         with ./"
+    )]
+    Output {
+        flag: &'static str,
+        output: String,
+        allowed: &'static str,
+    },
     #[error("\"{0}\" is not a flag: flags begin with --, and a server takes nothing else")]
     Leftover(String),
     #[error("--{flag}={}: {why}", .path.display())]

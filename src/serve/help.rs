@@ -13,7 +13,7 @@ const INTRODUCTION: &str = "Run a server
 
 Usage:
   quorate serve [FLAGS]
-  quorate serve --config-file FILE    (other flags and the environment are then ignored)
+  quorate serve --config-file FILE    (all settings then come from that file)
   quorate serve --version
   quorate serve --help
 

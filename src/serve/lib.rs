@@ -9,6 +9,7 @@
 //! - [`flags`] defines every flag once, with its type. [`help`] prints them.
 //! - [`settings`] holds their values, and reads the command line.
 //! - [`sources`] adds the environment or the configuration file.
+//! - [`ignored`] refuses settings that would have no effect.
 //! - [`config`] checks the values together, and converts them.
 //! - [`marker`] chooses the place of the file which shows that a member has had data.
 //! - [`welcome`] has the text of a first start on a terminal.
@@ -25,6 +26,7 @@ mod config;
 mod error;
 mod flags;
 mod help;
+mod ignored;
 mod initial_restore;
 mod marker;
 mod memory;
@@ -74,7 +76,7 @@ pub fn run(program: Program, args: &[OsString], backups: Backups) -> ExitCode {
     if settings.get(flags::VERSION) {
         return print(&version::text());
     }
-    let completed = sources::complete(&mut settings);
+    let completed = sources::complete(&mut settings, program);
     let purge_delay = memory::purge_delay(config::memory_bytes(&settings));
     quorate_allocator::set_purge_delay(purge_delay);
     match start(program, args, &settings, completed, backups) {
@@ -128,6 +130,9 @@ fn start(
         tracing::warn!("{warning}");
     }
     let mut server = server?;
+    if program == Program::Quorate {
+        config::refuse_slips(settings, &server)?;
+    }
     server.command_line = without_secrets(args, backups.without_secrets);
     server.marker_file = marker::path(settings, program, &server.data_dir);
     server.keeps_forced_revision = program != Program::Quorate;

@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, ffi::OsString};
 use quorate_command_line::{self as command_line, Personality};
 
 use super::{
+    error::ConfigError,
     flags,
     flags::{Flag, FlagType, Syntax, TypedFlag, Value},
     help,
@@ -92,6 +93,18 @@ impl Settings {
     /// Returns the flags that were given with their values, sorted by name.
     pub(crate) fn given(&self) -> impl Iterator<Item = (&'static Flag, &Value)> {
         self.given.values().map(|(flag, value, _)| (*flag, value))
+    }
+
+    /// Refuses the first of these flags that does not have its default value.
+    pub(crate) fn refuse_any(&self, flags: &[&Flag], why: &'static str) -> Result<(), ConfigError> {
+        let is_set = |flag: &&&Flag| self.value(flag) != flag.default_value();
+        match flags.iter().find(is_set) {
+            Some(flag) => Err(ConfigError::Refused {
+                flag: flag.name,
+                why,
+            }),
+            None => Ok(()),
+        }
     }
 
     /// Returns the value of a flag of any type, or its default.

@@ -114,7 +114,7 @@ async fn former_flags_and_variables_act_as_their_successors() {
         "ETCD_EXPERIMENTAL_WARNING_APPLY_DURATION=1ns",
         "ETCD_DEBUG=maybe",
     ];
-    let server = ServerCommand::under_test().behind(variables.map(str::to_owned).to_vec());
+    let server = ServerCommand::under_test_as_etcd().behind(variables.map(str::to_owned).to_vec());
     let flags = [
         "--experimental-initial-corrupt-check",
         "--experimental-compact-hash-check-enabled=true",

@@ -92,8 +92,8 @@ pub const DEFAULTS: [(&str, &str); 118] = [
     ("peer-crl-file", ""),
     ("self-signed-cert-validity", "1"),
     ("cipher-suites", ""),
-    ("cors", "*"),
-    ("host-whitelist", "*"),
+    ("cors", ""),
+    ("host-whitelist", ""),
     ("tls-min-version", "TLS1.2"),
     ("tls-max-version", ""),
     ("auth-token", "simple"),
@@ -172,12 +172,17 @@ fn log_lines(text: &str) -> Vec<Value> {
 
 /// Runs `serve` with only these arguments and environment variables.
 fn serve(args: &[&str], variables: &[(&str, &str)]) -> Exit {
+    run("serve", args, variables)
+}
+
+/// Runs the server as `serve` or as `etcd`.
+fn run(name: &str, args: &[&str], variables: &[(&str, &str)]) -> Exit {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
     // The checkout may have a data directory from `quorate serve`, on which the server would start.
     let empty = tempfile::tempdir().unwrap();
     command.current_dir(empty.path());
     command
-        .arg("serve")
+        .arg(name)
         .args(args)
         .env_clear()
         .envs(variables.iter().copied())
@@ -437,26 +442,66 @@ fn unsupported_flags_are_refused_by_name() {
 }
 
 #[test]
-fn unknown_environment_variables_cause_warnings() {
-    let exit = serve(
-        &[LAST_ERROR],
-        &[
-            ("ETCD_VERIFY", "all"),
-            ("ETCD_UNSUPPORTED_ARCH", "arm"),
-            ("ETCD_NAME", "env name"),
-        ],
+fn unknown_variable_is_refused_except_under_the_name_etcd() {
+    let variables = [
+        ("ETCD_DATADIR", "/data"),
+        ("ETCD_SERVICE_HOST", "10.0.0.1"),
+        ("ETCD_NAME", "env name"),
+    ];
+    assert_eq!(
+        serve(&[LAST_ERROR], &variables).last_line(),
+        "Error: unknown environment variable ETCD_DATADIR would be ignored: use ETCD_DATA_DIR, or \
+         remove it"
     );
+    let exit = run("etcd", &[LAST_ERROR], &variables);
     assert_eq!(
         exit.last_line(),
         "Error: --initial-cluster does not list this member, --name=env name"
     );
     assert_eq!(
         exit.messages("warn"),
-        [
-            "unknown environment variable ETCD_UNSUPPORTED_ARCH is ignored",
-            "unknown environment variable ETCD_VERIFY is ignored"
-        ]
+        ["unknown environment variable ETCD_DATADIR is ignored: use ETCD_DATA_DIR, or remove it"]
     );
+}
+
+#[test]
+fn slips_that_open_a_port_or_miss_the_data_are_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let users = dir.path().join("users.yaml");
+    fs::write(&users, "root: {password: a}\nroot: {password: b}\n").unwrap();
+    let users = format!("--initial-users-file={}", users.display());
+    // A server that accepts the settings fails at this directory, before it opens a port.
+    fs::write(dir.path().join("file"), "").unwrap();
+    let unusable = format!("--data-dir={}", dir.path().join("file/data").display());
+    let tls = "--listen-metrics-urls=https://127.0.0.1:0";
+    let peer = "--listen-peer-urls=http://127.0.0.1:0";
+    for (args, text) in [
+        (
+            &["--client-cert-auth"][..],
+            "use https:// in --listen-client-urls",
+        ),
+        (
+            &["--trusted-ca-file=ca.pem"],
+            "use https:// in --listen-client-urls",
+        ),
+        (
+            &["--peer-client-cert-auth", peer],
+            "use https:// in --listen-peer-urls",
+        ),
+        (
+            &["--client-cert-allowed-cn=a", tls],
+            "it needs --trusted-ca-file",
+        ),
+        (&["--data-dir=", tls], "--data-dir must not be empty"),
+        (&["--config-file="], "--config-file must not be empty"),
+        (&["--log-outputs=syslog://localhost"], "is no file"),
+        (&["--log-outputs=file://relative"], "is no file"),
+        (&["--audit-log=stdout"], "is no file"),
+        (&[&*users], "root twice"),
+    ] {
+        let exit = refused(&[&[&*unusable], args].concat());
+        assert!(exit.last_line().contains(text), "{args:?}: {}", exit.stderr);
+    }
 }
 
 #[test]
@@ -491,44 +536,60 @@ fn invalid_variable_is_refused_and_empty_one_is_ignored() {
 }
 
 #[test]
-fn configuration_file_overrides_flags_and_environment() {
+fn configuration_file_overrides_flags_and_environment_only_under_the_name_etcd() {
+    const OF_FILE: &str = "Error: --initial-cluster does not list this member, --name=from-file";
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("a, b.yaml");
-    fs::write(
-        &file,
-        "name: from-file\nca-file: x\ninitial-cluster: x=http://127.0.0.1:1\n---\nname: second\n",
-    )
-    .unwrap();
     let path = file.to_str().unwrap();
-    for (args, variables, ignored) in [
-        (
-            &["--config-file", path, "--election-timeout=1", "--name=flag"][..],
-            &[("ETCD_NAME", "env")][..],
-            &["--name", "ETCD_NAME", "--election-timeout"][..],
-        ),
-        (
-            &["--election-timeout=1"],
-            &[
-                ("ETCD_CONFIG_FILE", path),
-                ("ETCD_HEARTBEAT_INTERVAL", "bad"),
-            ],
-            &["ETCD_HEARTBEAT_INTERVAL", "--election-timeout"],
-        ),
-    ] {
-        let exit = serve(args, variables);
-        assert_eq!(
-            exit.last_line(),
-            "Error: --initial-cluster does not list this member, --name=from-file"
+    let check = |more: &str, flags: &[&str], variables: &[(&str, &str)], ignored: &str| {
+        let text = format!("name: from-file\ninitial-cluster: x=http://127.0.0.1:1\n{more}");
+        fs::write(&file, text).unwrap();
+        let args = [&["--config-file", path], flags].concat();
+        let exit = run("etcd", &args, variables);
+        assert_eq!(exit.last_line(), OF_FILE);
+        let warnings = exit.messages("warn").concat();
+        assert!(
+            warnings.contains(&format!("{ignored} is ignored")),
+            "{warnings}"
         );
-        let mut warnings = vec![
-            "unknown key ca-file of the configuration file is ignored".to_owned(),
-            "only the first document of the configuration file is read; remove the line --- after it".to_owned(),
-        ];
-        warnings.extend(ignored.iter().map(|name| {
-            format!("{name} is ignored, because all settings come from the configuration file")
-        }));
-        assert_eq!(exit.messages("warn"), warnings);
-    }
+        let exit = serve(&args, variables);
+        let refusal = format!("{ignored} would be ignored");
+        assert!(exit.last_line().contains(&refusal), "{}", exit.stderr);
+    };
+    check("", &["--data-dir=a"], &[], "--data-dir");
+    check(
+        "data-dir: b",
+        &[],
+        &[("ETCD_DATA_DIR", "a")],
+        "ETCD_DATA_DIR",
+    );
+    check(
+        "",
+        &[],
+        &[("ETCD_HEARTBEAT_INTERVAL", "bad")],
+        "ETCD_HEARTBEAT_INTERVAL",
+    );
+    check(
+        "client-cert-auth: true",
+        &[],
+        &[],
+        "key client-cert-auth of the configuration file",
+    );
+    check(
+        "---\nname: second",
+        &[],
+        &[],
+        "document of the configuration file",
+    );
+
+    // A flag or a variable that agrees with the file loses nothing.
+    let text = "name: from-file\ninitial-cluster: x=http://127.0.0.1:1\ndata-dir: a";
+    fs::write(&file, text).unwrap();
+    let variables = [("ETCD_CONFIG_FILE", path), ("ETCD_DATA_DIR", "a")];
+    assert_eq!(
+        serve(&["--name=from-file"], &variables).last_line(),
+        OF_FILE
+    );
 }
 
 #[test]

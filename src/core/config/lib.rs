@@ -146,10 +146,10 @@ pub struct ServerConfig {
     pub client_tls: TlsSettings,
     /// TLS between members, for both directions.
     pub peer_tls: TlsSettings,
-    /// Host names that plain HTTP requests may use, as protection against DNS rebinding. Empty
-    /// allows all.
+    /// Host names that plain HTTP requests may use, as protection against DNS rebinding. `*`
+    /// allows all. Without any, a member on loopback allows only its own for the HTTP keys API.
     pub host_whitelist: Vec<String>,
-    /// Web origins whose scripts may read responses. Empty allows all.
+    /// Web origins whose scripts may use the server. `*` allows all.
     pub cors: Vec<String>,
     /// Serve the client API as JSON over HTTP.
     pub json_gateway: bool,

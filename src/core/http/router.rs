@@ -10,10 +10,7 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use http::{
-    Method, Request, Response, StatusCode, Uri,
-    header::{ORIGIN, UPGRADE},
-};
+use http::{Method, Request, Response, StatusCode, Uri, header::ORIGIN};
 use percent_encoding::percent_decode_str;
 use quorate_listener::{
     body::Incoming,
@@ -63,10 +60,9 @@ impl HttpRouter {
         let is_for_gateway = JsonGateway::serves(&unescaped_path(request.uri()));
         // Browsers send WebSockets and simple requests without a CORS preflight request.
         let is_allowed = if keys.is_some() {
-            self.origins.allow_by_name(request.headers())
+            self.origins.allow_by_name(&request)
         } else {
-            let reaches_data = request.headers().contains_key(UPGRADE) || is_for_gateway;
-            !reaches_data || self.origins.allow(request.headers())
+            self.origins.allow(&request)
         };
         // A cached response of the keys API must not be readable by any web page.
         let is_private = keys.is_some() && origin.is_none() && request.method() != Method::OPTIONS;

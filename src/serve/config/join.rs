@@ -10,6 +10,7 @@ use crate::{
     error::ConfigError,
     flags::{self, Flag},
     settings::Settings,
+    sources::yaml,
 };
 
 /// A shorter secret could be guessed from one recorded query.
@@ -25,12 +26,12 @@ pub(super) fn add_join(settings: &Settings, server: &mut ServerConfig) -> Result
             flags::INITIAL_RESTORE_IDENTITY,
             flags::INITIAL_RESTORE_TIMELINE,
         ];
-        refuse_any(settings, &details, "it needs --initial-restore")?;
+        settings.refuse_any(&details, "it needs --initial-restore")?;
     }
     let urls = settings.get(flags::JOIN);
     let list = match settings.get(flags::JOIN_FILE) {
         Some(path) => {
-            refuse_any(settings, &[flags::JOIN], "--join-file lists the members")?;
+            settings.refuse_any(&[flags::JOIN], "--join-file lists the members")?;
             JoinList::File(path)
         }
         None if urls.is_empty() => {
@@ -40,7 +41,7 @@ pub(super) fn add_join(settings: &Settings, server: &mut ServerConfig) -> Result
                 flags::STOP_WAIT,
                 flags::INITIAL_RESTORE,
             ];
-            return refuse_any(settings, &details, "it needs --join or --join-file");
+            return settings.refuse_any(&details, "it needs --join or --join-file");
         }
         None => JoinList::Fixed(urls),
     };
@@ -52,8 +53,7 @@ pub(super) fn add_join(settings: &Settings, server: &mut ServerConfig) -> Result
         flags::DISCOVERY_ENDPOINTS,
         flags::FORCE_NEW_CLUSTER,
     ];
-    refuse_any(
-        settings,
+    settings.refuse_any(
         &manual,
         "with --join, the members form their cluster themselves",
     )?;
@@ -73,7 +73,7 @@ pub(super) fn add_join(settings: &Settings, server: &mut ServerConfig) -> Result
 pub(super) fn kind(settings: &Settings) -> Result<MemberKind, ConfigError> {
     if settings.get(flags::WITNESS) {
         let for_data: [&Flag; 2] = [flags::STANDBY, flags::FORCE_NEW_CLUSTER];
-        refuse_any(settings, &for_data, "a witness has no data")?;
+        settings.refuse_any(&for_data, "a witness has no data")?;
         return Ok(MemberKind::Witness);
     }
     if settings.get(flags::STANDBY) {
@@ -97,6 +97,12 @@ pub(super) fn initial_users(settings: &Settings) -> Result<Vec<InitialUser>, Con
     };
     let unusable = |why: &dyn fmt::Display| unusable(flags::INITIAL_USERS_FILE, &path, why);
     let text = text::read(&path).map_err(|error| unusable(&error))?;
+    // A malformed file gets its error below.
+    if let Ok(document) = yaml::parse(&text)
+        && let Some(key) = document.repeated_keys.first()
+    {
+        return Err(unusable(&format!("it has {key} twice; keep one")));
+    }
     let users: BTreeMap<String, User> = serde_norway::from_str(&text).map_err(|error| {
         // The parser's message may quote a password.
         let line = error.location().map_or(1, |at| at.line());
@@ -148,20 +154,6 @@ fn secret(settings: &Settings, server: &ServerConfig) -> Result<Secret, ConfigEr
         )));
     }
     Ok(Secret(text.trim().to_owned()))
-}
-
-/// Refuses the first of these flags that does not have its default value.
-fn refuse_any(settings: &Settings, flags: &[&Flag], why: &'static str) -> Result<(), ConfigError> {
-    match flags
-        .iter()
-        .find(|flag| settings.value(flag) != flag.default_value())
-    {
-        Some(flag) => Err(ConfigError::Refused {
-            flag: flag.name,
-            why,
-        }),
-        None => Ok(()),
-    }
 }
 
 fn unusable(flag: &Flag, path: &Path, why: &dyn fmt::Display) -> ConfigError {

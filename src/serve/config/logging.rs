@@ -20,11 +20,13 @@ pub(crate) fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> 
             "" => continue,
             "default" | "stderr" | JOURNAL => LogOutput::Stderr,
             "stdout" => LogOutput::Stdout,
-            path => {
-                let url_path = path
-                    .strip_prefix("file://")
-                    .filter(|it| it.starts_with('/'));
-                LogOutput::File(url_path.unwrap_or(path).into())
+            output => {
+                let path = path_of(output).ok_or_else(|| ConfigError::Output {
+                    flag: flags::LOG_OUTPUTS.name,
+                    output: output.to_owned(),
+                    allowed: "stderr, stdout, systemd/journal, file:///PATH",
+                })?;
+                LogOutput::File(path.into())
             }
         };
         if !outputs.contains(&output) {
@@ -56,6 +58,38 @@ pub(crate) fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> 
         outputs,
         rotation,
     })
+}
+
+/// Refuses an output that the audit log lacks. It would become the name of a file.
+pub(super) fn check_audit_log(settings: &Settings) -> Result<(), ConfigError> {
+    let output = settings.get(flags::AUDIT_LOG);
+    if has_scheme(&output) || ["stdout", JOURNAL].contains(&&*output) {
+        return Err(ConfigError::Output {
+            flag: flags::AUDIT_LOG.name,
+            output,
+            allowed: "stderr",
+        });
+    }
+    Ok(())
+}
+
+/// Returns the file that an output names, or `None` for another kind of URL.
+fn path_of(output: &str) -> Option<&str> {
+    if !has_scheme(output) {
+        return Some(output);
+    }
+    let local = ["file://localhost", "file://", "file:"];
+    let path = local
+        .into_iter()
+        .find_map(|start| output.strip_prefix(start));
+    path.filter(|path| path.starts_with('/'))
+}
+
+/// Whether a text begins like a URL. Source: RFC 3986, 3.1.
+fn has_scheme(text: &str) -> bool {
+    let is_of_scheme = |c: char| c.is_ascii_alphanumeric() || "+-.".contains(c);
+    text.starts_with(|c: char| c.is_ascii_alphabetic())
+        && text.trim_start_matches(is_of_scheme).starts_with(':')
 }
 
 /// Warns of settings that work differently than in etcd.

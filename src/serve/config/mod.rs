@@ -8,6 +8,7 @@ mod gates;
 mod ineffective;
 mod join;
 mod logging;
+mod slips;
 mod tls;
 mod users;
 
@@ -20,6 +21,7 @@ use quorate_core::config::{
     TracingConfig, UrlAddress,
 };
 use quorate_net::tls::TlsSettings;
+pub(super) use slips::refuse_slips;
 
 use super::{
     error::ConfigError,
@@ -50,6 +52,7 @@ pub(crate) fn server_config(
     warnings: &mut Vec<String>,
 ) -> Result<ServerConfig, ConfigError> {
     refuse_leftover(settings)?;
+    logging::check_audit_log(settings)?;
     refuse_unsupported(settings, warnings)?;
     let mut server = config_without_tls(settings, warnings)?;
     add_initial_cluster(settings, &mut server, warnings)?;
@@ -150,8 +153,8 @@ fn config_without_tls(
         kind: join::kind(settings)?,
         client_tls: TlsSettings::default(),
         peer_tls: TlsSettings::default(),
-        host_whitelist: names_or_all(settings, flags::HOST_WHITELIST),
-        cors: names_or_all(settings, flags::CORS),
+        host_whitelist: names(settings, flags::HOST_WHITELIST),
+        cors: names(settings, flags::CORS),
         json_gateway: settings.get(flags::ENABLE_GRPC_GATEWAY),
         http_keys: settings.get(flags::ENABLE_V2),
         data_dir: data_dir(settings, &name),
@@ -349,12 +352,11 @@ fn refuse_unsupported(settings: &Settings, warnings: &mut Vec<String>) -> Result
     Ok(())
 }
 
-/// Returns the names in a list flag, or an empty list if `*` allows all names.
-fn names_or_all(settings: &Settings, flag: &TypedFlag<List>) -> Vec<String> {
-    match settings.get(flag) {
-        all if all.iter().any(|name| name == "*") => Vec::new(),
-        names => names.into_iter().filter(|name| !name.is_empty()).collect(),
-    }
+/// Returns the items of a list flag that are not empty.
+fn names(settings: &Settings, flag: &TypedFlag<List>) -> Vec<String> {
+    let mut names = settings.get(flag);
+    names.retain(|name| !name.is_empty());
+    names
 }
 
 /// Returns the heartbeat interval and the election timeout, after checking their relation.

@@ -112,7 +112,7 @@ flags! {
         FEATURE_GATES: String = "",
             "Turn features on or off, as a list of NAME=true or NAME=false; may be repeated";
         CONFIG_FILE: String = "",
-            "Read the configuration from this file; other flags are then ignored",
+            "Read the configuration from this file, and not from flags or variables",
             not_in_file();
         VERSION: bool = "false", "Print the version and exit", not_in_file();
     }
@@ -297,10 +297,10 @@ flags! {
         SELF_SIGNED_CERT_VALIDITY: u64 = "1",
             "Set the years that a self-signed certificate is valid";
         CIPHER_SUITES: List = "", "Allow only these TLS cipher suites";
-        CORS: List = "*",
-            "Allow scripts of these web origins; empty or * means all, but none for /v2/";
-        HOST_WHITELIST: List = "*",
-            "Allow plain HTTP requests for these host names; empty or * means all";
+        CORS: List = "",
+            "Allow scripts of these web origins; * means all, except for /v2/";
+        HOST_WHITELIST: List = "",
+            "Allow plain HTTP requests only for these host names; * means all";
         TLS_MIN_VERSION: String = "TLS1.2",
             "Set the lowest TLS version",
             one_of(&["", "TLS1.2", "TLS1.3"]);

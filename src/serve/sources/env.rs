@@ -1,8 +1,7 @@
 //! Environment variables: `ETCD_NAME` is `--name`, and so on for every flag.
 //!
 //! - A variable without a value counts as not set.
-//! - A variable that matches no flag causes a warning only, because tools set many for their own
-//!   purposes. So does `ETCD_VERSION`, which images and installers set to the number of a release.
+//! - A variable that matches no flag is [`unknown`], unless it is known to be no setting.
 //! - The same flag on the command line and in the environment is refused, since it is not clear
 //!   which value is meant.
 
@@ -10,29 +9,36 @@ use std::ffi::OsString;
 
 use crate::{
     error::ConfigError,
-    flags::{self, former},
+    flags::{self, Flag, former},
+    ignored::{Ignored, has_same_letters},
     settings::{Origin, Settings},
 };
 
-/// Adds the environment variables to `settings`. Returns warnings to log.
+/// Variables of images and install scripts, of etcd's own checks, and of `lock` and `watch`.
+const NO_SETTINGS: [&str; 10] = [
+    "ETCD_VERSION",
+    "ETCD_VER",
+    "ETCD_UNSUPPORTED_ARCH",
+    "ETCD_VERIFY",
+    "ETCD_LOCK_KEY",
+    "ETCD_LOCK_REV",
+    "ETCD_WATCH_EVENT_TYPE",
+    "ETCD_WATCH_KEY",
+    "ETCD_WATCH_REVISION",
+    "ETCD_WATCH_VALUE",
+];
+
+/// Adds the environment variables to `settings`. Returns those of former flags that are malformed.
 ///
 /// # Errors
 /// [`ConfigError::GivenTwice`], or [`ConfigError::Environment`] for a malformed value.
 pub(crate) fn apply(
     settings: &mut Settings,
     variables: impl Iterator<Item = (OsString, OsString)>,
-) -> Result<Vec<String>, ConfigError> {
-    let mut variables: Vec<(String, OsString)> = variables
-        .filter_map(|(name, value)| Some((name.into_string().ok()?, value)))
-        .filter(|(name, value)| name.starts_with("ETCD_") && !value.is_empty())
-        .collect();
-    variables.sort();
-    let mut warnings = Vec::new();
-    for (name, value) in variables {
-        let Some(flag) = flags::settable()
-            .find(|flag| flag.env_name() == name && flag.name != flags::VERSION.name)
-        else {
-            warnings.push(format!("unknown environment variable {name} is ignored"));
+) -> Result<Vec<Ignored>, ConfigError> {
+    let mut ignored = Vec::new();
+    for (name, value) in with_values(variables) {
+        let Some(flag) = flag_of(&name) else {
             continue;
         };
         if settings.source(flag) == Some(Origin::CommandLine) {
@@ -41,13 +47,10 @@ pub(crate) fn apply(
                 variable: name,
             });
         }
-        let value = value.to_string_lossy().into_owned();
         match flag.syntax.parse(&value) {
             Ok(value) => settings.set(flag, value, Origin::Environment),
             // etcd 3.7 does not know the variable, so it starts with any value.
-            Err(expected) if former::contains(flag) => {
-                warnings.push(format!("{name} is ignored: {expected}"));
-            }
+            Err(expected) if former::contains(flag) => ignored.push(Ignored::new(name, expected)),
             Err(expected) => {
                 return Err(ConfigError::Environment {
                     variable: name,
@@ -57,7 +60,64 @@ pub(crate) fn apply(
             }
         }
     }
-    Ok(warnings)
+    Ok(ignored)
+}
+
+/// Returns the variables that look like settings, but match no flag.
+pub(crate) fn unknown(variables: impl Iterator<Item = (OsString, OsString)>) -> Vec<Ignored> {
+    let mut ignored = Vec::new();
+    for (name, value) in with_values(variables) {
+        if flag_of(&name).is_some() || NO_SETTINGS.contains(&&*name) || is_of_service(&name, &value)
+        {
+            continue;
+        }
+        let corrected = name.to_ascii_uppercase().replacen("QUORATE_", "ETCD_", 1);
+        let settings = flags::shown().filter(|flag| flag.name != flags::VERSION.name);
+        let mut known = settings.map(Flag::env_name);
+        let meant = known.find(|known| has_same_letters(known, &corrected));
+        if name.starts_with("ETCD_") || meant.is_some() {
+            let what = format!("environment variable {name}");
+            ignored.push(Ignored::unknown(&what, meant.as_deref()));
+        }
+    }
+    ignored
+}
+
+/// Returns the variables that are not empty, sorted by name.
+fn with_values(variables: impl Iterator<Item = (OsString, OsString)>) -> Vec<(String, String)> {
+    let text = |text: OsString| text.to_string_lossy().into_owned();
+    let mut variables: Vec<_> = variables
+        .filter(|(_, value)| !value.is_empty())
+        .map(|(name, value)| (text(name), text(value)))
+        .collect();
+    variables.sort();
+    variables
+}
+
+fn flag_of(variable: &str) -> Option<&'static Flag> {
+    if !variable.starts_with("ETCD_") {
+        return None;
+    }
+    flags::settable().find(|flag| flag.env_name() == variable && flag.name != flags::VERSION.name)
+}
+
+/// Whether Kubernetes makes such a variable for a service whose name begins with `etcd`.
+fn is_of_service(name: &str, value: &str) -> bool {
+    const PROTOCOLS: [&str; 3] = ["tcp", "udp", "sctp"];
+    let words: Vec<&str> = name.split('_').collect();
+    let has_protocol = |word: &str| PROTOCOLS.contains(&&*word.to_ascii_lowercase());
+    // As in `ETCD_PORT=tcp://10.0.0.1:2379`.
+    let is_url = value
+        .split_once("://")
+        .is_some_and(|(scheme, _)| has_protocol(scheme));
+    // As in `ETCD_PORT_2379_TCP_ADDR`.
+    let is_of_port = words.array_windows().any(|[port, number, protocol]| {
+        *port == "PORT" && number.parse::<u16>().is_ok() && has_protocol(protocol)
+    });
+    name.ends_with("_SERVICE_HOST")
+        || name.contains("_SERVICE_PORT")
+        || (name.ends_with("_PORT") && is_url)
+        || is_of_port
 }
 
 #[cfg(test)]
@@ -126,16 +186,27 @@ mod tests {
     }
 
     #[test]
-    fn unknown_etcd_variables_cause_warnings() {
-        let warnings = apply(
-            &mut settings(&[]),
-            variables(&[("ETCD_VERIFY", "all"), ("HOME", "/"), ("ETCDCTL_API", "3")]),
-        )
-        .unwrap();
-        assert_eq!(
-            warnings,
-            ["unknown environment variable ETCD_VERIFY is ignored"]
-        );
+    fn only_variables_that_look_like_settings_are_unknown() {
+        let harmless = [
+            ("HOME", "/"),
+            ("ETCDCTL_API", "3"),
+            ("ETCD_NAME", "a"),
+            ("ETCD_VERSION", "3.5.0"),
+            ("ETCD_SERVICE_HOST", "10.0.0.1"),
+            ("ETCD_SERVICE_PORT", "2379"),
+            ("ETCD_SERVICE_PORT_CLIENT", "2379"),
+            ("ETCD_PORT", "tcp://10.0.0.1:2379"),
+            ("ETCD_CLIENT_PORT", "tcp://10.0.0.1:2379"),
+            ("ETCD_0_PORT_2379_TCP", "tcp://10.0.0.1:2379"),
+            ("ETCD_PORT_2379_TCP_PROTO", "tcp"),
+            ("QUORATE_PORT", "tcp://10.0.0.1:2379"),
+        ];
+        assert_eq!(unknown(variables(&harmless)), []);
+        for name in ["ETCD_DATADIR", "QUORATE_DATA_DIR", "etcd_data_dir"] {
+            let found = unknown(variables(&[(name, "/data")]));
+            assert_eq!(found[0].remedy, "use ETCD_DATA_DIR, or remove it");
+        }
+        assert_eq!(unknown(variables(&[("ETCD_PORT", "2379")])).len(), 1);
     }
 
     #[test]

@@ -1,9 +1,8 @@
-//! The configuration file, in YAML or JSON. With a file, the command line and the environment are
-//! ignored, with a warning.
+//! The configuration file, in YAML or JSON. It replaces the command line and the environment.
 //!
 //! Keys are the names of the flags, some of them below a heading such as
 //! `client-transport-security`. Durations are nanoseconds, as in etcd, or texts as on the command
-//! line. Unknown keys cause a warning and are ignored, so that old files keep working.
+//! line. Unknown and repeated keys are reported as [`Ignored`].
 //!
 //! Truth values and numbers are those of YAML 1.1, as in etcd: `yes`, `off`, `1_000`, `8e+9`.
 
@@ -14,6 +13,7 @@ use quorate_client::gotext::{parse_int, parse_uint};
 use crate::{
     error::ConfigError,
     flags::{self, Flag, Syntax, Value, former},
+    ignored::{Ignored, has_same_letters},
     settings::{Origin, Settings},
     sources::yaml::{self, Node},
 };
@@ -22,12 +22,12 @@ use crate::{
 const FILE_BYTES_MAX: u64 = 1024 * 1024;
 const NOT_A_MAPPING: &str = "expected a mapping of keys to values";
 
-/// Reads the file into new settings. Returns warnings to log.
+/// Reads the file into new settings. Also returns the parts that have no effect.
 ///
 /// # Errors
 /// [`ConfigError::File`] if it can't be read or is no mapping, [`ConfigError::FileValue`] for a
 /// malformed value.
-pub(crate) fn read(path: &Path) -> Result<(Settings, Vec<String>), ConfigError> {
+pub(crate) fn read(path: &Path) -> Result<(Settings, Vec<Ignored>), ConfigError> {
     let failed = |why: String| ConfigError::File {
         path: path.to_owned(),
         why,
@@ -57,19 +57,20 @@ enum Problem {
     Value { key: String, expected: String },
 }
 
-fn parse(text: &str) -> Result<(Settings, Vec<String>), Problem> {
+fn parse(text: &str) -> Result<(Settings, Vec<Ignored>), Problem> {
+    let document = yaml::parse(text).map_err(|error| Problem::Syntax(error.to_string()))?;
     let mut settings = Settings::default();
-    let mut warnings = Vec::new();
-    let root = yaml::parse(text).map_err(|error| Problem::Syntax(error.to_string()))?;
-    read_section(&root, "", &mut settings, &mut warnings)?;
-    if yaml::has_second_document(text) {
-        warnings.push(
-            "only the first document of the configuration file is read; remove the \
-            line --- after it"
-                .to_owned(),
-        );
+    let mut ignored: Vec<_> = document
+        .repeated_keys
+        .iter()
+        .map(|key| repeated(key))
+        .collect();
+    read_section(&document.root, "", &mut settings, &mut ignored)?;
+    if document.has_successor {
+        let what = "the second document of the configuration file";
+        ignored.push(Ignored::new(what, "remove the line --- before it"));
     }
-    Ok((settings, warnings))
+    Ok((settings, ignored))
 }
 
 /// Reads the keys of a mapping. `prefix` has the headings above them, each followed by a dot.
@@ -77,7 +78,7 @@ fn read_section(
     node: &Node,
     prefix: &str,
     settings: &mut Settings,
-    warnings: &mut Vec<String>,
+    ignored: &mut Vec<Ignored>,
 ) -> Result<(), Problem> {
     let mapping = match node {
         Node::Null => return Ok(()),
@@ -103,23 +104,48 @@ fn read_section(
             .any(|known| known.starts_with(&heading));
         if is_plain && let Some(flag) = flag {
             match convert(flag, value) {
-                Ok(Some(value)) => settings.set(flag, value, Origin::File),
+                Ok(Some(value)) => {
+                    if settings.source(flag).is_some() {
+                        ignored.push(repeated(&key));
+                    }
+                    settings.set(flag, value, Origin::File);
+                }
                 Ok(None) => {}
                 // etcd 3.7 does not know the key, so it starts with any value.
                 Err(expected) if former::contains(flag) => {
-                    warnings.push(format!("{key} is ignored: {expected}"));
+                    ignored.push(Ignored::new(key, expected));
                 }
                 Err(expected) => return Err(Problem::Value { key, expected }),
             }
         } else if is_plain && is_heading {
-            read_section(value, &heading, settings, warnings)?;
+            read_section(value, &heading, settings, ignored)?;
         } else {
-            warnings.push(format!(
-                "unknown key {key} of the configuration file is ignored"
-            ));
+            let what = format!("key {key} of the configuration file");
+            ignored.push(Ignored::unknown(&what, meant_by(name).as_deref()));
         }
     }
     Ok(())
+}
+
+/// Returns the key that an unknown one probably means. It may be the name of a flag, or lack its
+/// heading.
+fn meant_by(name: &str) -> Option<String> {
+    let has_name = |flag: &&Flag| has_same_letters(flag.name, name);
+    let has_key = |flag: &&Flag| {
+        let inner = flag.file_key.and_then(|key| key.rsplit('.').next());
+        inner.is_some_and(|inner| has_same_letters(inner, name))
+    };
+    let flag = flags::shown().find(has_name);
+    let key = flag.or_else(|| flags::shown().find(has_key))?.file_key?;
+    Some(match key.split_once('.') {
+        Some((heading, inner)) => format!("{inner} below the heading {heading}"),
+        None => format!("{key} without a heading"),
+    })
+}
+
+fn repeated(key: &str) -> Ignored {
+    let what = format!("one of two keys {key} of the configuration file");
+    Ignored::new(what, "remove one")
 }
 
 /// Converts a value. Returns `None` if it means the default.
@@ -139,7 +165,7 @@ fn convert(flag: &Flag, node: &Node) -> Result<Option<Value>, String> {
             .map(scalar)
             .collect::<Option<Vec<_>>>()
             .map(|items| items.join(",")),
-        (Syntax::Text, Node::Mapping(pairs)) => {
+        (_, Node::Mapping(pairs)) if takes_pairs(flag) => {
             let pairs = pairs
                 .iter()
                 .map(|(key, value)| Some(format!("{key}={}", scalar(value)?)));
@@ -179,6 +205,12 @@ fn number(text: &str) -> Option<String> {
         return Some(unsigned.to_string());
     }
     Some(text.parse::<f64>().ok()?.to_string())
+}
+
+/// Whether the text of a flag has the form `NAME=VALUE,...`. Below any other key, a mapping is a
+/// setting with the wrong indentation.
+fn takes_pairs(flag: &Flag) -> bool {
+    [flags::FEATURE_GATES.name, flags::INITIAL_CLUSTER.name].contains(&flag.name)
 }
 
 fn has_comma(node: &Node) -> bool {
@@ -301,15 +333,56 @@ feature-gates: {LeaseCheckpoint: true}
     }
 
     #[test]
-    fn obsolete_keys_are_warned_about() {
-        let (_, warnings) = parse("ca-file: x\nclient-transport-security: {ca-file: x}\n").unwrap();
-        assert_eq!(
-            warnings,
-            [
-                "unknown key ca-file of the configuration file is ignored",
-                "unknown key client-transport-security.ca-file of the configuration file is ignored"
-            ]
-        );
+    fn keys_without_effect_get_a_remedy() {
+        for (text, remedy) in [
+            ("data_dir: a", "use data-dir"),
+            (
+                "client-cert-auth: true",
+                "client-cert-auth below the heading client-transport-security",
+            ),
+            (
+                "peer-cert-file: a",
+                "cert-file below the heading peer-transport-security",
+            ),
+            (
+                "client-crl-file: a",
+                "crlfile below the heading clienttlsinfo",
+            ),
+            (
+                "client-transport-security: {data-dir: a}",
+                "data-dir without a heading",
+            ),
+            (
+                "client-transport-security: {certFile: a}",
+                "use cert-file below",
+            ),
+            ("client-transport-securty: {cert-file: a}", "correct"),
+            ("qqq:", "remove it"),
+            ("name: a\nname: b", "remove one"),
+            ("name: a\nName: b", "remove one"),
+            ("socket-options: {}\nsocket-options: {}", "remove one"),
+            ("name: a\n---\n---\nname: b", "remove the line"),
+        ] {
+            let (_, ignored) = parse(text).unwrap();
+            assert!(
+                ignored.len() == 1 && ignored[0].remedy.contains(remedy),
+                "{text}: {ignored:?}"
+            );
+        }
+        assert!(parse("wal-dir:\n  data-dir: a").is_err());
+    }
+
+    #[test]
+    fn texts_keep_their_spelling() {
+        for text in [
+            "3.10", "1e3", "0x10", "0o17", "007", "+1", "True", ".inf", "1_000",
+        ] {
+            let file = format!("name: &a {text}\ndata-dir: !tag {text}\n<<: {{cors: [*a]}}");
+            let (settings, _) = parse(&file).unwrap();
+            assert_eq!(settings.get(flags::NAME), text);
+            assert_eq!(settings.get(flags::DATA_DIR), text);
+            assert_eq!(settings.get(flags::CORS), [text]);
+        }
     }
 
     #[test]

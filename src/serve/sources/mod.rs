@@ -2,51 +2,62 @@
 
 mod env;
 mod file;
-mod yaml;
+pub(crate) mod yaml;
 
 use std::path::Path;
+
+use quorate_command_line::Program;
 
 use super::{
     error::ConfigError,
     flags::{self, Successor, Value, former},
+    ignored::{Ignored, refuse_or_warn},
     settings::Settings,
 };
 
 /// Reads the configuration file, if one is given, or else the environment. Returns warnings.
-pub(super) fn complete(settings: &mut Settings) -> Result<Vec<String>, ConfigError> {
+pub(super) fn complete(
+    settings: &mut Settings,
+    program: Program,
+) -> Result<Vec<String>, ConfigError> {
     let path = match settings.get(flags::CONFIG_FILE) {
         path if path.is_empty() => std::env::var_os("ETCD_CONFIG_FILE").unwrap_or_default(),
         path => path.into(),
     };
-    let mut warnings = if path.is_empty() {
+    let mut ignored = if path.is_empty() {
         env::apply(settings, std::env::vars_os())?
     } else {
         replace_by_file(settings, Path::new(&path))?
     };
+    ignored.extend(env::unknown(std::env::vars_os()));
+    let mut warnings = refuse_or_warn(&ignored, program)?;
     warnings.extend(translate_former_flags(settings));
     Ok(warnings)
 }
 
-/// Replaces all values by those of the file. Warns of each flag and variable that is ignored.
-fn replace_by_file(settings: &mut Settings, path: &Path) -> Result<Vec<String>, ConfigError> {
-    let (from_file, mut warnings) = file::read(path)?;
+/// Replaces all values by those of the file. Returns what it ignores of the file, and each flag and
+/// variable that differs from it.
+fn replace_by_file(settings: &mut Settings, path: &Path) -> Result<Vec<Ignored>, ConfigError> {
+    const REMEDY: &str = "all settings come from the configuration file, so set it only there";
+    let (from_file, mut ignored) = file::read(path)?;
     let given = std::mem::replace(settings, from_file);
 
-    const IGNORED: &str = "is ignored, because all settings come from the configuration file";
     for flag in flags::settable() {
         if [flags::CONFIG_FILE.name, flags::VERSION.name].contains(&flag.name) {
             continue;
         }
-        if given.source(flag).is_some() {
-            warnings.push(format!("--{} {IGNORED}", flag.name));
+        let used = settings.value(flag);
+        if given.source(flag).is_some() && given.value(flag) != used {
+            ignored.push(Ignored::new(format!("--{}", flag.name), REMEDY));
         }
         let variable = flag.env_name();
-        if std::env::var_os(&variable).is_some_and(|value| !value.is_empty()) {
-            warnings.push(format!("{variable} {IGNORED}"));
+        let text = std::env::var_os(&variable).unwrap_or_default();
+        if !text.is_empty() && flag.syntax.parse(&text.to_string_lossy()) != Ok(used) {
+            ignored.push(Ignored::new(variable, REMEDY));
         }
     }
     settings.leftover = given.leftover;
-    Ok(warnings)
+    Ok(ignored)
 }
 
 /// Passes the values of former flags on to their successors. Returns a warning for each, in the

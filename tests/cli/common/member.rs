@@ -32,6 +32,12 @@ impl ServerCommand {
             .unwrap_or_else(|| Self(vec![env!("CARGO_BIN_EXE_quorate").into(), "serve".into()]))
     }
 
+    /// Like [`Self::under_test`], but the built binary runs under the name `etcd`.
+    pub fn under_test_as_etcd() -> Self {
+        Self::from_env("QUORATE_TEST_SERVER")
+            .unwrap_or_else(|| Self(vec![env!("CARGO_BIN_EXE_quorate").into(), "etcd".into()]))
+    }
+
     /// Reads a command line from an environment variable. Words are separated by white space.
     pub fn from_env(variable: &str) -> Option<Self> {
         Some(Self::from_line(

@@ -129,6 +129,73 @@ async fn only_listed_origins_and_hosts_are_allowed() {
 }
 
 #[tokio::test]
+async fn web_pages_are_refused_unless_they_are_allowed() {
+    let ask =
+        async |cluster: &Cluster, method: &str, path: &str, host: &str, origin: Option<&str>| {
+            let mut request = Request::builder()
+                .method(method)
+                .uri(path)
+                .header("host", host);
+            if let Some(origin) = origin {
+                request = request.header("origin", origin);
+            }
+            let request = request.body(Empty::new()).unwrap();
+            let response = send(&cluster.members[0].endpoint(), request).await;
+            let is_readable = response
+                .headers()
+                .contains_key("access-control-allow-origin");
+            (response.status().as_u16(), is_readable)
+        };
+    let status = "/v3/maintenance/status";
+    let page = Some("https://page.example");
+    let cluster = Cluster::start(1, &[]).await;
+    for (method, path, host, origin, expected) in [
+        ("POST", status, "localhost", page, 403),
+        ("POST", "/v3beta/kv/range", "localhost", Some("null"), 403),
+        (
+            "POST",
+            status,
+            "localhost:2379",
+            Some("http://localhost:3000"),
+            403,
+        ),
+        ("GET", "/metrics", "localhost", page, 403),
+        // The name of the page leads to the server.
+        (
+            "POST",
+            status,
+            "page.example",
+            Some("http://page.example"),
+            403,
+        ),
+        ("GET", "/v2/keys/", "page.example", None, 421),
+        // Programs.
+        ("POST", status, "db.example", None, 200),
+        (
+            "POST",
+            status,
+            "127.0.0.1:2379",
+            Some("http://127.0.0.1:2379"),
+            200,
+        ),
+        ("GET", "/v2/keys/", "[::1]:2379", None, 200),
+    ] {
+        let answer = ask(&cluster, method, path, host, origin).await;
+        assert_eq!(answer, (expected, false), "{path} {host} {origin:?}");
+    }
+
+    let open = Cluster::start(1, &["--cors=*", "--host-whitelist=*"]).await;
+    assert_eq!(
+        ask(&open, "POST", status, "localhost", page).await,
+        (200, true)
+    );
+    assert_eq!(
+        ask(&open, "GET", "/v2/keys/", "db.example", None).await,
+        (200, false)
+    );
+}
+
+#[tokio::test]
 async fn gateway_can_be_turned_off() {
     let cluster = Cluster::start(1, &["--enable-grpc-gateway=false"]).await;
     let answer = call(

@@ -147,7 +147,7 @@ tls-max-version: 'TLS1.3'
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_sample_configuration_starts_a_member() {
-    let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
+    let mut cluster = Cluster::prepare(&ServerCommand::under_test_as_etcd(), 1, &[]);
     let client = cluster.members[0].client_port;
     let peer = cluster.members[0].peer_port;
     let own = format!(

@@ -136,9 +136,10 @@ async fn flags_refuse_origins_and_turn_the_api_off() {
     for (flags, status) in [
         (&[][..], 403),
         (&["--cors=https://a.example"], 403),
+        (&["--cors=*"], 403),
         (&["--cors=https://b.example"], 201),
-        (&["--enable-v2=false"], 404),
-        (&["--enable-grpc-gateway=false"], 404),
+        (&["--enable-v2=false", "--cors=*"], 404),
+        (&["--enable-grpc-gateway=false", "--cors=*"], 404),
         (&["--enable-grpc-gateway=false", "--enable-v2"], 403),
     ] {
         let cluster = Cluster::start(1, flags).await;

@@ -19,7 +19,8 @@ async fn generated_requests_are_served_as_by_etcd() {
     let mut servers = Vec::new();
     for command in [
         ServerCommand::from_line(etcd.to_str().unwrap()),
-        ServerCommand::under_test(),
+        // By default, only etcd serves foreign web pages.
+        ServerCommand::under_test().and(&["--cors=*"]),
     ] {
         let mut cluster = Cluster::prepare(&command, 1, &[]);
         let member = &mut cluster.members[0];

@@ -148,7 +148,7 @@ async fn generated_files_mean_the_same_as_in_etcd() {
         let of_etcd = effects(member).await;
 
         fs::remove_dir_all(&member.data_dir).unwrap();
-        member.set_command(ServerCommand::under_test());
+        member.set_command(ServerCommand::under_test_as_etcd());
         assert_eq!(effects(member).await, of_etcd, "etcd {version}:\n{text}");
     }
 }
@@ -230,7 +230,7 @@ async fn flags_in_the_help_of_each_release_are_accepted() {
             }
         }
         assert!(accepted.len() > 90, "{accepted:?}");
-        let ours = run(&ServerCommand::under_test(), &accepted).await;
+        let ours = run(&ServerCommand::under_test_as_etcd(), &accepted).await;
         assert!(
             ours.status.success(),
             "etcd {version}: {}",

@@ -49,7 +49,7 @@ impl Probes {
     pub(super) fn new(config: &ServerConfig, waiting: Waiting) -> Self {
         Self {
             waiting,
-            hosts: HostWhitelist::new(&config.host_whitelist),
+            hosts: HostWhitelist::new(config),
         }
     }
 

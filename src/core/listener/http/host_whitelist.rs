@@ -5,25 +5,60 @@
 //! those requests, so a list of allowed names stops them. HTTPS needs no list: the certificate
 //! would not match.
 
-use http::{Request, Response, StatusCode, header::HOST};
+use std::net::IpAddr;
+
+use http::{Request, Response, StatusCode, Uri, header::HOST};
+use quorate_config::{ListenAddress, ListenUrl, ServerConfig};
 
 use super::handler::{Body, failure};
 
-/// The allowed names. If empty, all are allowed.
-pub struct HostWhitelist(Vec<String>);
+/// The item of a list that allows all hosts or origins.
+pub(super) const ALL: &str = "*";
+
+/// The allowed names.
+pub enum HostWhitelist {
+    All,
+    Listed(Vec<String>),
+    /// The default of a member on loopback. The HTTP keys API takes only addresses, names without a dot, and
+    /// these advertised names. Only its reads need that: all other requests for data have an origin.
+    OwnForKeys(Vec<String>),
+}
 
 impl HostWhitelist {
-    pub fn new(allowed: &[String]) -> Self {
-        Self(allowed.to_vec())
+    pub fn new(config: &ServerConfig) -> Self {
+        let listed = &config.host_whitelist;
+        if listed.iter().any(|name| name == ALL) {
+            return Self::All;
+        }
+        if !listed.is_empty() {
+            return Self::Listed(listed.clone());
+        }
+        let mut listening = config
+            .listen_client
+            .iter()
+            .chain(&config.listen_client_http);
+        if listening.any(is_plain_on_network) {
+            // Its clients may use any name of the machine.
+            return Self::All;
+        }
+        let host = |url: &String| Some(url.parse::<Uri>().ok()?.host()?.to_owned());
+        let advertised = config.advertise_client_urls.iter();
+        Self::OwnForKeys(advertised.filter_map(host).collect())
     }
 
     /// Returns an error response if the request's host name is not allowed.
     pub(crate) fn refuse<B>(&self, request: &Request<B>) -> Option<Response<Body>> {
-        if self.0.is_empty() {
-            return None;
-        }
-        let name = host_name(request);
-        if self.0.contains(&name) {
+        let name = without_port(host_of(request));
+        let is_among = |names: &[String]| names.iter().any(|allowed| allowed == name);
+        let is_allowed = match self {
+            Self::All => true,
+            Self::Listed(names) => is_among(names),
+            Self::OwnForKeys(names) => {
+                let is_for_keys = request.uri().path().starts_with("/v2/");
+                !is_for_keys || is_local_or_address(name) || is_among(names)
+            }
+        };
+        if is_allowed {
             return None;
         }
         let text = format!(
@@ -36,8 +71,17 @@ impl HostWhitelist {
     }
 }
 
-/// The host name of a request, without the port.
-fn host_name<B>(request: &Request<B>) -> String {
+fn is_plain_on_network(url: &ListenUrl) -> bool {
+    !url.tls && matches!(url.address, ListenAddress::Tcp(address) if !address.ip().is_loopback())
+}
+
+/// Whether a host name cannot be that of a foreign page, which needs a domain.
+pub(super) fn is_local_or_address(name: &str) -> bool {
+    !name.contains('.') || name.parse::<IpAddr>().is_ok()
+}
+
+/// Returns the host of a request, with its port.
+pub(super) fn host_of<B>(request: &Request<B>) -> &str {
     let header = request
         .headers()
         .get(HOST)
@@ -48,10 +92,14 @@ fn host_name<B>(request: &Request<B>) -> String {
         .map(|authority| authority.as_str())
         .or(header)
         .unwrap_or_default();
-    let host = host.rsplit_once('@').map_or(host, |(_, host)| host);
+    host.rsplit_once('@').map_or(host, |(_, host)| host)
+}
+
+/// Returns the name or the address of a host.
+pub(super) fn without_port(host: &str) -> &str {
     match host.strip_prefix('[') {
-        Some(rest) => rest.split(']').next().unwrap_or_default().to_owned(),
-        None => host.split(':').next().unwrap_or_default().to_owned(),
+        Some(rest) => rest.split(']').next().unwrap_or_default(),
+        None => host.split(':').next().unwrap_or_default(),
     }
 }
 
@@ -60,12 +108,10 @@ mod tests {
     use super::*;
 
     fn status(allowed: &[&str], host: &str) -> u16 {
-        let hosts = HostWhitelist::new(
-            &allowed
-                .iter()
-                .map(|&name| name.to_owned())
-                .collect::<Vec<_>>(),
-        );
+        let hosts = HostWhitelist::new(&ServerConfig {
+            host_whitelist: allowed.iter().map(|&name| name.to_owned()).collect(),
+            ..ServerConfig::default()
+        });
         let request = Request::builder()
             .uri("/health")
             .header(HOST, host)

@@ -1,17 +1,19 @@
 //! The web origins whose scripts may use the HTTP endpoints (`--cors`).
 //!
-//! Browsers send a script's request to another origin only if the response's headers allow it.
-//! Programs other than browsers ignore them.
+//! Browsers name the origin of a page in each of its requests, except in some with `GET`. Other
+//! programs send no origin, or that of the server, as some libraries for WebSockets do.
 
 use http::{
-    HeaderMap, HeaderValue,
+    HeaderMap, HeaderValue, Request,
     header::{
         ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
         ORIGIN, VARY,
     },
 };
 
-/// The allowed origins, such as `https://admin.example`. If empty, all are allowed.
+use super::host_whitelist::{ALL, host_of, is_local_or_address, without_port};
+
+/// The allowed origins, such as `https://admin.example`, or `*` for all.
 #[derive(Debug, Default)]
 pub struct AllowedOrigins(Vec<String>);
 
@@ -21,17 +23,18 @@ impl AllowedOrigins {
     }
 
     /// Whether a request comes from an allowed origin, or from no web page.
-    pub fn allow(&self, request: &HeaderMap) -> bool {
-        request
-            .get(ORIGIN)
-            .is_none_or(|origin| self.0.is_empty() || self.contains(origin))
+    pub fn allow<B>(&self, request: &Request<B>) -> bool {
+        self.allow_all() || self.allow_by_name(request)
     }
 
     /// Whether a request comes from an origin that is listed by its name, or from no web page.
-    pub fn allow_by_name(&self, request: &HeaderMap) -> bool {
-        request
-            .get(ORIGIN)
-            .is_none_or(|origin| self.contains(origin))
+    pub fn allow_by_name<B>(&self, request: &Request<B>) -> bool {
+        let origin = request.headers().get(ORIGIN);
+        origin.is_none_or(|origin| self.contains(origin) || is_of_server(origin, host_of(request)))
+    }
+
+    fn allow_all(&self) -> bool {
+        self.0.iter().any(|allowed| allowed == ALL)
     }
 
     fn contains(&self, origin: &HeaderValue) -> bool {
@@ -43,7 +46,7 @@ impl AllowedOrigins {
     /// Adds the headers that allow a browser to show the response to the script. `origin` is that
     /// of the request.
     pub fn add_headers(&self, origin: Option<HeaderValue>, response: &mut HeaderMap) {
-        let allowed = if self.0.is_empty() {
+        let allowed = if self.allow_all() {
             HeaderValue::from_static("*")
         } else {
             // A cache must not give the response to a page of another origin.
@@ -63,6 +66,15 @@ impl AllowedOrigins {
         );
         response.insert(ACCESS_CONTROL_ALLOW_ORIGIN, allowed);
     }
+}
+
+/// Whether an origin is the server at `host` itself, which has no pages. Over plain HTTP, a foreign
+/// page can have the same host name by DNS rebinding, but not the same address.
+fn is_of_server(origin: &HeaderValue, host: &str) -> bool {
+    let origin = origin.to_str().unwrap_or_default();
+    let is_plain = origin.strip_prefix("http://") == Some(host);
+    let is_secure = origin.strip_prefix("https://") == Some(host);
+    is_secure || (is_plain && is_local_or_address(without_port(host)))
 }
 
 #[cfg(test)]
@@ -85,9 +97,9 @@ mod tests {
 
     #[test]
     fn only_listed_origins_are_allowed() {
-        assert_eq!(allowed(&[], None).as_deref(), Some("*"));
+        assert_eq!(allowed(&[], Some("https://a.example")), None);
         assert_eq!(
-            allowed(&[], Some("https://a.example")).as_deref(),
+            allowed(&["*"], Some("https://a.example")).as_deref(),
             Some("*")
         );
         assert_eq!(

@@ -124,7 +124,7 @@ impl ConnectionLimits {
                 None,
             )),
             handshakes: Handshakes::new(half_open_max(slots), HANDSHAKE_TIMEOUT),
-            hosts: Arc::new(HostWhitelist::new(&config.host_whitelist)),
+            hosts: Arc::new(HostWhitelist::new(config)),
             unfinished,
             connections,
             pass_certificate: config.client_tls.client_cert_auth,

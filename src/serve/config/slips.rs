@@ -1,0 +1,73 @@
+//! Refuses settings with which a member would be open to all, or would miss its data. etcd starts
+//! with them, so they are accepted under its name.
+
+use quorate_core::config::{ListenUrl, MemberKind, ServerConfig};
+
+use crate::{
+    error::ConfigError,
+    flags::{self, Flag},
+    settings::{Origin, Settings},
+};
+
+/// Checks settings that are valid otherwise.
+///
+/// # Errors
+/// An important path is empty, or a flag demands certificates that no port would ask for.
+pub(crate) fn refuse_slips(settings: &Settings, server: &ServerConfig) -> Result<(), ConfigError> {
+    refuse_empty_paths(settings)?;
+
+    let client_names: [&Flag; 2] = [
+        flags::CLIENT_CERT_ALLOWED_CN,
+        flags::CLIENT_CERT_ALLOWED_HOSTNAME,
+    ];
+    let client_urls = [
+        &server.listen_client,
+        &server.listen_client_http,
+        &server.listen_metrics,
+    ];
+    if client_urls.into_iter().any(|urls| has_tls(urls)) {
+        if server.client_tls.ca.is_none() {
+            settings.refuse_any(&client_names, "it needs --trusted-ca-file")?;
+        }
+    } else if server.kind != MemberKind::Witness {
+        let why = "clients would need no certificate; use https:// in --listen-client-urls";
+        settings.refuse_any(&[flags::CLIENT_CERT_AUTH, flags::TRUSTED_CA_FILE], why)?;
+        settings.refuse_any(&client_names, why)?;
+    }
+
+    // The other flags of the peer port also apply to the calls of this member. A member that is
+    // alone keeps the default URL.
+    if has_tls(&server.listen_peer) {
+        if server.peer_tls.ca.is_none() {
+            let names: [&Flag; 2] = [
+                flags::PEER_CERT_ALLOWED_CN,
+                flags::PEER_CERT_ALLOWED_HOSTNAME,
+            ];
+            settings.refuse_any(&names, "it needs --peer-trusted-ca-file")?;
+        }
+    } else if settings.source(flags::LISTEN_PEER_URLS).is_some() {
+        let why = "members would need no certificate; use https:// in --listen-peer-urls";
+        settings.refuse_any(&[flags::PEER_CLIENT_CERT_AUTH], why)?;
+    }
+    Ok(())
+}
+
+/// Refuses the result of an unset variable, as in `--data-dir=$DIR`.
+fn refuse_empty_paths(settings: &Settings) -> Result<(), ConfigError> {
+    let paths: [&Flag; 3] = [
+        flags::DATA_DIR,
+        flags::CONFIG_FILE,
+        flags::INITIAL_USERS_FILE,
+    ];
+    for flag in paths {
+        let is_given = settings.source(flag) == Some(Origin::CommandLine);
+        if is_given && settings.value(flag) == flag.default_value() {
+            return Err(ConfigError::Empty(flag.name));
+        }
+    }
+    Ok(())
+}
+
+fn has_tls(urls: &[ListenUrl]) -> bool {
+    urls.iter().any(|url| url.tls)
+}
