@@ -16,10 +16,6 @@ pub enum ReadError {
          through `jq -c .`"
     )]
     Cut,
-    #[error(
-        "no key has a value, as after `get --keys-only`; empty values need \"value\":\"\" in this case"
-    )]
-    NoValues,
     #[error("the input is a table, which does not show exact values; use export, or get -o csv")]
     Table,
     #[error(

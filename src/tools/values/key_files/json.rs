@@ -26,9 +26,6 @@ pub(super) fn read(input: Input<'_>, records: &mut Records<'_>) -> Result<(), Re
         };
         document.deserialize(&mut parser).map_err(explain)?;
     }
-    if records.end_dump() {
-        return Err(ReadError::NoValues);
-    }
     if records.progress.is_cut() {
         return Err(ReadError::Cut);
     }
@@ -122,7 +119,10 @@ fn end_response(
         return Err("the response lacks keys, as after `get --limit` or `--count-only`".into());
     }
     if records.end_dump() {
-        return Err(ReadError::NoValues.to_string());
+        return Err(
+            r#"no key has a value, as after `get --keys-only`; if they are empty, add "value":"""#
+                .into(),
+        );
     }
     Ok(())
 }

@@ -84,17 +84,13 @@ impl Fields {
         // Our rows always have a lease, which is null or a string.
         let has_our_lease = self.0.get("lease").is_some_and(|lease| !lease.is_number());
         let created = self.0.get("create_revision");
-        if created.is_none() || (has_our_lease && created.is_some_and(Value::is_number)) {
+        if created.is_none_or(|revision| has_our_lease && revision.is_number()) {
             return Ok(Dialect::Quorate);
         }
-        // A filter may have decoded the key already. Text is seldom the base64 of other text.
-        let key = self.0.get("key").and_then(from_base64);
-        if key.is_some_and(|key| str::from_utf8(&key).is_ok()) {
-            return Ok(Dialect::Etcd);
-        }
+        // A filter may have decoded the key or the value, and text such as "/app" is valid base64.
         Err(
-            "the fields are those of etcdctl, but the key is not text in base64; import its whole \
-             output, or keep only a decoded key and value"
+            "this is one key from the JSON of etcdctl, which may be in base64; import that whole \
+             output, with \"kvs\""
                 .into(),
         )
     }

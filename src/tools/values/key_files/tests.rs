@@ -40,7 +40,6 @@ fn each_format_gives_the_same_keys() {
         r#"[{"key":"/a","value":{"base64":"MDA3"}}] [{"key":"/b","value":""}] []"#,
         r#"{"key":"/a","value":"007","create_revision":2,"lease":null} {"key":"/b","value":""}"#,
         r#"{"header":{},"kvs":[{"key":"L2E=","value":"MDA3"},{"key":"L2I="}],"count":2}"#,
-        r#"{"key":"L2E=","create_revision":2,"value":"MDA3"} {"key":"L2I=","create_revision":"3"}"#,
         r#"[{"key":"/a","flags":0,"value":"MDA3"},{"key":"/b","flags":0,"value":""}]"#,
         r#"[{"Key":"/a","Flags":0,"Value":"MDA3","LockIndex":0},{"Key":"/b","Flags":0,"Value":null}]"#,
         "# settings\n---\n- key: /a\n  value: 007\n- {key: /b, value: ''}\n",
@@ -70,7 +69,6 @@ fn line_end_of_the_file_stays_out_of_a_cell() {
 fn lease_is_read_in_the_base_of_its_writer() {
     for text in [
         r#"{"key":"a","value":"","create_revision":2,"lease":"10"}"#,
-        r#"{"key":"YQ==","value":"","create_revision":2,"lease":16}"#,
         r#"{"kvs":[{"key":"YQ==","value":"","lease":"16"}]}"#,
         "- {key: a, value: '', lease: 10}",
         "key,value,lease\na,,10",
@@ -122,7 +120,7 @@ fn input_without_exact_values_is_refused() {
             "is missing",
         ),
         (r#"{"kvs":[{"key":"YQ=="}]}"#, "--keys-only"),
-        (r#"{"key":"YQ==","create_revision":2}"#, "--keys-only"),
+        ("- key: a\n  value: !!binary /w==\n", "line 2: !!binary"),
         (
             r#"{"kvs":[{"key":"YQ==","value":""}],"more":true}"#,
             "--limit",
@@ -130,7 +128,7 @@ fn input_without_exact_values_is_refused() {
         (r#"{"header":{},"count":3}"#, "--count-only"),
         (
             r#"{"key":"/app","value":"true","create_revision":2}"#,
-            "not text in base64",
+            "whole output",
         ),
         (r#"{"key":"a","value":{"kind":"Pod"}}"#, "structure"),
         (r#"["secret"]"#, "line 1: expected an object"),

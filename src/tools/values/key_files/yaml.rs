@@ -38,6 +38,10 @@ pub(super) fn read(input: Input<'_>, records: &mut Records<'_>) -> Result<(), Re
             .count(),
         reason: quorate_net::text::NOT_UNICODE.to_owned(),
     })?;
+    if let Some(index) = text.lines().position(has_binary_tag) {
+        let reason = "!!binary is not decoded; write {base64: ...} instead".to_owned();
+        return Err(ReadError::at(index + 1)(reason));
+    }
     for (first, second) in Deserializer::from_str(text).zip(Deserializer::from_str(text)) {
         let Some(typed) = Option::<Vec<Typed>>::deserialize(first).map_err(explain)? else {
             continue;
@@ -45,6 +49,12 @@ pub(super) fn read(input: Input<'_>, records: &mut Records<'_>) -> Result<(), Re
         de::Deserializer::deserialize_seq(second, List { typed, records }).map_err(explain)?;
     }
     Ok(())
+}
+
+/// The parser would drop this tag, and return the base64 as text.
+fn has_binary_tag(line: &str) -> bool {
+    let field = line.trim_start_matches(['-', ' ']);
+    field.starts_with("key: !!binary") || field.starts_with("value: !!binary")
 }
 
 fn explain(error: serde_norway::Error) -> ReadError {
