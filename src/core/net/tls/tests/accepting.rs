@@ -25,9 +25,13 @@ async fn slow_handshakes_time_out() {
     theirs.write_all(&[0x16, 3, 1, 1, 0, 1]).await.unwrap();
     let began = Instant::now();
     let opened = handshakes
-        .open(&mut handshakes.begin(), Socket::Unix(ours), false, || {
-            server.both()
-        })
+        .open(
+            &mut handshakes.begin(),
+            Socket::Unix(ours),
+            false,
+            &server,
+            ServerTls::both,
+        )
         .await;
     assert!(matches!(opened, Err(HandshakeError::TimedOut(_))));
     assert!(began.elapsed() >= within);
@@ -102,9 +106,13 @@ async fn plain_connections_are_accepted_only_where_allowed() {
         theirs.write_all(text.as_bytes()).await.unwrap();
         theirs.shutdown().await.unwrap();
         let opened = handshakes
-            .open(&mut handshakes.begin(), Socket::Tcp(ours), plain, || {
-                server.both()
-            })
+            .open(
+                &mut handshakes.begin(),
+                Socket::Tcp(ours),
+                plain,
+                &server,
+                ServerTls::both,
+            )
             .await;
         match (plain, text) {
             (_, "") => assert!(matches!(opened, Err(HandshakeError::Gone))),
