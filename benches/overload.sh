@@ -21,7 +21,7 @@ measure() {
     server=$!
     "$quorate" --endpoints $client --command-timeout 30s get x >/dev/null
     # The generator fails if requests do.
-    taskset -c "${LOAD_CORES:-1}" "$quorate" bench txn --endpoints $client --txn-ops 100 --key-space-size 100000 \
+    taskset -c "${LOAD_CORES:-1}" "$quorate" bench txn --no-prefix --endpoints $client --txn-ops 100 --key-space-size 100000 \
         --connections 50 --timeout 5s --duration 25s "$@" >"$work/report" 2>&1 || true
     goodput=$(awk '/Requests\/sec:/ { printf "%d", $2 }' "$work/report")
     [ -n "$goodput" ] || { cat "$work/report" >&2; exit 1; }

@@ -14,7 +14,7 @@ def measure(quorate, server, gigabytes):
         late.kill()
         lab.wait_until("two members serve", first.serves)
         keys = int(gigabytes * 1e9 / VALUE_BYTES)
-        first.bench(f"load --key-size 48 --val-size {VALUE_BYTES} --clients 200 --total {keys}")
+        first.bench(f"load --no-prefix --key-size 48 --val-size {VALUE_BYTES} --clients 200 --total {keys}")
         catch_up = lab.seconds(late.start)
         backup = lab.seconds(lambda: first.ctl("snapshot", "save", first.data.with_name("backup")))
         second.kill()

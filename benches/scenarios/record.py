@@ -38,6 +38,7 @@ class Run:
     def __init__(self, args, server, member):
         self.args, self.server, self.member = args, server, member
         self.objects = f"--objects {args.objects} --object-size {OBJECT_BYTES} --versions 1"
+        self.objects += " --prefix /quorate-objects/ --overwrite"
         if args.encrypted:
             self.objects += " --encrypted"
         self.began = time.monotonic()

@@ -12,7 +12,7 @@ from pathlib import Path
 import lab
 
 OPERATIONS, BYTES = 3000, 125_000_000
-SIZES = "--key-size 48 --val-size 600"
+SIZES = "--key-size 48 --val-size 600 --no-prefix"
 QUEUE_RATE, QUEUE_BACKLOG = 200, 1000
 # Quorate flushes a change within this time. etcd needs 0.1 s.
 FLUSH_SECONDS = 32

@@ -77,6 +77,7 @@ pub use crate::{
     settings::{
         endpoint::Endpoint,
         pace::{Arrivals, Pace},
+        place::{Place, Usage},
         run::Settings,
     },
     suite::plan::{Job, SuiteLoad, SuitePlan},

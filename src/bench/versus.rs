@@ -8,7 +8,10 @@ use std::time::Duration;
 use anyhow::bail;
 
 use crate::{
-    driver::interrupt, loads::load::Load, report::comparison::Comparison, settings::run::Settings,
+    driver::interrupt,
+    loads::load::Load,
+    report::comparison::Comparison,
+    settings::{place::Usage, run::Settings},
 };
 
 /// The rounds of a comparison.
@@ -43,12 +46,16 @@ pub(crate) async fn alternate(
                     Ok(()) = interrupt::next() => break 'rounds,
                 }
             }
-            let settings = Settings {
+            let mut settings = Settings {
                 // Each round has another seed, the same on both sides.
                 seed: side.seed.wrapping_add(u64::from(round)),
                 title: format!("{name} {}/{}", round + 1, rounds.count),
                 ..side.clone()
             };
+            // The keys that a later round finds are those of the first.
+            if round > 0 && settings.place.usage == Usage::Kept {
+                settings.place.usage = Usage::Shared;
+            }
             let report = load.round(settings).await?;
             if report.interrupted {
                 break 'rounds;

@@ -15,10 +15,13 @@ use crate::{
 /// The loads, each with its instructions and allocations per request. If a change needs more for a
 /// good reason, or needs fewer, commit the new values.
 const COSTS: [(&str, [f64; 2]); 4] = [
-    ("range --key-space-size 1000", [71_800.0, 15.4]),
-    ("put --val-size 256", [104_000.0, 31.3]),
     (
-        "txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys",
+        "range --key-space-size 1000 --key-space-prefix=",
+        [71_800.0, 15.4],
+    ),
+    ("put --val-size 256 --no-prefix", [104_000.0, 31.3]),
+    (
+        "txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys --no-prefix",
         [228_900.0, 76.4],
     ),
     ("lease --ttl 3600", [65_500.0, 21.1]),
@@ -65,7 +68,7 @@ async fn requests_cost_what_is_committed() {
     );
     // After a restart, all keys are read from the disk.
     let mut cluster = Cluster::start_with(&ServerCommand::under_test(), 1, &[]).await;
-    run(&cluster, "quorate bench load --total 1000 --val-size 256 --clients 100 --endpoints $ETCDCTL_ENDPOINTS").await;
+    run(&cluster, "quorate bench load --no-prefix --total 1000 --val-size 256 --clients 100 --endpoints $ETCDCTL_ENDPOINTS").await;
     cluster.members[0].terminate().await;
     let counts = cluster.dir().join("counts");
     // Valgrind has less address space than the server would reserve for its file.

@@ -13,9 +13,9 @@ use crate::commands::run;
 
 /// Arguments of `quorate bench` for the most frequent requests. Each load sends 30,000.
 const FREQUENT_LOADS: &[&str] = &[
-    "load --val-size 256 --clients 100",
-    "put --val-size 256 --key-space-size 1000000 --clients 300",
-    "txn --txn-ops 10 --val-size 256 --key-space-size 10000 --clients 100",
+    "load --val-size 256 --clients 100 --overwrite",
+    "put --val-size 256 --key-space-size 1000000 --clients 300 --overwrite",
+    "txn --txn-ops 10 --val-size 256 --key-space-size 10000 --clients 100 --overwrite",
     "range --key-space-size 1000 --clients 300",
     "range --key-space-size 1000 --consistency s --clients 300",
     "lease --clients 300",
@@ -45,7 +45,7 @@ const MAINTENANCE: &[&str] = &[
     "member list",
     "endpoint status",
     "endpoint health",
-    "get --from-key 0",
+    "get --prefix /quorate-bench/",
     "defrag",
 ];
 const ENABLE_USERS: &[&str] = &[
@@ -160,7 +160,7 @@ impl<'a> Cluster<'a> {
         }
         for load in OBJECT_LOADS {
             bench(format!(
-                "objects {load} --objects 4000 --clients 4 --total 12"
+                "objects {load} --overwrite --compact-all --objects 4000 --clients 4 --total 12"
             ))?;
         }
         for command in MAINTENANCE {

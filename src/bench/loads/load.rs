@@ -10,6 +10,7 @@ use crate::{
         lease::LeaseLoad,
         login,
         mvcc::MvccLoad,
+        occupancy,
         put::{FillLoad, PutLoad},
         range::RangeLoad,
         stm::StmLoad,
@@ -53,8 +54,9 @@ impl Load {
             _ => {}
         }
 
+        let pool = &Box::pin(Pool::connect(&settings)).await?;
+        settings.place = occupancy::enter(pool, &settings.place).await?;
         let settings = &settings;
-        let pool = &Box::pin(Pool::connect(settings)).await?;
         let run: LocalBoxFuture<'_, _> = match self {
             Self::Put(load) => Box::pin(load.run(pool, settings)),
             Self::Fill(load) => Box::pin(load.run(pool, settings)),
@@ -72,6 +74,8 @@ impl Load {
             Self::Login => Box::pin(login::run(pool, settings)),
             Self::Mvcc(_) => unreachable!("it has run without connections"),
         };
-        run.await
+        let report = run.await;
+        occupancy::leave(pool, &settings.place).await;
+        report
     }
 }

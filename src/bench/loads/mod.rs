@@ -7,6 +7,7 @@ pub(crate) mod lease;
 pub(crate) mod load;
 pub(crate) mod login;
 pub(crate) mod mvcc;
+mod occupancy;
 pub(crate) mod options;
 pub(crate) mod put;
 pub(crate) mod range;

@@ -53,12 +53,7 @@ impl PutLoad {
     pub(crate) async fn run(&self, pool: &Pool, settings: &Settings) -> anyhow::Result<Report> {
         check_sizes(self.sizes.key_size, self.sizes.value_size)?;
         let space = self.keys.space(settings, self.sizes.key_size)?;
-        let puts = Puts::new(
-            space,
-            self.keys.order(settings.seed),
-            &self.sizes,
-            settings.seed,
-        );
+        let puts = Puts::new(space, self.keys.order(settings.seed), &self.sizes, settings);
         let mut report = self
             .compaction
             .during(pool, Box::pin(measure("put", pool, settings, puts)))
@@ -80,16 +75,16 @@ impl FillLoad {
         let order = Order::Shuffled {
             seed: settings.seed,
         };
-        let puts = Puts::new(space, order, &self.sizes, settings.seed);
+        let puts = Puts::new(space, order, &self.sizes, settings);
         measure("load", pool, settings, puts).await
     }
 }
 
 impl Puts {
-    fn new(space: KeySpace, order: Order, sizes: &Sizes, seed: u64) -> Puts {
-        let value = random_value(sizes.value_size, seed);
+    fn new(space: KeySpace, order: Order, sizes: &Sizes, settings: &Settings) -> Puts {
+        let value = random_value(sizes.value_size, settings.seed);
         let template = Template::new(sizes.key_size, |key| PutRequest {
-            key,
+            key: settings.place.key(key),
             value: value.clone(),
             ..PutRequest::default()
         });

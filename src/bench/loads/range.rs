@@ -94,7 +94,8 @@ impl RangeLoad {
                     self.keys.space(settings, self.key_size)?,
                     self.keys.order(settings.seed),
                 ));
-                let template = Template::new(self.key_size, |key| self.request(key));
+                let template =
+                    Template::new(self.key_size, |key| self.request(settings.place.key(key)));
                 let ranges = Ranges {
                     path,
                     keys,

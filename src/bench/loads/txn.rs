@@ -58,7 +58,7 @@ impl TxnLoad {
         let value = random_value(self.sizes.value_size, settings.seed);
         let template = Template::new(self.sizes.key_size, |key| TxnRequest {
             success: (0..self.txn_ops)
-                .map(|_| requests::put(key.clone(), value.clone(), 0))
+                .map(|_| requests::put(settings.place.key(&key), value.clone(), 0))
                 .collect(),
             ..TxnRequest::default()
         });

@@ -1,4 +1,4 @@
-//! `txn-mixed`: transactions with either one put, or one read from the start of all keys.
+//! `txn-mixed`: transactions with either one put, or one read from the start of the run's keys.
 
 use std::cell::RefCell;
 
@@ -20,7 +20,7 @@ use crate::{
 pub struct MixedLoad {
     /// Reads for each write.
     pub reads_per_write: f64,
-    /// End of the range to read; without effect under the name benchmark, as in etcd.
+    /// End of the range to read, after the prefix; without effect under the name benchmark, as in etcd.
     pub end_key: String,
     /// Read this many keys at most, 0 for all.
     pub limit: i64,
@@ -45,10 +45,10 @@ impl MixedLoad {
         let mut range = RangeRequest {
             limit: self.limit,
             serializable: self.consistency == Consistency::Serializable,
-            ..requests::with_prefix("")
+            ..requests::with_prefix(&settings.place.prefix)
         };
         if !self.end_key.is_empty() && !settings.as_benchmark {
-            range.range_end = self.end_key.clone().into();
+            range.range_end = settings.place.key(&self.end_key);
         }
         let reads = RefCell::new(Tally::default());
         let writes = RefCell::new(Tally::default());
@@ -59,7 +59,8 @@ impl MixedLoad {
             let op = if is_read {
                 requests::get(range.clone())
             } else {
-                requests::put(space.key(ticket.step % space.keys()), value.clone(), 0)
+                let name = space.key(ticket.step % space.keys());
+                requests::put(settings.place.key(name), value.clone(), 0)
             };
             let txn = TxnRequest {
                 success: vec![op],

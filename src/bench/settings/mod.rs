@@ -3,4 +3,5 @@
 pub(crate) mod endpoint;
 pub(crate) mod limits;
 pub(crate) mod pace;
+pub(crate) mod place;
 pub(crate) mod run;

@@ -12,6 +12,7 @@ use crate::{
         endpoint::Endpoint,
         limits::{check_count, check_rate},
         pace::Pace,
+        place::Place,
     },
 };
 
@@ -44,6 +45,8 @@ pub struct Settings {
     pub dial_timeout: Duration,
     /// Whether a connection that fails is tried again within that time.
     pub dials_again: bool,
+    /// Where the keys are, and whether they stay.
+    pub place: Place,
     /// Seed for random keys and values.
     pub seed: u64,
     /// Whether keys and defaults are those of etcd's tool `benchmark`.

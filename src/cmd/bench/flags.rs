@@ -4,7 +4,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::{Context, bail};
 use clap::ValueEnum;
-use quorate_bench::{Endpoint, Pace, Rounds, Settings};
+use quorate_bench::{Endpoint, Pace, Place, Rounds, Settings};
 use quorate_client::gotext::parse_nanos;
 use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 use quorate_proto::etcdserverpb::AuthenticateRequest;
@@ -178,7 +178,7 @@ pub(crate) enum ReportFormat {
 
 impl Shared {
     /// Returns the settings for `--endpoints`. `total_default` applies if the flags set no end.
-    pub(crate) fn settings(&self, total_default: u64) -> anyhow::Result<Settings> {
+    pub(crate) fn settings(&self, total_default: u64, place: Place) -> anyhow::Result<Settings> {
         let dial_timeout = match self.dial_timeout {
             None => DIAL_TIMEOUT_DEFAULT,
             Some(Duration::ZERO) => self.timeout,
@@ -196,6 +196,7 @@ impl Shared {
             timeout: self.timeout,
             dial_timeout,
             dials_again: self.dial_timeout.is_some(),
+            place,
             seed: self.seed,
             as_benchmark: self.as_benchmark,
             server_pids: self.server_pid.clone(),

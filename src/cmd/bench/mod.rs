@@ -139,7 +139,8 @@ fn measure(cli: &Cli) -> anyhow::Result<Results> {
             return Ok(Results::Suite(suite));
         }
     };
-    let settings = shared.settings(operation.total_default())?;
+    let place = operation.place(shared.as_benchmark)?;
+    let settings = shared.settings(operation.total_default(), place)?;
     let load = operation.clone().into_load()?;
     if shared.vs.is_empty() {
         let report = quorate_bench::run(&load, settings)?;
@@ -165,7 +166,10 @@ fn verdict(report: &Report) -> Option<String> {
         )),
         // Its purpose is the data, not the measurement.
         None if report.operation == "load" && (report.interrupted || report.figures.errors > 0) => {
-            Some("the store has only a part of the keys; run the command again".to_owned())
+            Some(
+                "the store has only a part of the keys; run the command again with --overwrite"
+                    .to_owned(),
+            )
         }
         None => None,
     }

@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use anyhow::bail;
 use clap::Parser;
-use quorate_bench::{GoClient, Job, Load, SuiteLoad, SuitePlan};
+use quorate_bench::{GoClient, Job, Load, Place, SuiteLoad, SuitePlan, Usage};
 
 use crate::cmd::bench::{
     flags::Shared,
@@ -91,6 +91,7 @@ const LOADS: [(&str, &str); 33] = [
 
 /// Writes the keys for the loads that read.
 const FILL: &str = "load --total 1000 --val-size 256 --clients 100";
+const OBJECTS_PREFIX: &str = "/quorate-objects/";
 /// Long rounds would fill the default space quota of 2 GiB. This one is 32 GiB.
 const QUOTA: &str = "--quota-backend-bytes=34359738368";
 
@@ -206,8 +207,17 @@ fn parse(arguments: &str) -> Result<Benchmark, clap::Error> {
 }
 
 fn into_job(Benchmark { shared, operation }: Benchmark) -> anyhow::Result<Job> {
+    // The servers belong to the suite, and the loads on objects share theirs.
+    let place = match operation {
+        OperationArgs::Kubernetes(_) => operation.place(false)?,
+        OperationArgs::Objects(_) => Place {
+            prefix: OBJECTS_PREFIX.to_owned(),
+            usage: Usage::Shared,
+        },
+        _ => Place::without_prefix(),
+    };
     Ok(Job {
-        settings: shared.settings(operation.total_default())?,
+        settings: shared.settings(operation.total_default(), place)?,
         load: operation.into_load()?,
     })
 }

@@ -65,7 +65,8 @@ async fn gets_from_the_cache_wait_for_progress() {
 #[tokio::test]
 async fn updates_of_objects_reach_each_watcher() {
     let cluster = Cluster::single().await;
-    let load = "objects update --objects=20 --versions=1 --total=30 --watchers=2 --encrypted";
+    let load =
+        "objects update --objects=20 --versions=1 --total=30 --watchers=2 --encrypted --keep";
     let report = json(&mut bench(&cluster, load)).await;
     assert_eq!(report["error_distribution"], serde_json::json!({}));
     assert_eq!(report["parts"][0]["requests"], 60);
@@ -95,7 +96,7 @@ async fn kubernetes_profile_sends_its_mix_and_cleans_up() {
     let left = range_all(&mut clients).await.unwrap();
     assert_eq!(
         (left.count, header_revision(&left.header)),
-        (0, 1 + 8 + 82 + 1)
+        (0, 1 + 8 + 82 + 2)
     );
 
     let endless = Running::start(&mut bench(
@@ -124,7 +125,7 @@ async fn kubernetes_objects_compress_moderately_and_are_never_overwritten() {
     let mut command = bench(&cluster, "kubernetes --nodes=2 --pods=20 --total=1 --keep");
     stdout(&mut command).await;
     let refusal =
-        "Error: prefix \"/quorate-bench/\" has keys: give another --prefix, or delete them\n";
+        "Error: prefix \"/quorate-bench/\" has keys: give another --prefix, or --overwrite\n";
     assert_eq!(
         run(&mut command).await,
         (1, String::new(), refusal.to_owned())
@@ -171,7 +172,7 @@ async fn user_logs_in_again_when_the_token_is_refused() {
 
     let load = Running::start(&mut bench(
         &cluster,
-        "put --duration=1h --rate=100 --user=root:pw -ojson",
+        "put --no-prefix --duration=1h --rate=100 --user=root:pw -ojson",
     ));
     let wait_for_put = async || {
         wait_until("the load writes", async || {
@@ -216,12 +217,12 @@ async fn load_fails_unless_it_has_put_all_keys() {
         &["quota", "set", "0", "--keys=5"],
     ))
     .await;
-    let (code, _, error) = run(&mut bench(&cluster, "load --total=10")).await;
+    let (code, _, error) = run(&mut bench(&cluster, "load --total=10 --no-prefix")).await;
     assert_eq!(
         (code, error.as_str()),
         (
             1,
-            "Error: the store has only a part of the keys; run the command again\n"
+            "Error: the store has only a part of the keys; run the command again with --overwrite\n"
         )
     );
 }

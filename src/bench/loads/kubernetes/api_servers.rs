@@ -4,7 +4,6 @@
 //! 2. Each API server lists both kinds in pages, and watches them from the revision of its list.
 //! 3. The clients send the requests of [`MIX`]. Every write is a transaction that compares the
 //!    revision of its key. A pod is created, bound, started, marked for deletion and deleted.
-//! 4. The prefix is deleted.
 //!
 //! Source of [`KubernetesLoad::has_cached_gets`]: `k8s.io/apiserver` 0.38.0, `pkg/storage/cacher`.
 
@@ -14,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, bail};
 use bytes::Bytes;
 use quorate_client::rpc_error::LEASE_NOT_FOUND;
 use quorate_proto::etcdserverpb::{
@@ -47,7 +46,7 @@ use crate::{
     },
     measure::{event_delays::Delays, tally::Tally, usage::Meter},
     report::round::{Part, Report},
-    settings::{limits::check_count, run::Settings},
+    settings::{limits::check_count, place::Usage, run::Settings},
 };
 
 /// The kinds of requests, with their names and their shares in percent. The shares are those of a
@@ -108,10 +107,6 @@ pub struct KubernetesLoad {
     pub has_cached_gets: bool,
     /// Store values that do not compress, as an API server with encryption at rest does.
     pub is_encrypted: bool,
-    /// Prefix for the objects; it must have no keys.
-    pub prefix: String,
-    /// Keep the objects instead of deleting the prefix afterwards.
-    pub keep: bool,
     /// Compactions during the run.
     pub compaction: Compaction,
 }
@@ -136,6 +131,7 @@ struct Share {
 struct Cluster<'a> {
     load: &'a KubernetesLoad,
     pool: &'a Pool,
+    prefix: &'a str,
     seed: u64,
     pods: Vec<Cell<Pod>>,
     /// The revision of each object's key. It is locked during a write.
@@ -151,31 +147,15 @@ struct Cluster<'a> {
 }
 
 impl KubernetesLoad {
-    /// Runs the load, and then removes its objects unless `keep` is set. Fails if the prefix
-    /// already has keys.
+    /// Runs the load, and then revokes its leases unless the objects stay.
     pub(crate) async fn run(&self, pool: &Pool, settings: &Settings) -> anyhow::Result<Report> {
         check_count("--nodes", self.nodes, OBJECTS_MAX)?;
         check_count("--pods", self.pods, OBJECTS_MAX)?;
         check_count("--api-servers", self.api_servers, API_SERVERS_MAX)?;
-        let prefix = &self.prefix;
-        ensure!(!prefix.is_empty(), "--prefix must not be empty");
-        let found: RangeResponse = pool
-            .call(
-                0,
-                method::RANGE,
-                &RangeRequest {
-                    limit: 1,
-                    ..requests::with_prefix(prefix)
-                },
-            )
-            .await?;
-        ensure!(
-            found.kvs.is_empty(),
-            "prefix {prefix:?} has keys: give another --prefix, or delete them"
-        );
         let cluster = Cluster {
             load: self,
             pool,
+            prefix: &settings.place.prefix,
             seed: settings.seed,
             pods: (0..self.pods)
                 .map(|n| Cell::new(Pod::running(settings.seed, n as u64, self.nodes as u64)))
@@ -191,12 +171,10 @@ impl KubernetesLoad {
             .compaction
             .during(pool, Box::pin(cluster.measure(settings)))
             .await;
-        if !self.keep
-            && let Err(failure) = cluster.remove().await
+        if settings.place.usage == Usage::Temporary
+            && let Err(failure) = cluster.revoke_leases().await
         {
-            note(format_args!(
-                "Warning: cannot remove the objects below {prefix}: {failure}"
-            ));
+            note(format_args!("Warning: cannot revoke the leases: {failure}"));
         }
         report
     }
@@ -284,7 +262,7 @@ impl Cluster<'_> {
         let started = Instant::now();
         for server in 0..self.load.api_servers {
             for kind in ["pods", "leases"] {
-                let range = requests::with_prefix(&format!("{}{kind}/", self.load.prefix));
+                let range = requests::with_prefix(&format!("{}{kind}/", self.prefix));
                 let sent = Instant::now();
                 let start_revision =
                     requests::list(self.pool, server, range.clone(), requests::CACHE_PAGE_KEYS)
@@ -342,11 +320,8 @@ impl Cluster<'_> {
             }
             RequestKind::GetPod => self.get_pod(client, pod).await,
             RequestKind::ListPods => {
-                let range = requests::with_prefix(&format!(
-                    "{}pods/{}/",
-                    self.load.prefix,
-                    pod.namespace()
-                ));
+                let range =
+                    requests::with_prefix(&format!("{}pods/{}/", self.prefix, pod.namespace()));
                 requests::list(self.pool, client, range, PAGE_KEYS)
                     .await
                     .map(drop)
@@ -460,15 +435,8 @@ impl Cluster<'_> {
         Ok(lease.id)
     }
 
-    /// Deletes all objects and revokes their leases.
-    async fn remove(&self) -> Result<(), Failure> {
-        self.pool
-            .send(
-                0,
-                method::DELETE,
-                &requests::deletion(requests::with_prefix(&self.load.prefix)),
-            )
-            .await?;
+    /// Revokes the leases of the event objects.
+    async fn revoke_leases(&self) -> Result<(), Failure> {
         for &(_, id) in self.leases.lock().await.iter() {
             match self
                 .pool
@@ -491,6 +459,6 @@ impl Cluster<'_> {
     }
 
     fn key(&self, path: &str) -> Bytes {
-        format!("{}{path}", self.load.prefix).into()
+        format!("{}{path}", self.prefix).into()
     }
 }

@@ -1,7 +1,7 @@
 //! `objects`: one operation on many stored objects, as a Kubernetes cluster runs it all day.
 //!
 //! The objects are in 100 folders. A run first writes those that are missing, which is not
-//! measured, and it leaves them for the next run.
+//! measured.
 
 use std::{cell::RefCell, collections::HashMap, time::Duration};
 
@@ -25,6 +25,7 @@ use crate::{
         names::digest,
         objects::Pod,
     },
+    loads::occupancy,
     measure::{event_delays::Delays, usage::Meter},
     report::round::{Part, Report},
     settings::{
@@ -34,7 +35,6 @@ use crate::{
     },
 };
 
-const PREFIX: &str = "/quorate-objects/pods/";
 const FOLDERS: usize = 100;
 /// The objects belong to this many deployments.
 const DEPLOYMENTS: usize = 1000;
@@ -63,6 +63,8 @@ pub struct ObjectsLoad {
     pub prev_kv: bool,
     /// Compactions during [`ObjectsOperation::Update`].
     pub compaction: Compaction,
+    /// Whether [`ObjectsOperation::Compact`] may remove the history of keys outside the prefix.
+    pub compacts_all: bool,
 }
 
 /// The objects that a server must have.
@@ -144,7 +146,8 @@ impl ObjectsLoad {
         let operation = self.operation;
         check_count("--objects", objects.count, OBJECTS_MAX)?;
         check_count("--versions", objects.versions, OBJECTS_MAX)?;
-        check_sizes(PREFIX.len(), objects.object_size)?;
+        let prefix = &directory(settings);
+        check_sizes(prefix.len(), objects.object_size)?;
         ensure!(
             operation == ObjectsOperation::Update
                 || (self.watchers == 0 && self.compaction.interval.is_zero()),
@@ -154,9 +157,16 @@ impl ObjectsLoad {
             self.watchers > 0 || !self.prev_kv,
             "--prev-kv needs --watchers"
         );
+        if operation == ObjectsOperation::Compact && !self.compacts_all {
+            ensure!(
+                occupancy::count(pool, "").await? == occupancy::count(pool, prefix).await?,
+                "a compaction would remove the history of the other keys in the store: give \
+                 --compact-all if that is meant"
+            );
+        }
         if operation != ObjectsOperation::Create {
             objects
-                .write_missing(pool)
+                .write_missing(pool, prefix)
                 .await
                 .context("cannot write the objects")?;
         }
@@ -167,7 +177,7 @@ impl ObjectsLoad {
             pool.send(
                 0,
                 method::DELETE,
-                &requests::deletion(requests::with_prefix(PREFIX)),
+                &requests::deletion(requests::with_prefix(prefix)),
             )
             .await?;
             tokio::time::sleep(SETTLING).await;
@@ -182,7 +192,7 @@ impl ObjectsLoad {
             }
             _ => {
                 return measure_steps(&name, pool, settings, &|n, at| {
-                    Box::pin(self.send(pool, n, at.step as usize))
+                    Box::pin(self.send(pool, prefix, n, at.step as usize))
                 })
                 .await;
             }
@@ -194,7 +204,7 @@ impl ObjectsLoad {
             ..settings.pace
         };
         let run = drive_steps(pace, settings.clients, &settings.title, &|n, at| {
-            Box::pin(self.send(pool, n, at.step as usize))
+            Box::pin(self.send(pool, prefix, n, at.step as usize))
         })
         .await?;
         tokio::time::sleep(SETTLING).await;
@@ -209,9 +219,10 @@ impl ObjectsLoad {
 
     /// Updates random objects, while the watchers receive each change.
     async fn update(&self, name: &str, pool: &Pool, settings: &Settings) -> anyhow::Result<Report> {
+        let prefix = &directory(settings);
         let mut streams = Vec::new();
         for watcher in 0..self.watchers {
-            let RangeRequest { key, range_end, .. } = requests::with_prefix(PREFIX);
+            let RangeRequest { key, range_end, .. } = requests::with_prefix(prefix);
             let mut stream = WatchStream::open(pool, watcher).await?;
             let everything = WatchCreateRequest {
                 key,
@@ -226,7 +237,7 @@ impl ObjectsLoad {
         let update = &async |client: usize, ticket: Ticket| {
             let random = draw(settings.seed, ticket.step) as usize;
             let n = random % self.objects.count;
-            let key = key(n);
+            let key = key(prefix, n);
             let txn = TxnRequest {
                 compare: vec![requests::modified(key.clone(), CompareResult::Greater, 0)],
                 success: vec![requests::put(key.clone(), self.objects.value(n, random), 0)],
@@ -262,17 +273,27 @@ impl ObjectsLoad {
     }
 
     /// Sends request number `step`.
-    async fn send(&self, pool: &Pool, client: usize, step: usize) -> Result<(), Failure> {
+    async fn send(
+        &self,
+        pool: &Pool,
+        prefix: &str,
+        client: usize,
+        step: usize,
+    ) -> Result<(), Failure> {
         let objects = self.objects;
-        let all = requests::with_prefix(PREFIX);
+        let all = requests::with_prefix(prefix);
         let get = async |request: RangeRequest| {
             pool.call::<RangeResponse>(client, method::RANGE, &request)
                 .await
         };
         let range = match self.operation {
             ObjectsOperation::Create => {
-                let compare = vec![requests::modified(key(step), CompareResult::Equal, 0)];
-                let success = vec![requests::put(key(step), objects.value(step, 0), 0)];
+                let compare = vec![requests::modified(
+                    key(prefix, step),
+                    CompareResult::Equal,
+                    0,
+                )];
+                let success = vec![requests::put(key(prefix, step), objects.value(step, 0), 0)];
                 return pool
                     .send(
                         client,
@@ -292,23 +313,23 @@ impl ObjectsLoad {
             },
             ObjectsOperation::First => RangeRequest { limit: 1, ..all },
             ObjectsOperation::Page => RangeRequest {
-                key: folder(step).key,
+                key: folder(prefix, step).key,
                 limit: PAGE_KEYS,
                 ..all
             },
             ObjectsOperation::Pages => {
                 return requests::list(pool, client, all, PAGE_KEYS).await.map(drop);
             }
-            ObjectsOperation::Folder => folder(step),
+            ObjectsOperation::Folder => folder(prefix, step),
             ObjectsOperation::Keys => RangeRequest {
                 keys_only: true,
                 ..all
             },
             ObjectsOperation::Deleted => all,
             ObjectsOperation::KeyHistory => {
-                let keys =
-                    (0..WATCHES).map(|n| requests::one_key(key(n * objects.count / WATCHES)));
-                let start = get(requests::one_key(key(0)))
+                let keys = (0..WATCHES)
+                    .map(|n| requests::one_key(key(prefix, n * objects.count / WATCHES)));
+                let start = get(requests::one_key(key(prefix, 0)))
                     .await?
                     .kvs
                     .first()
@@ -319,11 +340,12 @@ impl ObjectsLoad {
                 // The history begins with the first object of a transaction.
                 let first = objects.count.saturating_sub(RECENT_OBJECTS) / objects.txn_keys()
                     * objects.txn_keys();
-                let start = requests::mod_revision(&get(requests::one_key(key(first))).await?);
+                let start =
+                    requests::mod_revision(&get(requests::one_key(key(prefix, first))).await?);
                 return watch(
                     pool,
                     client,
-                    (0..FOLDERS).map(folder),
+                    (0..FOLDERS).map(|n| folder(prefix, n)),
                     start,
                     objects.count - first,
                 )
@@ -335,7 +357,8 @@ impl ObjectsLoad {
                     .await;
             }
             ObjectsOperation::Compact => {
-                let revision = requests::revision(&get(requests::one_key(key(0))).await?.header);
+                let revision =
+                    requests::revision(&get(requests::one_key(key(prefix, 0))).await?.header);
                 return pool
                     .send(
                         client,
@@ -354,9 +377,13 @@ impl ObjectsLoad {
 
 impl StoredObjects {
     /// Writes all objects in order, until the last one has all its versions.
-    async fn write_missing(self, pool: &Pool) -> anyhow::Result<()> {
+    async fn write_missing(self, pool: &Pool, prefix: &str) -> anyhow::Result<()> {
         let last: RangeResponse = pool
-            .call(0, method::RANGE, &requests::one_key(key(self.count - 1)))
+            .call(
+                0,
+                method::RANGE,
+                &requests::one_key(key(prefix, self.count - 1)),
+            )
             .await?;
         let stored_versions = last.kvs.first().map_or(0, |kv| kv.version as usize);
         let versions = stored_versions..self.versions;
@@ -366,7 +393,7 @@ impl StoredObjects {
             let version = versions.start + step / txns;
             let numbers = (first..self.count).take(self.txn_keys());
             let success = numbers
-                .map(|n| requests::put(key(n), self.value(n, version), 0))
+                .map(|n| requests::put(key(prefix, n), self.value(n, version), 0))
                 .collect();
             pool.send(
                 0,
@@ -425,18 +452,23 @@ fn shared_value(deployment: usize, bytes: usize) -> Bytes {
     pods.slice(pods.len() - bytes..)
 }
 
+/// Returns the prefix of all objects.
+fn directory(settings: &Settings) -> String {
+    format!("{}pods/", settings.place.prefix)
+}
+
 /// Returns the key of object `n`. The checksum scatters the keys within their folder.
-fn key(n: usize) -> Bytes {
+fn key(prefix: &str, n: usize) -> Bytes {
     format!(
-        "{PREFIX}folder-{:02}/pod-{:08x}-{n}",
+        "{prefix}folder-{:02}/pod-{:08x}-{n}",
         n % FOLDERS,
         crc32c::crc32c(&n.to_le_bytes())
     )
     .into()
 }
 
-fn folder(n: usize) -> RangeRequest {
-    requests::with_prefix(&format!("{PREFIX}folder-{:02}/", n % FOLDERS))
+fn folder(prefix: &str, n: usize) -> RangeRequest {
+    requests::with_prefix(&format!("{prefix}folder-{:02}/", n % FOLDERS))
 }
 
 /// Watches these ranges from a revision on, until this many events have arrived.

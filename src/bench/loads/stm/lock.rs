@@ -25,6 +25,7 @@ const LEASES_AT_ONCE: usize = 100;
 
 pub(crate) struct Lock<'a> {
     pool: &'a Pool,
+    name: String,
     /// The lease id of each client.
     leases: Vec<i64>,
     uses_service: bool,
@@ -34,6 +35,7 @@ impl<'a> Lock<'a> {
     /// Grants the leases. With `uses_service`, the server waits for the lock instead of the client.
     pub(crate) async fn new(
         pool: &'a Pool,
+        prefix: &str,
         clients: usize,
         uses_service: bool,
     ) -> Result<Self, Failure> {
@@ -50,6 +52,7 @@ impl<'a> Lock<'a> {
             .await?;
         Ok(Lock {
             pool,
+            name: format!("{prefix}{NAME}"),
             leases,
             uses_service,
         })
@@ -91,7 +94,7 @@ impl<'a> Lock<'a> {
         client: usize,
         work: impl Future<Output = Result<(), Failure>>,
     ) -> Result<(), Failure> {
-        let key = Bytes::from(format!("{NAME}/{:x}", self.leases[client]));
+        let key = Bytes::from(format!("{}/{:x}", self.name, self.leases[client]));
         let outcome =
             match tokio::time::timeout(self.pool.timeout, self.lock(client, key.clone())).await {
                 Ok(Ok(())) => work.await,
@@ -124,7 +127,7 @@ impl<'a> Lock<'a> {
                     client,
                     method::LOCK,
                     &LockRequest {
-                        name: NAME.into(),
+                        name: self.name.clone().into(),
                         lease,
                     },
                 )
@@ -136,7 +139,7 @@ impl<'a> Lock<'a> {
             max_mod_revision,
             sort_target: SortTarget::Mod.into(),
             sort_order: SortOrder::Descend.into(),
-            ..requests::with_prefix(&format!("{NAME}/"))
+            ..requests::with_prefix(&format!("{}/", self.name))
         };
         let success = vec![
             requests::get(newest(0)),

@@ -88,7 +88,7 @@ impl StmLoad {
             );
             let keys: Vec<Bytes> = numbers
                 .iter()
-                .map(|number| space.key(number as u64))
+                .map(|number| settings.place.key(space.key(number as u64)))
                 .collect();
             let commit = self.commit(pool, client, &keys, random_value(self.value_size, seed));
             tokio::time::timeout(settings.timeout, commit)
@@ -103,7 +103,7 @@ impl StmLoad {
         }
 
         let uses_service = self.locker == Locker::Service;
-        let lock = &Lock::new(pool, settings.clients, uses_service)
+        let lock = &Lock::new(pool, &settings.place.prefix, settings.clients, uses_service)
             .await
             .context("cannot grant the leases")?;
         let run = async {

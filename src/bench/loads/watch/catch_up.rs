@@ -3,6 +3,7 @@
 use std::{cell::Cell, time::Instant};
 
 use anyhow::Context;
+use bytes::Bytes;
 use futures_util::{TryStreamExt, stream::FuturesUnordered};
 use quorate_proto::etcdserverpb::{PutRequest, PutResponse, RangeRequest, WatchCreateRequest};
 
@@ -38,8 +39,9 @@ impl WatchGetLoad {
         check_count("--watchers", self.watchers, COUNT_MAX)?;
         check_count("--streams", self.streams, STREAMS_MAX)?;
         check_count("--events", self.events, COUNT_MAX)?;
+        let key = settings.place.key(WATCHED_KEY);
         let first = self
-            .write_events(pool)
+            .write_events(pool, &key)
             .await
             .context("cannot write the events")?;
         // With a separate connection, the reads do not queue behind events.
@@ -48,7 +50,7 @@ impl WatchGetLoad {
             .method_client(0, method::RANGE);
         let request = frame(&RangeRequest {
             serializable: true,
-            ..requests::one_key("abc".into())
+            ..requests::one_key(settings.place.key("abc"))
         });
 
         let meter = Meter::start(pool, settings).await?;
@@ -57,7 +59,7 @@ impl WatchGetLoad {
         let is_done = Cell::new(false);
         let watch = async {
             let streams: FuturesUnordered<_> = (0..self.streams)
-                .map(|n| self.catch_up(pool, n, first))
+                .map(|n| self.catch_up(pool, n, &key, first))
                 .collect();
             let interrupted = tokio::select! {
                 outcome = streams.try_collect::<()>() => outcome.map(|()| false),
@@ -85,11 +87,11 @@ impl WatchGetLoad {
     }
 
     /// Writes the past events. Returns the revision of the first one.
-    async fn write_events(&self, pool: &Pool) -> Result<i64, Failure> {
+    async fn write_events(&self, pool: &Pool, key: &Bytes) -> Result<i64, Failure> {
         let mut first = i64::MAX;
         for event in 0..self.events {
             let put = PutRequest {
-                key: WATCHED_KEY.into(),
+                key: key.clone(),
                 value: event.to_string().into(),
                 ..PutRequest::default()
             };
@@ -100,13 +102,19 @@ impl WatchGetLoad {
     }
 
     /// Creates the share of the watchers of stream `n`, and waits for all their past events.
-    async fn catch_up(&self, pool: &Pool, n: usize, start_revision: i64) -> Result<(), Failure> {
+    async fn catch_up(
+        &self,
+        pool: &Pool,
+        n: usize,
+        key: &Bytes,
+        start_revision: i64,
+    ) -> Result<(), Failure> {
         let watchers = (n..self.watchers).step_by(self.streams).count();
         let mut stream = WatchStream::open(pool, n).await?;
         for _ in 0..watchers {
             stream
                 .create(WatchCreateRequest {
-                    key: WATCHED_KEY.into(),
+                    key: key.clone(),
                     start_revision,
                     ..Default::default()
                 })

@@ -56,7 +56,8 @@ impl WatchLatencyLoad {
             self.watchers_per_stream,
             WATCHERS_PER_STREAM_MAX,
         )?;
-        let key = settings.key_space(1, self.key_size)?.key(0);
+        let name = settings.key_space(1, self.key_size)?.key(0);
+        let key = settings.place.key(name);
         let mut streams = Vec::new();
         for n in 0..self.streams {
             let mut stream = WatchStream::open(pool, n).await?;

@@ -176,7 +176,7 @@ impl WatchLoad {
         for watcher in 0..self.watchers_per_stream {
             let number = watched.number(n * self.watchers_per_stream + watcher);
             let create = WatchCreateRequest {
-                key: watched.space.key(number),
+                key: settings.place.key(watched.space.key(number)),
                 ..WatchCreateRequest::default()
             };
             let begun = Instant::now();
@@ -348,8 +348,8 @@ impl<'a> WatchedPuts<'a> {
             *watchers.entry(watched.number(watcher)).or_default() += 1;
         }
         let value = random_value(args.value_size, settings.seed);
-        let put = |key, value| PutRequest {
-            key,
+        let put = |name: Bytes, value| PutRequest {
+            key: settings.place.key(name),
             value,
             ..PutRequest::default()
         };

@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 
-use crate::cmd::bench::loads::options::CompactArgs;
+use crate::cmd::bench::loads::{options::CompactArgs, place::PlaceArgs};
 
 /// Act as the API servers of a Kubernetes cluster: node leases, pod churn, lists and watches
 #[derive(clap::Args, Clone, Debug)]
@@ -25,14 +25,10 @@ pub(crate) struct KubernetesArgs {
     /// Store values that do not compress, as an API server with encryption at rest does
     #[arg(long)]
     encrypted: bool,
-    /// Prefix for the objects; it must have no keys
-    #[arg(long, default_value = "/quorate-bench/")]
-    prefix: String,
-    /// Keep the objects instead of deleting the prefix afterwards
-    #[arg(long)]
-    keep: bool,
     #[command(flatten)]
     compaction: CompactArgs,
+    #[command(flatten)]
+    pub place: PlaceArgs,
 }
 
 impl From<KubernetesArgs> for quorate_bench::KubernetesLoad {
@@ -43,8 +39,6 @@ impl From<KubernetesArgs> for quorate_bench::KubernetesLoad {
             api_servers: args.api_servers,
             has_cached_gets: args.cached_gets,
             is_encrypted: args.encrypted,
-            prefix: args.prefix,
-            keep: args.keep,
             compaction: args.compaction.into(),
         }
     }
@@ -54,7 +48,7 @@ impl From<KubernetesArgs> for quorate_bench::KubernetesLoad {
 #[derive(clap::Args, Clone, Debug)]
 #[command(
     after_help = "Examples:\n  quorate bench objects pages --objects 500000 --duration 10s\n\n\
-                        The objects stay below /quorate-objects/ for the next run."
+                        With --keep the objects stay, and the next run uses them with --overwrite."
 )]
 pub(crate) struct StoredArgs {
     /// What each request does
@@ -68,8 +62,13 @@ pub(crate) struct StoredArgs {
     /// Those watchers also get the previous values, as an API server does
     #[arg(long)]
     prev_kv: bool,
+    /// Let `compact` remove the history of keys outside the prefix too
+    #[arg(long)]
+    compact_all: bool,
     #[command(flatten)]
     compaction: CompactArgs,
+    #[command(flatten)]
+    pub place: PlaceArgs,
 }
 
 impl From<StoredArgs> for quorate_bench::ObjectsLoad {
@@ -79,6 +78,7 @@ impl From<StoredArgs> for quorate_bench::ObjectsLoad {
             objects: args.objects.into(),
             watchers: args.watchers,
             prev_kv: args.prev_kv,
+            compacts_all: args.compact_all,
             compaction: args.compaction.into(),
         }
     }

@@ -1,8 +1,12 @@
 //! The arguments of `put`, `load` and `range`.
 
 use clap::ArgAction;
+use quorate_bench::{Place, Usage};
 
-use crate::cmd::bench::loads::options::{CompactArgs, Consistency, KeyArgs, SizeArgs};
+use crate::cmd::bench::loads::{
+    options::{CompactArgs, Consistency, KeyArgs, SizeArgs},
+    place::{PREFIX_DEFAULT, PlaceArgs},
+};
 
 /// Put one key in each request
 #[derive(clap::Args, Clone, Debug)]
@@ -16,6 +20,8 @@ pub(crate) struct PutArgs {
     /// Afterwards measure how long the first endpoint takes to hash its keys
     #[arg(long)]
     check_hashkv: bool,
+    #[command(flatten)]
+    pub place: PlaceArgs,
 }
 
 impl From<PutArgs> for quorate_bench::PutLoad {
@@ -30,10 +36,14 @@ impl From<PutArgs> for quorate_bench::PutLoad {
 }
 
 /// Fill the store: put each of --total different keys once, in random order
+///
+/// The keys stay, as with --keep, so that `bench range` can read them.
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct LoadArgs {
     #[command(flatten)]
     sizes: SizeArgs,
+    #[command(flatten)]
+    pub place: PlaceArgs,
 }
 
 impl From<LoadArgs> for quorate_bench::FillLoad {
@@ -86,11 +96,24 @@ pub(crate) struct RangeArgs {
     /// Get the range as a stream (etcd 3.7 and later)
     #[arg(long)]
     stream: bool,
+    /// Prefix of the key space, as given to `load`; empty for none
+    #[arg(long, value_name = "PREFIX", default_value = PREFIX_DEFAULT, conflicts_with_all = ["key", "prefix"])]
+    key_space_prefix: String,
     /// Size of each key of the key space in bytes
     #[arg(long, default_value_t = 8)]
     key_size: usize,
     #[command(flatten)]
     keys: KeyArgs,
+}
+
+impl RangeArgs {
+    /// Returns the place of the key space.
+    pub(super) fn place(&self) -> Place {
+        Place {
+            prefix: self.key_space_prefix.clone(),
+            usage: Usage::Shared,
+        }
+    }
 }
 
 impl From<RangeArgs> for quorate_bench::RangeLoad {

@@ -5,10 +5,11 @@ mod kv;
 mod lease;
 mod mvcc;
 mod options;
+mod place;
 mod txn;
 mod watch;
 
-use quorate_bench::Load;
+use quorate_bench::{Load, Place};
 
 use crate::cmd::bench::{
     flags::Shared,
@@ -64,6 +65,25 @@ impl OperationArgs {
             Self::Mvcc(_) => 100,
             _ => 10_000,
         }
+    }
+
+    /// Returns where the load has its keys.
+    pub(crate) fn place(&self, as_benchmark: bool) -> anyhow::Result<Place> {
+        Ok(match self {
+            Self::Put(PutArgs { place, .. })
+            | Self::Txn(TxnArgs { place, .. })
+            | Self::TxnMixed(MixedArgs { place, .. })
+            | Self::Stm(StmArgs { place, .. })
+            | Self::Watch(WatchArgs { place, .. })
+            | Self::WatchGet(WatchGetArgs { place, .. })
+            | Self::WatchLatency(LatencyArgs { place, .. }) => place.of_keys(as_benchmark),
+            Self::Load(LoadArgs { place, .. }) => place.kept().of_keys(as_benchmark),
+            Self::Kubernetes(KubernetesArgs { place, .. })
+            | Self::Objects(StoredArgs { place, .. }) => place.of_objects()?,
+            Self::Range(args) => args.place(),
+            // These loads have no keys in a cluster.
+            Self::Lease(_) | Self::Login(_) | Self::Mvcc(_) => Place::without_prefix(),
+        })
     }
 
     pub(crate) fn into_load(self) -> anyhow::Result<Load> {

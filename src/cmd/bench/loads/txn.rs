@@ -2,7 +2,10 @@
 
 use clap::ValueEnum;
 
-use crate::cmd::bench::loads::options::{Consistency, KeyArgs, SizeArgs};
+use crate::cmd::bench::loads::{
+    options::{Consistency, KeyArgs, SizeArgs},
+    place::PlaceArgs,
+};
 
 /// Put several keys in each transaction
 #[derive(clap::Args, Clone, Debug)]
@@ -14,6 +17,8 @@ pub(crate) struct TxnArgs {
     keys: KeyArgs,
     #[command(flatten)]
     sizes: SizeArgs,
+    #[command(flatten)]
+    pub place: PlaceArgs,
 }
 
 impl From<TxnArgs> for quorate_bench::TxnLoad {
@@ -34,7 +39,7 @@ pub(crate) struct MixedArgs {
     /// Reads for each write
     #[arg(long, default_value_t = 1.0)]
     rw_ratio: f64,
-    /// End of the range to read; without effect under the name benchmark, as in etcd
+    /// End of the range to read, after the prefix; without effect under the name benchmark, as in etcd
     #[arg(long, default_value = "", hide_default_value = true)]
     end_key: String,
     /// Read this many keys at most, 0 for all
@@ -48,6 +53,8 @@ pub(crate) struct MixedArgs {
     key_space_size: u64,
     #[command(flatten)]
     sizes: SizeArgs,
+    #[command(flatten)]
+    pub place: PlaceArgs,
 }
 
 impl From<MixedArgs> for quorate_bench::MixedLoad {
@@ -85,6 +92,8 @@ pub(crate) struct StmArgs {
     /// Size of each value in bytes
     #[arg(long, default_value_t = 8)]
     val_size: usize,
+    #[command(flatten)]
+    pub place: PlaceArgs,
 }
 
 impl From<StmArgs> for quorate_bench::StmLoad {

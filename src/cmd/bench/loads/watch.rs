@@ -1,5 +1,7 @@
 //! The arguments of `watch`, `watch-get` and `watch-latency`.
 
+use crate::cmd::bench::loads::place::PlaceArgs;
+
 /// Put to watched keys and count the received events
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct WatchArgs {
@@ -31,6 +33,8 @@ pub(crate) struct WatchArgs {
     /// Size of each value in bytes, 8 or more
     #[arg(long, default_value_t = 8)]
     val_size: usize,
+    #[command(flatten)]
+    pub place: PlaceArgs,
 }
 
 impl From<WatchArgs> for quorate_bench::WatchLoad {
@@ -62,6 +66,8 @@ pub(crate) struct WatchGetArgs {
     /// Past events for each watcher
     #[arg(long, default_value_t = 8)]
     events: usize,
+    #[command(flatten)]
+    pub place: PlaceArgs,
 }
 
 impl From<WatchGetArgs> for quorate_bench::WatchGetLoad {
@@ -99,6 +105,8 @@ pub(crate) struct LatencyArgs {
     /// Ask for the previous value in each event
     #[arg(long)]
     prevkv: bool,
+    #[command(flatten)]
+    pub place: PlaceArgs,
 }
 
 impl From<LatencyArgs> for quorate_bench::WatchLatencyLoad {

@@ -149,7 +149,7 @@ impl Kv for Fake {
         &self,
         _: Request<DeleteRangeRequest>,
     ) -> Result<Response<DeleteRangeResponse>, Status> {
-        Err(Status::unimplemented("delete_range"))
+        Ok(Response::new(DeleteRangeResponse::default()))
     }
 
     async fn txn(&self, request: Request<TxnRequest>) -> Result<Response<TxnResponse>, Status> {

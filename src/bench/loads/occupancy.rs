@@ -1,0 +1,57 @@
+//! Keeps the keys of a run apart from all others, and removes them afterwards.
+
+use anyhow::{Context, ensure};
+use quorate_proto::etcdserverpb::{RangeRequest, RangeResponse};
+
+use crate::{
+    connection::{failure::Failure, method, pool::Pool, requests},
+    driver::progress::note,
+    settings::place::{Place, Usage},
+};
+
+/// Returns the place for one run. It fails if the run would overwrite keys without being told to.
+pub(super) async fn enter(pool: &Pool, place: &Place) -> anyhow::Result<Place> {
+    let Place { prefix, usage } = place;
+    let prefix = match usage {
+        // Other runs may use the same prefix at the same time.
+        Usage::Temporary => format!("{prefix}{:08x}/", rand::random::<u32>()),
+        Usage::Kept => {
+            let found = count(pool, prefix)
+                .await
+                .with_context(|| format!("cannot read the prefix {prefix:?}"))?;
+            ensure!(
+                found == 0,
+                "prefix {prefix:?} has keys: give another --prefix, or --overwrite"
+            );
+            prefix.clone()
+        }
+        Usage::Shared => prefix.clone(),
+    };
+    Ok(Place {
+        prefix,
+        usage: *usage,
+    })
+}
+
+/// Deletes the keys of a temporary place. A failure is only noted, so that the results are not lost.
+pub(super) async fn leave(pool: &Pool, Place { prefix, usage }: &Place) {
+    if *usage != Usage::Temporary {
+        return;
+    }
+    let deletion = requests::deletion(requests::with_prefix(prefix));
+    if let Err(failure) = pool.send(0, method::DELETE, &deletion).await {
+        note(format_args!(
+            "Warning: the keys below {prefix:?} may be left: {failure}"
+        ));
+    }
+}
+
+/// Returns the number of keys with a prefix.
+pub(super) async fn count(pool: &Pool, prefix: &str) -> Result<i64, Failure> {
+    let request = RangeRequest {
+        count_only: true,
+        ..requests::with_prefix(prefix)
+    };
+    let response: RangeResponse = pool.call(0, method::RANGE, &request).await?;
+    Ok(response.count)
+}
