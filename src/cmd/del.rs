@@ -17,6 +17,7 @@ use super::support::{
     context::{Context, Session},
     error::{CliError, note},
     key,
+    keys::deletion,
     output::{Cell, Reply, row},
 };
 
@@ -26,6 +27,8 @@ const NEEDS: &str = "del command needs one argument as key and an optional argum
 const CONFIRM_DELAY: Duration = Duration::from_secs(2);
 
 /// Remove a key or a range of keys
+///
+/// At a terminal, quorate asks before it deletes 10 keys or more.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate del [options] <key> [range_end]")]
 pub(crate) struct Args {
@@ -49,6 +52,14 @@ pub(crate) struct Args {
     #[arg(long)]
     range: bool,
 
+    /// Delete all keys; an empty prefix is refused without this
+    #[arg(long, help_heading = extensions::HEADING)]
+    all: bool,
+
+    /// Do not ask at a terminal
+    #[arg(long, help_heading = extensions::HEADING)]
+    yes: bool,
+
     /// Delete one key only if it was last changed at this revision; otherwise the exit code is 7
     #[arg(long, help_heading = extensions::HEADING, value_name = "REVISION")]
     if_mod_rev: Option<i64>,
@@ -61,16 +72,19 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(mut self, context: &Context) -> Result<(), CliError> {
         let is_unconfirmed_range = self.args.len() == 2 && !self.range;
+        let has_yes = self.yes;
         let condition = self.if_mod_rev.take();
         let dry_run = std::mem::take(&mut self.dry_run);
         let request = self.request()?;
+        let session = context.session()?;
         if let Some(revision) = condition {
-            return delete_if(&context.session()?, request, revision, dry_run).await;
+            return delete_if(&session, request, revision, dry_run).await;
         }
         if dry_run {
-            return list_keys(&context.session()?, request).await;
+            return list_keys(&session, request).await;
         }
-        if is_unconfirmed_range {
+        let is_confirmed = has_yes || deletion::confirm(context, &session.client, &request).await?;
+        if is_unconfirmed_range && !is_confirmed {
             note(format_args!(
                 "Warning: the keys from {} up to {} will be deleted in 2 seconds; interrupt to \
                  keep them, or use --range to skip the delay",
@@ -79,7 +93,6 @@ impl Args {
             ));
             tokio::time::sleep(CONFIRM_DELAY).await;
         }
-        let session = context.session()?;
         let reply = call!(session.client, AtMostOnce, kv.delete_range(request)).await?;
         session.output.print(Reply::Del(&reply))
     }
@@ -94,7 +107,11 @@ impl Args {
                 "del --dry-run and --if-mod-rev cannot be part of a transaction",
             ));
         }
-        let (key, range_end) = key::range(self.args, 2, self.prefix, self.from_key, NEEDS)?;
+        let (key, range_end) = if self.all {
+            key::all(&self.args)?
+        } else {
+            key::range(self.args, 2, self.prefix, self.from_key, NEEDS)?
+        };
         Ok(DeleteRangeRequest {
             key,
             range_end,

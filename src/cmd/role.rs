@@ -14,7 +14,7 @@ use quorate_proto::{
 };
 
 use super::support::{
-    args::ignored,
+    args::{extensions, ignored},
     context::Context,
     error::CliError,
     key::{self, bytes, text, texts},
@@ -87,15 +87,22 @@ pub(crate) struct Reach {
     /// All keys that are greater than or equal to the key
     #[arg(long)]
     from_key: bool,
+    /// All keys; an empty prefix is refused without this
+    #[arg(long, help_heading = extensions::HEADING)]
+    all: bool,
 }
 
 impl Reach {
-    /// The key and range end of a request. An empty key with one of the flags means all keys.
+    /// The key and range end of a request. For etcdctl, an empty key with one of the flags means all
+    /// keys.
     fn range(
         self,
         personality: Personality,
         words: &[OsString],
     ) -> Result<(Bytes, Bytes), CliError> {
+        if self.all {
+            return key::all(words);
+        }
         // The byte 0 is the lowest key. As the end of a range it means that there is no end.
         let open = || Bytes::from_static(&[0]);
         let key = words.first().map_or_default(|word| bytes(word.clone()));
@@ -208,17 +215,20 @@ async fn list(context: &Context, args: &[OsString]) -> Result<(), CliError> {
 }
 
 async fn grant(context: &Context, args: &[OsString], reach: Reach) -> Result<(), CliError> {
-    let [name, kind, _, ..] = args else {
-        return Err(CliError::bad_args(
-            "role grant command requires role name, permission type, and key [endkey] as its \
-             argument",
-        ));
+    let (name, kind, keys) = match args {
+        [name, kind, keys @ ..] if reach.all || !keys.is_empty() => (name, kind, keys),
+        _ => {
+            return Err(CliError::bad_args(
+                "role grant command requires role name, permission type, and key [endkey] as its \
+                 argument",
+            ));
+        }
     };
     let name = key::name(name)?;
     let kind = text(kind);
     let perm_type = Type::from_str_name(&kind.to_ascii_uppercase())
         .ok_or_else(|| CliError::bad_args(format!("invalid permission type: {kind}")))?;
-    let (key, range_end) = reach.range(context.personality, &args[2..])?;
+    let (key, range_end) = reach.range(context.personality, keys)?;
     let session = context.session()?;
     let perm = Some(Permission {
         perm_type: perm_type.into(),
@@ -243,13 +253,18 @@ async fn grant(context: &Context, args: &[OsString], reach: Reach) -> Result<(),
 }
 
 async fn revoke(context: &Context, args: &[OsString], reach: Reach) -> Result<(), CliError> {
-    let [name, first, ..] = args else {
-        return Err(CliError::bad_args(
-            "role revoke-permission command requires role name and key [endkey] as its argument",
-        ));
+    let (name, keys) = match args {
+        [name, keys @ ..] if reach.all || !keys.is_empty() => (name, keys),
+        _ => {
+            return Err(CliError::bad_args(
+                "role revoke-permission command requires role name and key [endkey] as its \
+                 argument",
+            ));
+        }
     };
+    let first = keys.first().cloned().unwrap_or_default();
     let name = key::name(name)?;
-    let (key, range_end) = reach.range(context.personality, &args[1..])?;
+    let (key, range_end) = reach.range(context.personality, keys)?;
     let session = context.session()?;
     let request = AuthRoleRevokePermissionRequest {
         role: name.clone(),
@@ -266,11 +281,11 @@ async fn revoke(context: &Context, args: &[OsString], reach: Reach) -> Result<()
     let text = if range_end.is_empty() {
         format!(
             "Permission of key {} is revoked from role {name}",
-            text(first)
+            text(&first)
         )
     } else {
         let mut range = Vec::new();
-        write_range(&mut range, &bytes(first.clone()), &range_end)?;
+        write_range(&mut range, &bytes(first), &range_end)?;
         format!(
             "Permission of range {} is revoked from role {name}",
             String::from_utf8_lossy(&range)
@@ -288,9 +303,13 @@ mod tests {
 
     fn range(words: &[&str], prefix: bool, from_key: bool) -> Result<(Bytes, Bytes), String> {
         let words: Vec<OsString> = words.iter().map(OsString::from).collect();
-        Reach { prefix, from_key }
-            .range(Personality::Etcdctl, &words)
-            .map_err(|error| error.to_string())
+        Reach {
+            prefix,
+            from_key,
+            all: false,
+        }
+        .range(Personality::Etcdctl, &words)
+        .map_err(|error| error.to_string())
     }
 
     #[test]

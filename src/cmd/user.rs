@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 
 use quorate_client::call;
+use quorate_command_line::Personality;
 use quorate_proto::{
     authpb::UserAddOptions,
     etcdserverpb::{
@@ -159,6 +160,10 @@ async fn add(
         _ if no_password => (given, String::new()),
         _ if !new_user_password.is_empty() => (given, new_user_password),
         Some(("", _)) => return Err(CliError::bad_args("empty user name is not allowed")),
+        Some((_, "")) if context.personality == Personality::Quorate => {
+            return Err(CliError::bad_args("the password is empty")
+                .hint("Is a variable not set? For a user without one, give --no-password."));
+        }
         Some((name, password)) => (name.to_owned(), password.to_owned()),
         None => {
             let password = new_password(context, &given, interactive)?;

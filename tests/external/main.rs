@@ -11,6 +11,7 @@
 //! | `chart` | root, cgroup v1, `unshare`, iproute2 and iptables; apt and micromamba to install containerd, Kubernetes and Helm |
 //! | `clients` | Go, Java with Maven, Node with npm, Python; installs the client libraries |
 //! | `costs` | x86-64, and Valgrind or micromamba to install it |
+//! | `empty_arguments` | Python, iproute2, `unshare`, and root or user namespaces |
 //! | `etcd` | Python and Go; installs etcd 3.5.1 with the first, and builds newer releases with the second. Some tests need root, `unshare`, kube-apiserver and PostgreSQL, or micromamba to install those two |
 //! | `faults` | Go, and root or user namespaces |
 //! | `few_threads` | root, and control groups of version 1 |
@@ -53,6 +54,7 @@ mod conformance {
     mod watching;
 }
 mod costs;
+mod empty_arguments;
 mod etcd;
 mod faults;
 mod few_threads;

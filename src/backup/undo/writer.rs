@@ -15,7 +15,10 @@ use quorate_client::{
 use quorate_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest, ResponseOp, response_op::Response,
 };
-use quorate_tools::keys::write::{KeyWriter, Write};
+use quorate_tools::keys::{
+    preflight::Preflight,
+    write::{KeyWriter, Write},
+};
 
 use super::{
     change::{Change, Stage},
@@ -69,6 +72,26 @@ impl<'c> Writer<'c> {
             done: 0,
             conflicts: 0,
         }
+    }
+
+    /// Checks that the cluster would accept all changes, and makes none.
+    ///
+    /// # Errors
+    /// `Error::Cluster` with the refusal, or `Error::Scratch` if a saved value cannot be read.
+    pub async fn check(&self) -> Result<()> {
+        let mut preflight = Preflight::start(self.client).await?;
+        for changes in self.plan.changes.chunks(BATCH_KEYS_MAX) {
+            let mut writes = Vec::new();
+            for change in changes {
+                writes.push(if change.writes {
+                    Write::put(self.saved_put(change)?, None)
+                } else {
+                    Write::delete(change.key.clone())
+                });
+            }
+            preflight.add(&writes).await?;
+        }
+        Ok(preflight.finish().await?)
     }
 
     /// Makes all deletions, the last change first. Then it makes the writes in their order.
@@ -130,20 +153,25 @@ impl<'c> Writer<'c> {
         .await
     }
 
-    async fn put(&mut self, change: &Change) -> Result<()> {
+    /// Returns the put of a key as the restore point has it.
+    fn saved_put(&self, change: &Change) -> Result<PutRequest> {
         let saved = self
             .plan
             .keys
             .get(&change.key)?
             .expect("a key is written only if the restore point has it");
-        let lease = self.lease(saved.lease).await?;
-        let ttl = self.plan.tree.ttl_to_restore(&change.key);
-        let put = PutRequest {
+        Ok(PutRequest {
             key: saved.key,
             value: saved.value,
-            lease,
+            lease: saved.lease,
             ..PutRequest::default()
-        };
+        })
+    }
+
+    async fn put(&mut self, change: &Change) -> Result<()> {
+        let mut put = self.saved_put(change)?;
+        put.lease = self.lease(put.lease).await?;
+        let ttl = self.plan.tree.ttl_to_restore(&change.key);
         let revision = if change.deletes { 0 } else { change.revision };
         let is_unchanged = modified_at(&change.key, revision);
         let written = WrittenKey {

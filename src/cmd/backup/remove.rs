@@ -1,7 +1,5 @@
 //! `backup remove`.
 
-use std::io::{self, IsTerminal};
-
 use quorate_backup::{Catalog, Error, Store, StretchKind, Timeline, format_time, now};
 
 use super::source::parse_timeline_id;
@@ -98,10 +96,7 @@ impl Args {
         if self.yes {
             return Ok(());
         }
-        if io::stdin().is_terminal() && confirm("Delete that permanently?")? {
-            return Ok(());
-        }
-        Err(CliError::new(Kind::Unmet, "nothing was deleted").hint("Give --yes to delete that."))
+        confirm("Delete that permanently?")
     }
 }
 

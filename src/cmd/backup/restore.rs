@@ -82,6 +82,10 @@ pub(crate) struct Args {
     )]
     prefix: Option<OsString>,
 
+    /// Write all keys back, in place of --prefix
+    #[arg(long, group = "selection", requires = "into_cluster")]
+    all: bool,
+
     /// Write this namespace and its objects back into the running cluster; by default as they were
     /// before its deletion
     #[arg(long, value_name = "NAME", group = "selection", value_parser = parse_name)]
@@ -108,7 +112,7 @@ pub(crate) struct Args {
     #[arg(long, requires = "selection")]
     dry_run: bool,
 
-    /// Do not ask at a terminal
+    /// Do not ask; without a terminal, nothing is written unless this is given
     #[arg(long, requires = "selection")]
     yes: bool,
 }
@@ -192,7 +196,8 @@ impl Args {
             .kubernetes_namespace
             .clone()
             .map(|name| Namespace::new(name, parse_root(&self.kubernetes_prefix)));
-        let prefix = self.prefix.clone().map(key::bytes);
+        let everything = self.all.then(OsString::new);
+        let prefix = self.prefix.clone().or(everything).map(key::bytes);
         namespace
             .map(Selection::Namespace)
             .or(prefix.map(Selection::Prefix))

@@ -1,7 +1,5 @@
 //! `backup restore --into-cluster`: shows the differences, asks, and reports what was written.
 
-use std::io::{self, IsTerminal};
-
 use quorate_backup::{
     Rebuilt,
     undo::{Comparison, Plan, Remarks, Undo, Writer},
@@ -19,7 +17,7 @@ use crate::cmd::support::{
 pub(super) struct Dialogue {
     pub shows_values: bool,
     pub is_dry: bool,
-    /// Whether to ask at a terminal.
+    /// Whether the changes need a confirmation.
     pub asks: bool,
 }
 
@@ -46,6 +44,7 @@ impl Dialogue {
         list.end()?;
         explain(&comparison.remarks);
         let plan = comparison.into_plan().await?;
+        Writer::new(client, &plan).check().await?;
 
         let count = progress::keys_and_directories(plan.key_count(), plan.directory_count());
         let is_unchanged = plan.key_count() == 0 && plan.directory_count() == 0;
@@ -54,9 +53,8 @@ impl Dialogue {
                 "{count} would be written or deleted; nothing was changed"
             ));
         } else {
-            let must_confirm = self.asks && io::stdin().is_terminal();
-            if must_confirm && !confirm(&format!("Write or delete {count}?"))? {
-                return Err(CliError::new(Kind::Unmet, "nothing was changed"));
+            if self.asks {
+                confirm(&format!("Write or delete {count}?"))?;
             }
             write(client, &plan, &count).await?;
         }

@@ -160,6 +160,9 @@ fn commands(personality: Personality) -> Command {
     .mut_subcommand("check", |command| {
         command.mut_subcommands(extensions::hide_flags)
     })
+    .mut_subcommand("role", |command| {
+        command.mut_subcommands(extensions::hide_flags)
+    })
     .mut_subcommand("lock", extensions::hide_flags)
     .mut_subcommand("put", extensions::hide_flags)
 }

@@ -32,6 +32,7 @@ use quorate_tools::keys::tree::TreeEntries;
 use resume::{Checkpoint, open_partial};
 
 use super::support::{
+    backup::would_empty,
     context::Session,
     error::{CliError, Kind},
     key,
@@ -138,6 +139,10 @@ impl Args {
         state.revision = scan.revision();
 
         let tree = TreeEntries::of_prefix(client, prefix, state.revision).await?;
+        let is_empty = state.keys == 0 && scan.count == 0 && tree.directories.is_empty();
+        if is_empty && path.metadata().is_ok_and(|old| old.len() > 0) {
+            return Err(would_empty(path));
+        }
         let mut file = open_partial(&partial, state.bytes).map_err(CliError::of_file(&partial))?;
         if state.bytes == 0 {
             let text = directory_lines(&tree, prefix);

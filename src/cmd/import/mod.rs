@@ -7,11 +7,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use indicatif::ProgressBar;
 use input::Input;
+use quorate_backup::{Error, scratch_file};
 use quorate_client::Client;
 use quorate_tools::keys::{
-    import::{self, Counts, Import, ImportError, ImportOptions},
-    tree::{self, TreeEntries},
+    import::{self, Counts, Import, ImportError, ImportOptions, Line},
+    spool::Spool,
 };
 
 use super::support::{
@@ -23,7 +25,7 @@ use super::support::{
 
 /// Write the keys of an export to the cluster
 ///
-/// The syntax of a file is checked before the first write. Keys that already have their value are
+/// All lines are checked before the first write. Keys that already have their value are
 /// not written again. So to resume an interrupted import, run the same command again. A TTL of the
 /// HTTP keys API ends at its original time, and what has expired since the export is skipped.
 #[derive(Debug, clap::Args)]
@@ -36,7 +38,7 @@ pub(crate) struct Args {
     existing: Existing,
 
     /// What to do with a key that had a lease
-    #[arg(long, value_name = "ACTION", default_value = "skip")]
+    #[arg(long, value_name = "ACTION", default_value = "fail")]
     leased: Leased,
 
     /// What to do with a key or directory that has a TTL of the HTTP keys API
@@ -47,7 +49,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N")]
     rate: Option<NonZeroU32>,
 
-    /// Count the changes, and write nothing
+    /// Check and count the changes, and write nothing
     #[arg(long)]
     dry_run: bool,
 }
@@ -61,6 +63,8 @@ enum Existing {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Leased {
+    /// Write nothing
+    Fail,
     /// Leave it out, so that locks and registrations do not last for ever
     Skip,
     /// Write it without a lease
@@ -82,12 +86,12 @@ enum Expiring {
 impl Args {
     pub(crate) async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
         let mut job = Import::new(client, self.options());
-        let done = progress::until_signal(Box::pin(self.import_file(client, &mut job))).await;
+        let done = progress::until_signal(Box::pin(self.import(client, &mut job))).await;
         let counts = job.counts;
         let Counts {
             written, unchanged, ..
         } = counts;
-        if done.is_err() && written > 0 && !self.dry_run {
+        if done.is_err() && written > 0 {
             note(format_args!(
                 "Wrote at least {}. Run the command again to resume.",
                 progress::keys(written)
@@ -115,7 +119,7 @@ impl Args {
     fn warn_of_skipped(&self, counts: &Counts) {
         if counts.leased > 0 {
             note(format_args!(
-                "Warning: skipped {} with a lease; see --leased",
+                "Warning: skipped {} with a lease",
                 progress::keys(counts.leased)
             ));
         }
@@ -146,6 +150,7 @@ impl Args {
                 Existing::Overwrite => import::Existing::Overwrite,
             },
             leased: match self.leased {
+                Leased::Fail => import::Leased::Fail,
                 Leased::Skip => import::Leased::Skip,
                 Leased::Permanent => import::Leased::Permanent,
                 Leased::Keep => import::Leased::Keep,
@@ -155,63 +160,81 @@ impl Args {
                 Expiring::Skip => import::Expiring::Skip,
                 Expiring::Permanent => import::Expiring::Permanent,
             },
-            dry_run: self.dry_run,
         }
     }
 
-    async fn import_file(&self, client: &Client, job: &mut Import<'_>) -> Result<(), CliError> {
-        let bar = progress::bar("Importing", self.check_file(client).await?);
-        let mut input = Input::open(&self.file, client.options().request_bytes_max).await?;
-        let mut limit = RateLimit::new(self.rate);
-        while let Some(line) = input.next().await? {
-            bar.inc(1);
-            if !job.fits(&line) || job.pending() == limit.step() {
-                limit.admit(job.pending()).await;
-                job.write().await?;
-            }
-            job.add(line);
-        }
-        limit.admit(job.pending()).await;
-        Ok(job.write().await?)
-    }
+    /// Checks all lines, and then writes them unless this is a dry run.
+    async fn import(&self, client: &Client, job: &mut Import<'_>) -> Result<(), CliError> {
+        let open = || Input::open(&self.file, client.options().request_bytes_max);
+        let mut input = open().await?;
+        let can_read_twice = self.file != Path::new("-") && self.file.is_file();
+        let mut spool = if can_read_twice || self.dry_run {
+            None
+        } else {
+            Some(Spool::new(scratch_file()?))
+        };
 
-    /// Parses the input and counts its lines, if it can be read twice. Fails if the cluster cannot
-    /// keep its TTLs.
-    async fn check_file(&self, client: &Client) -> Result<Option<u64>, CliError> {
-        let file = &self.file;
-        if file == Path::new("-") || !file.is_file() {
-            return Ok(None);
-        }
-        let mut input = Input::open(file, client.options().request_bytes_max).await?;
+        let mut check = Import::checking(client, self.options()).await?;
         let bar = progress::bar("Checking", None);
-        let mut with_ttl = None;
-        while let Some(line) = input.next().await? {
-            bar.inc(1);
-            if self.expiring == Expiring::Keep && line.ttl.is_some_and(|ttl| !tree::has_passed(ttl))
-            {
-                with_ttl.get_or_insert(line.put.key);
+        let read_and_keep = async || {
+            let line = input.next().await?;
+            if let (Some(spool), Some(line)) = (&mut spool, &line) {
+                spool.push(line).map_err(Error::Scratch)?;
             }
+            Ok(line)
+        };
+        feed(&mut check, read_and_keep, None, &bar).await?;
+        if self.dry_run {
+            job.counts = check.counts;
+            return Ok(());
         }
-        if let Some(key) = with_ttl
-            && TreeEntries::of_keys(client, vec![key.clone()], 0)
-                .await?
-                .is_unsupported
-        {
-            return Err(ImportError::TtlUnsupported(key).into());
+        let lines = bar.position();
+        drop((bar, check));
+
+        let bar = progress::bar("Importing", Some(lines));
+        if let Some(spool) = spool {
+            let mut kept = spool.into_lines().map_err(Error::Scratch)?;
+            let read = async || Ok(kept.read().map_err(Error::Scratch)?);
+            feed(job, read, self.rate, &bar).await
+        } else {
+            let mut input = open().await?;
+            feed(job, async || input.next().await, self.rate, &bar).await
         }
-        Ok(Some(bar.position()))
     }
+}
+
+/// Passes all lines to an import, at most `rate` in a second.
+async fn feed(
+    job: &mut Import<'_>,
+    mut next_line: impl AsyncFnMut() -> Result<Option<Line>, CliError>,
+    rate: Option<NonZeroU32>,
+    bar: &ProgressBar,
+) -> Result<(), CliError> {
+    let mut limit = RateLimit::new(rate);
+    while let Some(line) = next_line().await? {
+        bar.inc(1);
+        if !job.fits(&line) || job.pending() == limit.step() {
+            limit.admit(job.pending()).await;
+            job.write().await?;
+        }
+        job.add(line)?;
+    }
+    limit.admit(job.pending()).await;
+    Ok(job.finish().await?)
 }
 
 impl From<ImportError> for CliError {
     fn from(error: ImportError) -> Self {
         let existing_hint = "Use --existing=overwrite or --existing=skip.";
         let expiring_hint = "Use --expiring=skip or --expiring=permanent.";
+        let leased_hint =
+            "Use --leased=skip or --leased=permanent, or --leased=keep if the lease exists.";
         let (kind, hint) = match error {
             ImportError::Client(error) => return error.into(),
-            ImportError::KeyExists(_) | ImportError::DirectoryExists(_) => {
-                (Kind::Unmet, existing_hint)
-            }
+            ImportError::Leased(_) | ImportError::LeaseMissing(..) => (Kind::Unmet, leased_hint),
+            ImportError::KeyExists(_)
+            | ImportError::KeyRepeated(_)
+            | ImportError::DirectoryExists(_) => (Kind::Unmet, existing_hint),
             ImportError::TtlUnsupported(_) => (Kind::Unsupported, expiring_hint),
             ImportError::TtlNeedsPath(_) => (Kind::Unmet, expiring_hint),
         };

@@ -4,7 +4,11 @@ use std::{path::PathBuf, process::ExitCode};
 
 use quorate_core::offline::{DataPaths, salvage::salvage};
 
-use crate::cmd::support::{backup::failure, error::CliError, output};
+use crate::cmd::support::{
+    backup::failure,
+    error::{CliError, Kind},
+    output,
+};
 
 /// Save what can be read in a damaged data directory as a snapshot
 ///
@@ -14,7 +18,7 @@ use crate::cmd::support::{backup::failure, error::CliError, output};
 /// something is, and 1 if no file was written.
 #[derive(clap::Args, Debug)]
 pub(crate) struct Args {
-    /// File to write; its directory also needs space for a temporary copy of the state
+    /// New file to write; its directory also needs space for a temporary copy of the state
     #[arg(value_name = "FILE")]
     file: PathBuf,
     /// Data directory to read; its member must be stopped
@@ -30,6 +34,11 @@ const INCOMPLETE: u8 = 3;
 
 impl Args {
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
+        // What is saved may lack keys that the existing file has.
+        if self.file.metadata().is_ok_and(|old| old.len() > 0) {
+            let text = format!("{} exists", self.file.display());
+            return Err(CliError::new(Kind::General, text).hint("Choose another name."));
+        }
         let saved = salvage(
             &DataPaths {
                 data_dir: self.data_dir,

@@ -29,7 +29,7 @@ use crate::cmd::{
         client,
         context::{Context, ShellLink},
         error::{CliError, note},
-        keys::progress::until_signal,
+        keys::{deletion, progress::until_signal},
         output::{self, Cell, Decode, FirstRow, Layout, Reply, printable, row},
     },
 };
@@ -194,10 +194,13 @@ impl Interpreter {
     async fn run_request(&mut self, tokens: &[Token<'_>]) -> Result<(), CliError> {
         if let [Token { text: "if", .. }, rest @ ..] = tokens {
             let request = transaction::parse(&self.scope, rest)?;
-            let output = self.context(Line::default())?.output()?;
-            return output.print(Reply::Txn(
-                &until_signal(async { Ok(self.client.txn(request).await?) }).await?,
-            ));
+            let context = self.context(Line::default())?;
+            let output = context.output()?;
+            let sending = async {
+                deletion::confirm_transaction(&context, &self.client, &request).await?;
+                Ok(self.client.txn(request).await?)
+            };
+            return output.print(Reply::Txn(&until_signal(Box::pin(sending)).await?));
         }
         let line = self.scope.command(tokens)?;
         ignored::check_lock(Personality::Quorate, &line)?;

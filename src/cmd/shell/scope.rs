@@ -19,7 +19,10 @@ use super::{
 use crate::cmd::{
     catalog::parser_definitions,
     support::{
-        args::operands::{Operand, operand},
+        args::{
+            empty,
+            operands::{Operand, operand},
+        },
         error::CliError,
         output::{Cell, Decode},
         stray_syntax,
@@ -30,6 +33,9 @@ use crate::cmd::{
 const DATA_MARK: u8 = 0;
 /// Follows [`DATA_MARK`] in a word that must not get the prefix.
 const ABSOLUTE_MARK: u8 = 1;
+
+/// The commands that change or grant all keys with a prefix.
+const CHANGE_RANGES: [&str; 7] = ["backup", "cp", "del", "make-mirror", "mv", "quota", "role"];
 
 /// What the words of a statement can refer to.
 pub(crate) struct Scope {
@@ -50,17 +56,20 @@ impl Scope {
 
     /// Parses a command, and makes its keys absolute.
     pub(crate) fn command(&self, tokens: &[Token<'_>]) -> Result<Line, CliError> {
-        let changes_ranges = tokens
+        let words = tokens
             .iter()
-            .any(|token| matches!(token.text, "del" | "mv" | "cp"));
-        let mut words = Vec::new();
-        for token in tokens {
-            words.push(self.marked_word(token)?);
-            if changes_ranges {
+            .map(|token| self.marked_word(token))
+            .collect::<Result<Vec<_>, _>>()?;
+        let mut line = command_line::read(&self.commands, Personality::Quorate, &words)?;
+        let changes_ranges = line
+            .path
+            .first()
+            .is_some_and(|name| CHANGE_RANGES.contains(&name.as_str()));
+        if changes_ranges {
+            for token in tokens {
                 self.refuse_empty_variables(token)?;
             }
         }
-        let mut line = command_line::read(&self.commands, Personality::Quorate, &words)?;
 
         // The marks have done their work, and are removed.
         let is_absolute: Vec<bool> = line
@@ -105,11 +114,14 @@ impl Scope {
 
     /// Adds the prefix of `cd` to the arguments that are keys, except those that are absolute.
     fn add_prefix(&self, line: &mut Line, is_absolute: &[bool]) -> Result<(), CliError> {
-        if line.has("from-key") && !self.prefix.is_empty() {
-            return Err(invalid(
-                "--from-key would reach beyond the prefix; leave it with cd first",
-            ));
+        for flag in ["from-key", "all"] {
+            if line.has(flag) && !self.prefix.is_empty() {
+                return Err(invalid(format!(
+                    "--{flag} would reach beyond the prefix; leave it with cd first"
+                )));
+            }
         }
+        let name = line.path.join(" ");
         if operand(&line.path, line.args.len()) == Some(Operand::Prefix) {
             line.args.push(OsString::new());
         }
@@ -123,7 +135,9 @@ impl Scope {
                 operand(&line.path, at),
                 Some(Operand::Key | Operand::Prefix)
             );
-            if is_key && is_absolute.get(at) != Some(&true) {
+            // The prefix must not hide an empty key from the command that refuses it.
+            let is_refused = arg.is_empty() && !empty::is_allowed(&name, at);
+            if is_key && !is_refused && is_absolute.get(at) != Some(&true) {
                 *arg = OsString::from_vec(self.key(arg.as_bytes()));
             }
         }

@@ -2,26 +2,34 @@
 
 use std::{ffi::OsString, path::Path};
 
+use quorate_backup::scratch_file;
 use quorate_client::{Retry, ask_for_native_snapshot, rpc_error};
 use quorate_command_line::Personality;
-use quorate_core::offline::{OfflineError, etcd_files::IncomingBackup};
+use quorate_core::offline::{
+    OfflineError,
+    etcd_files::{self, IncomingBackup},
+};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use quorate_tools::cluster::{overview, status::StatusCollector};
 use tokio::time::timeout_at;
 use tonic::Response;
 
 use crate::cmd::support::{
-    backup::{object_at, one_path, progress_bar, restrict_new_files},
+    backup::{object_at, one_path, progress_bar, restrict_new_files, would_empty},
     context::Context,
     error::{CliError, Kind, note},
     keys::progress::until_signal,
     output,
 };
 
+/// A larger snapshot is not searched for keys, because that takes as long as saving it.
+const EMPTY_BYTES_MAX: u64 = 256 << 20;
+
 /// Save a snapshot of one member to a file
 ///
 /// Without --native, the file has the format of etcd's snapshots: it can be restored by quorate and
-/// by etcd. It gets its name when it is complete. With several endpoints, quorate asks the healthy
+/// by etcd. It gets its name when it is complete, and replaces no snapshot with keys if it has
+/// none. With several endpoints, quorate asks the healthy
 /// member that has applied the most; etcdctl needs a single endpoint.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot save [options] <filename>")]
@@ -116,6 +124,12 @@ async fn save_anywhere(context: &Context, path: &Path, format: Format) -> Result
     let folder = tempfile::tempdir().map_err(quorate_backup::Error::Scratch)?;
     let local = folder.path().join("snapshot.db");
     let version = save(context, &local, format).await?;
+    if has_no_keys(&local)? {
+        let mut old = scratch_file()?;
+        if Box::pin(store.get(&name, &mut old, &|_| true)).await? {
+            refuse_to_replace(&quorate_platform::path_of(&old), path)?;
+        }
+    }
     store
         .put(
             &name,
@@ -175,6 +189,10 @@ pub(crate) async fn save(
             file.add(&piece.blob).map_err(failure)?;
             bar.inc(piece.blob.len() as u64);
         }
+        let complete = file.complete().map_err(failure)?;
+        if path.is_file() && has_no_keys(complete)? {
+            refuse_to_replace(path, path)?;
+        }
         file.finish().map_err(failure)?;
         bar.finish_and_clear();
         Ok(first.version)
@@ -185,6 +203,24 @@ pub(crate) async fn save(
             .map_err(|_| interrupted("context deadline exceeded"))?,
         None => saving.await,
     }
+}
+
+/// Whether a new snapshot is that of an empty cluster.
+fn has_no_keys(snapshot: &Path) -> Result<bool, CliError> {
+    let metadata = snapshot.metadata().map_err(CliError::of_file(snapshot))?;
+    if metadata.len() > EMPTY_BYTES_MAX {
+        return Ok(false);
+    }
+    // The snapshot of a damaged member is worth saving, even if its keys cannot be counted.
+    Ok(etcd_files::status(snapshot).is_ok_and(|status| status.keys == 0))
+}
+
+/// Fails if the file `old`, which the user knows as `name`, is a snapshot with keys.
+fn refuse_to_replace(old: &Path, name: &Path) -> Result<(), CliError> {
+    if etcd_files::status(old).is_ok_and(|status| status.keys > 0) {
+        return Err(would_empty(name));
+    }
+    Ok(())
 }
 
 fn interrupted(text: impl Into<String>) -> CliError {

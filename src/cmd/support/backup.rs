@@ -28,6 +28,13 @@ pub(crate) fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliE
     }
 }
 
+/// The refusal to replace a file that has keys by one that has none.
+pub(crate) fn would_empty(path: &Path) -> CliError {
+    let text = format!("there are no keys to save, so {} is kept", path.display());
+    CliError::new(Kind::Unmet, text)
+        .hint("Check the arguments and the endpoints. If they are right, remove that file.")
+}
+
 /// Parses a duration of at least a second. It may be a number of days.
 pub(crate) fn parse_period(text: &str) -> Result<Duration, String> {
     let days = text

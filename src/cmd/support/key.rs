@@ -72,6 +72,20 @@ pub(crate) fn range(
     }
 }
 
+/// The range of all keys, for `--all`. `keys` are the arguments in the place of a key.
+///
+/// # Errors
+/// One of them is not empty: exit code 128.
+pub(crate) fn all(keys: &[OsString]) -> Result<(Bytes, Bytes), CliError> {
+    if keys.iter().any(|key| !key.is_empty()) {
+        return Err(
+            CliError::bad_args("--all selects all keys, and takes no key")
+                .hint("For the keys with a prefix, give --prefix instead."),
+        );
+    }
+    Ok(open_range(Bytes::new(), true, false))
+}
+
 /// The range of one key, of all keys with that prefix, or of all keys from it on.
 pub(crate) fn open_range(key: Bytes, prefix: bool, from_key: bool) -> (Bytes, Bytes) {
     if !prefix && !from_key {

@@ -6,6 +6,8 @@ use std::{
     sync::OnceLock,
 };
 
+use super::error::{CliError, Kind};
+
 /// Shows a prompt and reads a password. Returns `None` if it cannot be used now.
 type PasswordReader = Box<dyn Fn(&str) -> Option<io::Result<String>> + Send + Sync>;
 
@@ -57,11 +59,27 @@ pub(crate) fn line_from_input() -> io::Result<String> {
     Ok(line.trim_end_matches(['\r', '\n']).to_owned())
 }
 
-/// Asks a question on standard error, and returns whether the answer is yes.
+/// Whether a person can see a question and answer it.
+pub(crate) fn can_ask() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
+}
+
+/// Asks a question on standard error. A command calls this unless it has got `--yes`.
 ///
 /// # Errors
-/// Standard input cannot be read.
-pub(crate) fn confirm(question: &str) -> io::Result<bool> {
+/// There is no terminal, or the answer is not yes: exit code 7.
+pub(crate) fn confirm(question: &str) -> Result<(), CliError> {
+    let unchanged = CliError::new(Kind::Unmet, "nothing was changed");
+    if !can_ask() {
+        return Err(unchanged.hint(format!(
+            "{question} There is no terminal to ask at, so confirm that with --yes."
+        )));
+    }
     write!(io::stderr(), "{question} [y/N] ")?;
-    Ok(["y", "yes"].contains(&line_from_input()?.trim().to_lowercase().as_str()))
+    let answer = line_from_input()?.trim().to_lowercase();
+    if ["y", "yes"].contains(&answer.as_str()) {
+        Ok(())
+    } else {
+        Err(unchanged)
+    }
 }

@@ -17,6 +17,7 @@ use super::support::{
     args::{ignored, unused_args::UnusedArgs},
     context::Context,
     error::{CliError, Kind},
+    keys::deletion,
     output::{self, Reply},
     text_input::StandardInput,
 };
@@ -66,6 +67,7 @@ impl Args {
                 remedy,
             )?;
         }
+        deletion::confirm_transaction(context, &session.client, &request).await?;
         // Without a time limit: after a timeout it would be unknown whether the transaction was
         // executed.
         let reply = call!(session.client, AtMostOnce, kv.txn(request), until = None).await?;

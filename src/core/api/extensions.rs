@@ -31,7 +31,7 @@ use quorate_server::{
 use quorate_state::{
     alarm::AlarmKind,
     apply::Command,
-    key_range::Grouping,
+    key_range::{Grouping, prefix_end},
     mvcc::{MvccStore, RevisionRefusal, usage_by_prefix},
     prefix_quota::PrefixQuotaChange,
     user_rate::is_rate,
@@ -355,9 +355,21 @@ impl storage_server::Storage for ExtensionsService {
         request: Request<ListQuotasRequest>,
     ) -> Result<Response<Quotas>, Status> {
         let (credentials, ListQuotasRequest {}) = accept_request(&self.server, request)?;
-        credentials.require_root(&self.server).await?;
+        let caller = credentials.require_user(&self.server).await?;
         self.server.linearizable().await?;
-        Ok(self.quotas())
+        let mut response = self.quotas();
+        let auth = self.server.state.auth.read();
+        if auth.check_root(&caller.author).is_err() {
+            // The usage of a prefix tells its readers nothing that they could not count.
+            response.get_mut().quotas.retain(|quota| {
+                let end = prefix_end(&quota.prefix).unwrap_or_else(|| vec![0].into());
+                !is_rate(quota)
+                    && auth
+                        .check_range(&caller.author, &quota.prefix, &end)
+                        .is_ok()
+            });
+        }
+        Ok(response)
     }
 
     async fn read_tree(

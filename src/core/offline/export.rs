@@ -49,7 +49,7 @@ use super::{
         data_paths::DataPaths,
         disk_space,
         files::{create_file, sync_folder},
-        survivor::Survivor,
+        survivor::{Survivor, refuse_inside},
     },
 };
 
@@ -70,9 +70,12 @@ pub enum Export {
 /// TTLs of the v2 API, which etcd ignores.
 ///
 /// # Errors
-/// If the source is damaged or in use, or `data_dir` is not empty or lacks space. etcd does not
-/// start on the directory of an interrupted export.
+/// If the source is damaged or in use, or `data_dir` lies in it, is not empty or lacks space. etcd
+/// does not start on the directory of an interrupted export.
 pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<bool, OfflineError> {
+    if let Export::Member(paths) = from {
+        refuse_inside(paths, data_dir)?;
+    }
     let part = begin(data_dir)?;
     // If the removal fails too, the next attempt removes the folder.
     let has_ttls = fill(&part, from, cluster).inspect_err(|_| drop(fs::remove_dir_all(&part)))?;

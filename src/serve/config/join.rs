@@ -88,8 +88,10 @@ pub(super) fn initial_users(settings: &Settings) -> Result<Vec<InitialUser>, Con
     #[serde(default, deny_unknown_fields)]
     struct User {
         password: Option<String>,
-        read: Vec<String>,
-        write: Vec<String>,
+        read: Vec<Option<String>>,
+        write: Vec<Option<String>>,
+        read_all: bool,
+        write_all: bool,
     }
 
     let Some(path) = settings.get(flags::INITIAL_USERS_FILE) else {
@@ -114,6 +116,19 @@ pub(super) fn initial_users(settings: &Settings) -> Result<Vec<InitialUser>, Con
         return Err(unusable(&"it must have the user root"));
     }
     let convert = |(name, user): (String, User)| {
+        if name.is_empty() {
+            return Err(unusable(&"the name of a user is empty"));
+        }
+        let prefixes = |list: &str, items, has_all| {
+            granted_prefixes(items, has_all).ok_or_else(|| {
+                unusable(&format!(
+                    "the list \"{list}\" of {name} has an empty item; to grant all keys, write \
+                     \"{list}_all: true\""
+                ))
+            })
+        };
+        let read = prefixes("read", user.read, user.read_all)?;
+        let write = prefixes("write", user.write, user.write_all)?;
         let password = user.password.as_deref().map(text::without_line_end);
         let can_log_in = match password {
             Some(password) => !password.is_empty(),
@@ -127,11 +142,20 @@ pub(super) fn initial_users(settings: &Settings) -> Result<Vec<InitialUser>, Con
         Ok(InitialUser {
             name,
             password: password.map(|password| Secret(password.to_owned())),
-            read: user.read,
-            write: user.write,
+            read,
+            write,
         })
     };
     users.into_iter().map(convert).collect()
+}
+
+/// Returns `None` if an item is empty. It would grant all keys, which only `has_all` may do.
+fn granted_prefixes(items: Vec<Option<String>>, has_all: bool) -> Option<Vec<String>> {
+    items
+        .into_iter()
+        .map(|item| item.filter(|prefix| !prefix.is_empty()))
+        .chain(has_all.then(|| Some(String::new())))
+        .collect()
 }
 
 fn secret(settings: &Settings, server: &ServerConfig) -> Result<Secret, ConfigError> {

@@ -1,7 +1,7 @@
 //! Copies or renames keys.
 //!
-//! A first pass checks that no target exists, so that a refusal usually changes nothing. The second
-//! pass writes, and each of its transactions checks again.
+//! A first pass checks that no target exists and that the server would accept all writes, so that a
+//! refusal changes nothing. The second pass writes, and each of its transactions checks again.
 //!
 //! A copy expires when its original would. [`copy_tree`](super::copy_tree) plans the directories
 //! and TTLs for that.
@@ -23,6 +23,7 @@ use quorate_proto::{
 use super::{
     copy_tree::{Names, TreeCopy},
     parts::Parts,
+    preflight::Preflight,
     tree::TreeEntries,
     write::{KeyWriter, Write, write_directories},
 };
@@ -56,7 +57,8 @@ pub struct CopyJob<'c> {
 /// The first pass, which changes nothing.
 pub struct Check<'j> {
     job: &'j CopyJob<'j>,
-    names: Scan<'j>,
+    sources: Scan<'j>,
+    preflight: Preflight<'j>,
     tree: TreeCopy,
 }
 
@@ -82,15 +84,12 @@ impl CopyJob<'_> {
     /// The error of a failed request, or [`Error::TreeForgotten`] if the cluster no longer has the
     /// directories and TTLs of the revision that is read.
     pub async fn check(&self) -> Result<Check<'_>, Error> {
-        let request = RangeRequest {
-            keys_only: true,
-            ..self.range()
-        };
-        let names = Scan::start(self.client, request).await?;
-        let tree = self.plan_tree(names.revision()).await?;
+        let sources = Scan::start(self.client, self.range()).await?;
+        let tree = self.plan_tree(sources.revision()).await?;
         Ok(Check {
             job: self,
-            names,
+            sources,
+            preflight: Preflight::start(self.client).await?,
             tree,
         })
     }
@@ -206,7 +205,7 @@ impl CopyJob<'_> {
 impl Check<'_> {
     /// Returns the number of keys in the source.
     pub fn key_count(&self) -> u64 {
-        self.names.count
+        self.sources.count
     }
 
     /// Returns the directories of the source, each before those in it.
@@ -224,18 +223,20 @@ impl Check<'_> {
         self.tree.inherited_from.as_ref()
     }
 
-    /// Checks the next keys, and returns them without their values.
+    /// Checks the next keys, and returns them. The check is complete when it returns `None`.
     ///
     /// # Errors
-    /// [`Error::TargetExists`] or [`Error::TtlNeedsPath`].
+    /// [`Error::TargetExists`], [`Error::TtlNeedsPath`], or those of a [`Preflight`].
     pub async fn next_batch(&mut self) -> Result<Option<Batch>, Error> {
-        let Some(page) = self.names.page().await? else {
+        let Some(page) = self.sources.page().await? else {
+            self.preflight.finish().await?;
             return Ok(None);
         };
         let mut batch = Batch::new();
+        let mut writes = Vec::new();
         for kv in page {
             let target = self.job.renamed(&kv.key);
-            self.tree.ttl_of_copy(&kv, &target)?;
+            writes.push(self.job.write_for(kv.clone(), &self.tree)?);
             batch.push((kv, target));
         }
         if !self.job.overwrite {
@@ -245,6 +246,7 @@ impl Check<'_> {
                 parts.record(self.job.check_targets(part).await)?;
             }
         }
+        self.preflight.add(&writes).await?;
         Ok(Some(batch))
     }
 }

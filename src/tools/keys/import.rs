@@ -2,33 +2,45 @@
 //!
 //! Each batch is read from the cluster first, and only differences are written. So an import needs
 //! no saved state to resume, even if the outcome of its last write is unknown.
+//!
+//! All lines first pass an [`Import::checking`], which takes the same decisions and writes nothing.
+
+use std::{
+    collections::{HashMap, HashSet},
+    hash::{BuildHasher, RandomState},
+};
 
 use bytes::Bytes;
 use quorate_client::{
-    Client, Error,
-    gotext::quote,
+    Client, Error, call,
+    gotext::{Hex16, quote},
     keys::requests::{self, BATCH_BYTES_MAX, BATCH_KEYS_MAX},
 };
 use quorate_proto::{
-    etcdserverpb::{PutRequest, ResponseOp, request_op::Request, response_op::Response},
+    etcdserverpb::{LeaseTimeToLiveRequest, PutRequest},
     storage::tree_entry::Action,
 };
 
 use super::{
-    parts::Parts,
+    preflight::{Preflight, read_keys},
     tree::{self, ExpiringDirectories, TreeEntries},
     write::{KeyWriter, Write, write_directories},
 };
 
 /// A key or a directory.
+#[derive(prost::Message)]
 pub struct Line {
     /// For a directory, only the key is set. It ends with a slash.
+    #[prost(message, required, tag = "1")]
     pub put: PutRequest,
+    #[prost(bool, tag = "2")]
     pub is_directory: bool,
     /// Whether it is a directory above the exported prefix, so that the input lacks some of its
     /// nodes.
+    #[prost(bool, tag = "3")]
     pub is_partial: bool,
     /// When it expires, in milliseconds since 1970.
+    #[prost(uint64, optional, tag = "4")]
     pub ttl: Option<u64>,
 }
 
@@ -38,8 +50,6 @@ pub struct ImportOptions {
     pub existing: Existing,
     pub leased: Leased,
     pub expiring: Expiring,
-    /// Whether the changes are only counted.
-    pub dry_run: bool,
 }
 
 /// What happens to a key or directory that exists with another value, lease or TTL.
@@ -53,6 +63,7 @@ pub enum Existing {
 /// What happens to a key that had a lease.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Leased {
+    Fail,
     Skip,
     /// It is written without a lease.
     Permanent,
@@ -90,6 +101,12 @@ pub struct Counts {
 pub enum ImportError {
     #[error("{} exists with another value, lease or TTL", quote(.0))]
     KeyExists(Bytes),
+    #[error("the input has {} twice, with different values, leases or TTLs", quote(.0))]
+    KeyRepeated(Bytes),
+    #[error("{} had a lease", quote(.0))]
+    Leased(Bytes),
+    #[error("the lease {} of {} does not exist", Hex16(*.1), quote(.0))]
+    LeaseMissing(Bytes, i64),
     #[error("{} exists with another TTL", quote(.0))]
     DirectoryExists(Bytes),
     /// The cluster is etcd or in etcd mode, and this key or directory has a TTL.
@@ -110,7 +127,19 @@ pub struct Import<'c> {
     /// The lines that are not written yet. They are all keys or all directories.
     batch: Vec<Line>,
     batch_bytes: usize,
+    /// If this is set, nothing is written.
+    check: Option<Check<'c>>,
     pub counts: Counts,
+}
+
+/// What an import that only checks knows of the writes that it has left out.
+struct Check<'c> {
+    preflight: Preflight<'c>,
+    /// For each key, a hash of its value, lease and TTL.
+    planned: HashMap<Bytes, u64>,
+    hasher: RandomState,
+    /// The leases that exist.
+    leases: HashSet<i64>,
 }
 
 impl<'c> Import<'c> {
@@ -122,8 +151,26 @@ impl<'c> Import<'c> {
             directories: ExpiringDirectories::default(),
             batch: Vec::new(),
             batch_bytes: 0,
+            check: None,
             counts: Counts::default(),
         }
+    }
+
+    /// Prepares an import that checks and counts its writes, and makes none.
+    ///
+    /// # Errors
+    /// The error of a failed request.
+    pub async fn checking(client: &'c Client, options: ImportOptions) -> Result<Self, Error> {
+        let check = Check {
+            preflight: Preflight::start(client).await?,
+            planned: HashMap::new(),
+            hasher: RandomState::new(),
+            leases: HashSet::new(),
+        };
+        Ok(Self {
+            check: Some(check),
+            ..Self::new(client, options)
+        })
     }
 
     /// Returns the number of lines that are not written yet.
@@ -148,17 +195,37 @@ impl<'c> Import<'c> {
     }
 
     /// Adds a line. Unless it [fits](Self::fits), no line may be pending.
-    pub fn add(&mut self, mut line: Line) {
+    ///
+    /// # Errors
+    /// [`ImportError::Leased`].
+    pub fn add(&mut self, mut line: Line) -> Result<(), ImportError> {
         assert!(self.batch.is_empty() || self.fits(&line));
-        if line.put.lease != 0 && self.options.leased == Leased::Skip {
-            self.counts.leased += 1;
-            return;
-        }
-        if self.options.leased == Leased::Permanent {
-            line.put.lease = 0;
+        if line.put.lease != 0 {
+            match self.options.leased {
+                Leased::Fail => return Err(ImportError::Leased(line.put.key)),
+                Leased::Skip => {
+                    self.counts.leased += 1;
+                    return Ok(());
+                }
+                Leased::Permanent => line.put.lease = 0,
+                Leased::Keep => {}
+            }
         }
         self.batch_bytes += request_bytes(&line);
         self.batch.push(line);
+        Ok(())
+    }
+
+    /// Writes the last lines. A check also decides about all lines together.
+    ///
+    /// # Errors
+    /// Those of [`Self::write`].
+    pub async fn finish(&mut self) -> Result<(), ImportError> {
+        self.write().await?;
+        if let Some(check) = &self.check {
+            check.preflight.finish().await?;
+        }
+        Ok(())
     }
 
     /// Writes the lines that were added since the last call.
@@ -242,7 +309,7 @@ impl<'c> Import<'c> {
             }
         }
         let count = entries.len() as u64;
-        if count > 0 && !self.options.dry_run {
+        if count > 0 && self.check.is_none() {
             write_directories(self.client, &entries).await?;
         }
         self.counts.written_directories += count;
@@ -251,45 +318,43 @@ impl<'c> Import<'c> {
 
     /// Writes the keys that differ from the cluster's, unless another client changes one meanwhile.
     async fn write_keys(&mut self, batch: Vec<Line>) -> Result<(), ImportError> {
-        let mut responses = read_keys(self.client, &batch).await?.into_iter();
-        let paths = batch
-            .iter()
-            .map(|line| line.put.key.clone())
-            .filter(|key| tree::is_path(key));
+        let keys: Vec<_> = batch.iter().map(|line| line.put.key.clone()).collect();
+        let versions = read_keys(self.client, &keys).await?;
+        let paths = keys.into_iter().filter(|key| tree::is_path(key));
         let present_ttls = TreeEntries::of_keys(self.client, paths.collect(), 0).await?;
         let mut changes = Vec::new();
-        for Line { put, ttl, .. } in batch {
-            let Some(Response::ResponseRange(present)) =
-                responses.next().and_then(|op| op.response)
-            else {
-                let text = "the server did not respond to a read in a transaction";
-                return Err(Error::Other(text.to_owned()).into());
-            };
-            let present = present.kvs.first();
-            if let Some(kv) = present {
-                let is_unchanged =
-                    kv.value == put.value && kv.lease == put.lease && present_ttls.ttl(kv) == ttl;
-                if is_unchanged {
+        for (Line { put, ttl, .. }, present) in batch.into_iter().zip(versions) {
+            let repeats_line = self.check.as_ref().and_then(|it| it.repeats(&put, ttl));
+            let equals_present = present.as_ref().map(|kv| {
+                kv.value == put.value && kv.lease == put.lease && present_ttls.ttl(kv) == ttl
+            });
+            match (repeats_line.or(equals_present), self.options.existing) {
+                (Some(true), _) => {
                     self.counts.unchanged += 1;
                     continue;
                 }
-                match self.options.existing {
-                    Existing::Overwrite => {}
-                    Existing::Skip => {
-                        self.counts.existing += 1;
-                        continue;
-                    }
-                    Existing::Fail => return Err(ImportError::KeyExists(put.key)),
+                (Some(false), Existing::Skip) => {
+                    self.counts.existing += 1;
+                    continue;
                 }
+                (Some(false), Existing::Fail) if repeats_line.is_some() => {
+                    return Err(ImportError::KeyRepeated(put.key));
+                }
+                (Some(false), Existing::Fail) => return Err(ImportError::KeyExists(put.key)),
+                (Some(false), Existing::Overwrite) | (None, _) => {}
             }
             if ttl.is_some() {
                 check_can_expire(&put.key, &present_ttls)?;
+            }
+            if let Some(check) = &mut self.check {
+                check.plan(self.client, &put, ttl).await?;
             }
             let revision = present.map_or(0, |kv| kv.mod_revision);
             let is_unchanged = requests::modified_at(&put.key, revision);
             changes.push(Write::put(put, ttl).only_if(is_unchanged));
         }
-        if self.options.dry_run {
+        if let Some(check) = &mut self.check {
+            check.preflight.add(&changes).await?;
             self.counts.written += changes.len() as u64;
             return Ok(());
         }
@@ -299,20 +364,35 @@ impl<'c> Import<'c> {
     }
 }
 
-/// Reads the present version of each line's key.
-async fn read_keys(client: &Client, lines: &[Line]) -> Result<Vec<ResponseOp>, Error> {
-    let mut responses = Vec::new();
-    let mut parts = Parts::new(lines, BATCH_KEYS_MAX);
-    while let Some(part) = parts.current() {
-        let reads = part
-            .iter()
-            .map(|line| Request::RequestRange(requests::with_key(&line.put.key)))
-            .collect();
-        if let Some(reply) = parts.record(requests::run_if(client, Vec::new(), reads).await)? {
-            responses.extend(reply.responses);
-        }
+impl Check<'_> {
+    /// If an earlier line writes this key, returns whether it writes the same.
+    fn repeats(&self, put: &PutRequest, ttl: Option<u64>) -> Option<bool> {
+        Some(*self.planned.get(&put.key)? == self.hash(put, ttl))
     }
-    Ok(responses)
+
+    /// Records a write, and checks that its lease exists.
+    async fn plan(
+        &mut self,
+        client: &Client,
+        put: &PutRequest,
+        ttl: Option<u64>,
+    ) -> Result<(), ImportError> {
+        self.planned.insert(put.key.clone(), self.hash(put, ttl));
+        let id = put.lease;
+        if id == 0 || !self.leases.insert(id) {
+            return Ok(());
+        }
+        let request = LeaseTimeToLiveRequest { id, keys: false };
+        let lease = Box::pin(call!(client, Idempotent, lease.lease_time_to_live(request))).await?;
+        if lease.ttl < 0 {
+            return Err(ImportError::LeaseMissing(put.key.clone(), id));
+        }
+        Ok(())
+    }
+
+    fn hash(&self, put: &PutRequest, ttl: Option<u64>) -> u64 {
+        self.hasher.hash_one((&put.value, put.lease, ttl))
+    }
 }
 
 /// Returns the bytes that a line adds to a request. Its key is in a condition and in the put.

@@ -92,6 +92,10 @@ impl Write {
         self
     }
 
+    pub(super) fn operations(&self) -> &[Request] {
+        &self.operations
+    }
+
     /// Returns the approximate number of bytes that the write adds to a request.
     pub fn bytes(&self) -> usize {
         let conditions = self.conditions.iter().map(Message::encoded_len);

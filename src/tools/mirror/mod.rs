@@ -16,11 +16,12 @@ use bytes::Bytes;
 use destination::Destination;
 use quorate_client::{
     Client, Error, call,
+    gotext::quote,
     keys::{requests::with_prefix, scan::Scan},
     watcher::{self, Watch, Watcher},
 };
 use quorate_proto::{
-    etcdserverpb::WatchResponse,
+    etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, WatchResponse},
     mvccpb::{Event, KeyValue, event::EventType},
     storage::{TreeChangesRequest, TreeChangesResponse, TreeRevision, tree_entry::Action},
 };
@@ -31,6 +32,9 @@ use crate::keys::tree::{self, TreeChanges, TreeEntries};
 /// After this time without events, the mirror asks for revisions that have changed only
 /// directories.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The TTL in seconds of the lease that shows whether source and destination are one cluster.
+const PROBE_TTL: i64 = 60;
 
 /// What a mirror copies, and under which names.
 pub struct MirrorOptions {
@@ -71,12 +75,22 @@ impl Mirror {
     ///
     /// # Errors
     /// [`Error::Deadline`] if the destination is unreachable at the start, or the error of a failed
-    /// request. [`Error::MirrorStopped`] if a revision cannot be copied. [`Error::Other`] if the
+    /// request. [`Error::Conflict`] if the copies would be written among their originals.
+    /// [`Error::MirrorStopped`] if a revision cannot be copied. [`Error::Other`] if the
     /// source cancels the watch, for example after a compaction.
     pub async fn run(&self, start_revision: Option<i64>) -> Result<!, Error> {
         // A wrong destination is an error at the start. Later, the mirror waits for it.
         let destination = &self.destination.client;
         destination.connection(destination.deadline()).await?;
+        let new_prefix = &self.destination.new_prefix;
+        let overlaps = self.prefix.starts_with(new_prefix) || new_prefix.starts_with(&self.prefix);
+        if overlaps && Box::pin(self.has_one_cluster()).await? {
+            return Err(Error::Conflict(format!(
+                "the destination is the source cluster, and the prefixes {} and {} overlap",
+                quote(&self.prefix),
+                quote(new_prefix)
+            )));
+        }
 
         let start_revision = match start_revision {
             Some(revision) => revision,
@@ -88,6 +102,32 @@ impl Mirror {
     /// Returns the number of puts and deletes that were copied so far.
     pub fn copied(&self) -> usize {
         self.destination.copied.load(Ordering::Relaxed)
+    }
+
+    /// Whether source and destination are the same cluster. Their ids do not show that: two
+    /// clusters with the same settings have the same id. A new lease exists in only one of them.
+    async fn has_one_cluster(&self) -> Result<bool, Error> {
+        let (source, destination) = (&self.source, &self.destination.client);
+        let request = LeaseGrantRequest {
+            id: 0,
+            ttl: PROBE_TTL,
+        };
+        let id = call!(destination, Idempotent, lease.lease_grant(request))
+            .await?
+            .id;
+        let request = LeaseTimeToLiveRequest { id, keys: false };
+        let found = call!(
+            source,
+            Idempotent,
+            lease.lease_time_to_live(request),
+            until = None
+        )
+        .await?;
+        let request = LeaseRevokeRequest { id };
+        match call!(destination, Idempotent, lease.lease_revoke(request)).await {
+            Err(error) if error.code() != Code::NotFound => Err(error),
+            _ => Ok(found.ttl >= 0),
+        }
     }
 
     /// Copies the keys with a prefix as of one revision, or the newest for 0. Returns that

@@ -35,7 +35,8 @@ async fn all_keys(clients: &mut Clients) -> BTreeMap<String, KeyValue> {
 
 /// Runs `backup restore` against the cluster. Returns its exit code, and all that it printed.
 async fn undo(backup: &Backup, cluster: &Cluster, args: &[&str]) -> (i32, String) {
-    let output = command::output(&mut backup.command(&cluster.endpoints(), "restore", args)).await;
+    let mut command = backup.command(&cluster.endpoints(), "restore", args);
+    let output = command::output(command.arg("--yes")).await;
     (
         output.status.code().unwrap(),
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),

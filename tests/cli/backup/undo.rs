@@ -81,11 +81,17 @@ async fn undo_writes_a_prefix_back_and_spares_keys_that_change_meanwhile() {
             && !shown.contains("app/new"),
         "{shown}"
     );
+    let unconfirmed = command::output(&mut undo(&[])).await;
+    assert!(
+        unconfirmed.status.code() == Some(7)
+            && String::from_utf8_lossy(&unconfirmed.stderr).contains("confirm that with --yes"),
+        "{unconfirmed:?}"
+    );
     assert_eq!(hash(&mut clients, 0).await, before);
 
     // The differences do not fit into the pipe. So the command has compared, but not written, until
     // they are read.
-    let mut child = undo(&[])
+    let mut child = undo(&["--yes"])
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -137,7 +143,7 @@ async fn undo_writes_a_prefix_back_and_spares_keys_that_change_meanwhile() {
         .await
         .unwrap();
     assert!(
-        command::stdout(&mut undo(&["--delete-added"]))
+        command::stdout(&mut undo(&["--delete-added", "--yes"]))
             .await
             .contains("changed app/102")
     );
@@ -150,9 +156,8 @@ async fn undo_writes_a_prefix_back_and_spares_keys_that_change_meanwhile() {
     );
 }
 
-/// Regression: the only advice was to run the command again, which the cluster refused again.
 #[tokio::test]
-async fn refused_undo_asks_to_remove_the_cause() {
+async fn undo_into_a_quota_is_refused_before_its_first_write() {
     let cluster = Cluster::single().await;
     let endpoints = cluster.endpoints();
     let backup = Backup::local();
@@ -166,10 +171,12 @@ async fn refused_undo_asks_to_remove_the_cause() {
     ] {
         command::stdout(&mut command::quorate(&endpoints, args)).await;
     }
-    let args = [&point, "--prefix=app/", "--into-cluster"];
+    let args = [&point, "--all", "--into-cluster", "--yes"];
     let mut undo = backup.command(&endpoints, "restore", &args);
     let refused = undo.stdin(Stdio::null()).output().await.unwrap();
     let error = String::from_utf8_lossy(&refused.stderr);
-    assert!(error.contains("quota"), "{error}");
-    assert!(error.contains("Remove the cause of this error"), "{error}");
+    assert!(
+        error.contains("its quota allows 1; nothing was changed"),
+        "{error}"
+    );
 }

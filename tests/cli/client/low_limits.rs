@@ -33,7 +33,7 @@ async fn batches_are_split_until_the_server_accepts_them() {
     }
 
     let moment = format!("--rev={revision}");
-    let undo = [moment.as_str(), "--prefix=/a/", "--into-cluster"];
+    let undo = [moment.as_str(), "--prefix=/a/", "--into-cluster", "--yes"];
     stdout(&mut backup.command(&endpoints, "restore", &undo)).await;
     assert_eq!(counts(&cluster).await, [KEYS, 0, 0]);
 

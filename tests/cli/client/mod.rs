@@ -17,6 +17,7 @@ mod make_mirror;
 mod observer;
 mod ranges;
 mod retries;
+mod slips;
 mod slow_links;
 mod slow_readers;
 mod status;

@@ -145,3 +145,16 @@ async fn unsafe_and_contradictory_flags_are_refused() {
         assert!(log.contains(error), "{flag}: {log}");
     }
 }
+
+#[tokio::test]
+async fn empty_item_in_the_initial_users_is_refused() {
+    for user in ["{write: [/app/, '']}", "\n  read:\n    - /app/\n    - "] {
+        let mut group = Group::new(1, 1, &[]);
+        let file = group.file("users", &format!("root: {{password: a}}\napp: {user}"));
+        let flag = format!("--initial-users-file={}", file.display());
+        group.at(0).add_flags(&[&flag]);
+        group.start(0..1);
+        let log = group.at(0).ready().await.unwrap_err();
+        assert!(log.contains("has an empty item"), "{user}: {log}");
+    }
+}

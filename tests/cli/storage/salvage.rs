@@ -301,6 +301,8 @@ async fn refused_directory_is_salvaged_and_restored() {
         (&state, true, 0, "Nothing is lost"),
     ] {
         fs::write(&path, state).unwrap();
+        // Only an empty file is replaced.
+        fs::write(&file, "").unwrap();
         if !has_log {
             fs::rename(&log, &away).unwrap();
         } else if away.exists() {

@@ -38,7 +38,7 @@ async fn undo(backup: &Backup, cluster: &Cluster, args: &[&str]) -> String {
     let output = output(&mut backup.command(
         &cluster.endpoints(),
         "restore",
-        &[&["--into-cluster"], args].concat(),
+        &[&["--into-cluster", "--yes"], args].concat(),
     ))
     .await;
     assert!(output.status.success(), "{output:?}");

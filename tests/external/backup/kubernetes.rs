@@ -169,7 +169,7 @@ async fn deleted_namespace_comes_back_with_one_command() {
         let printed = command::stdout(&mut backup.command(
             &cluster.endpoints(),
             "restore",
-            &["--kubernetes-namespace=shop"],
+            &["--kubernetes-namespace=shop", "--yes"],
         ))
         .await;
         assert!(

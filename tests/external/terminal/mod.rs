@@ -141,6 +141,23 @@ async fn values_cannot_control_the_terminal_except_as_etcdctl() {
 }
 
 #[tokio::test]
+async fn delete_of_many_keys_asks_a_person_but_no_script() {
+    let cluster = Cluster::single().await;
+    run(&cluster, &format!("{WRITE_INPUT}; quorate import in")).await;
+    let line = "quorate del k --prefix; echo code=$?; quorate del k1 --prefix; \
+                echo 'del k2 --prefix' >script; quorate shell script; \
+                quorate del k30 --prefix --yes; quorate etcdctl del k3 --prefix";
+    let mut terminal = Terminal::start(&cluster, 80, line);
+    terminal.expect("Delete 300 keys? [y/N] ").await;
+    terminal.press("\n").await;
+    terminal.expect("code=7").await;
+    terminal.expect("Delete 100 keys? [y/N] ").await;
+    terminal.press("y\n").await;
+    assert_eq!(terminal.exit_code().await, Some(0));
+    assert_eq!(run(&cluster, "quorate ls").await, "");
+}
+
+#[tokio::test]
 async fn export_resumes_at_its_revision() {
     let cluster = Cluster::single().await;
     run(&cluster, &format!("{WRITE_INPUT}; quorate import in")).await;

@@ -15,6 +15,7 @@ use clap::{ArgAction, Command};
 use quorate_client::gotext::parse_bool;
 use quorate_command_line::{Line, Personality, command_at, find_long, is_switch};
 
+use super::empty;
 use crate::cmd::support::error::{CliError, note};
 
 /// When a command would ignore a part of its line.
@@ -116,8 +117,8 @@ const CONNECTION_FLAGS: &[&str] = &[
 /// The flags that configure TLS.
 const TLS_FLAGS: &[&str] = &["cacert", "cert", "key", "insecure-skip-tls-verify"];
 
-/// Flags of `get` that have no effect in a transaction.
-const NOT_IN_TRANSACTIONS: [&str; 2] = ["print-value-only", "stream"];
+/// Flags of `get` and `del` that have no effect in a transaction.
+const NOT_IN_TRANSACTIONS: [&str; 3] = ["print-value-only", "stream", "yes"];
 
 /// Refuses input that would be ignored, or warns of it under the names of etcd's programs.
 ///
@@ -135,7 +136,7 @@ pub(crate) fn report(
     Ok(())
 }
 
-/// Reports each part of a line that its command would ignore.
+/// Reports each part of a line that its command would ignore, and refuses [`empty`] ones.
 ///
 /// `given` is the line as it was typed. `complete` also has the flags from the environment or from
 /// the shell. These are defaults for many commands, so they need not have an effect.
@@ -236,6 +237,14 @@ struct Checker<'a> {
 
 impl Checker<'_> {
     fn run(&self) -> Result<(), CliError> {
+        let means_all = self.is_set("all");
+        empty::check(
+            self.personality,
+            self.name,
+            self.command,
+            self.given,
+            means_all,
+        )?;
         let own_rules = RULES
             .iter()
             .filter(|(group, _)| format!("{} ", self.name).starts_with(&format!("{group} ")));

@@ -4,6 +4,7 @@
 //!
 //! - [`global`] has the flags of every client command, and their `ETCDCTL_` variables.
 //! - [`output_flags`] has `-w` and `-o` for commands without the global flags.
+//! - [`empty`] refuses empty arguments.
 //! - [`extensions`] hides the flags that etcdctl does not have, when the binary runs as etcdctl.
 //! - [`ignored`] refuses input that a command would ignore, or warns of it.
 //! - [`operands`] knows which arguments are keys, members, leases, users or roles.
@@ -13,6 +14,7 @@
 //! `src/serve/flags/table.rs`.
 
 pub(crate) mod contexts;
+pub(crate) mod empty;
 pub(crate) mod extensions;
 pub(crate) mod global;
 pub(crate) mod ignored;

@@ -4,10 +4,12 @@
 //! |---|---|
 //! | [`children`] | the rows of `ls` and `tree` |
 //! | [`copy`] | the arguments and the output of `cp` and `mv` |
+//! | [`deletion`] | asks before many keys are deleted |
 //! | [`progress`] | progress bar, rate limit and Ctrl-C |
 //! | [`text_diff`] | prints the differences between two values |
 
 pub(crate) mod children;
 pub(crate) mod copy;
+pub(crate) mod deletion;
 pub(crate) mod progress;
 pub(crate) mod text_diff;

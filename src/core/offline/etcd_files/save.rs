@@ -101,12 +101,12 @@ impl IncomingBackup {
         Ok(())
     }
 
-    /// Checks the checksum, syncs the file and gives it its name.
+    /// Checks the checksum and syncs the file. Returns its temporary name, under which it can be read.
     ///
     /// # Errors
     /// [`OfflineError::Unfinished`] if the checksum is missing, [`OfflineError::DamagedInTransit`]
     /// if it is wrong, or an I/O error.
-    pub fn finish(mut self) -> Result<(), OfflineError> {
+    pub fn complete(&mut self) -> Result<&Path, OfflineError> {
         let expected = self.checksum.encode();
         if self.last.len() != expected.len() {
             return Err(OfflineError::Unfinished);
@@ -118,6 +118,17 @@ impl IncomingBackup {
         file.write_all(&self.last)
             .and_then(|()| file.sync())
             .map_err(io_at(&self.temporary))?;
+        // A shared lock admits readers, and still keeps other commands from saving here. Some file
+        // systems have no locks.
+        let _ = self.file.file().try_lock_shared();
+        Ok(&self.temporary)
+    }
+
+    /// Gives the file its name, after [`Self::complete`] has succeeded.
+    ///
+    /// # Errors
+    /// If the file cannot be renamed.
+    pub fn finish(self) -> Result<(), OfflineError> {
         fs::rename(&self.temporary, &self.path).map_err(io_at(&self.path))?;
         sync_folder(folder_of(&self.path))
     }
@@ -201,6 +212,7 @@ mod tests {
             for piece in &pieces[1..] {
                 incoming.add(piece).unwrap();
             }
+            incoming.complete()?;
             incoming.finish()
         };
         let sum = digest(&SHA256, b"first second");

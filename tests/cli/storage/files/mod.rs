@@ -213,6 +213,7 @@ async fn salvage(cluster: &mut Cluster, refusal: &str) -> (BTreeMap<usize, Strin
     let member = &mut cluster.members[0];
     remove(&member.data_dir);
     make_dir(&["snapshot", "restore", text(&file)], member);
+    remove(&file);
     member.start();
     let losses = if code == 3 { printed } else { String::new() };
     (outcome(member).await.unwrap(), losses)

@@ -1,0 +1,238 @@
+//! Checks all writes of a command before it makes the first one.
+//!
+//! A command that writes many keys needs several transactions. If the server refuses a later one,
+//! the keys are left half changed. So `cp`, `mv`, `import` and `backup restore` first pass all their
+//! writes to a [`Preflight`].
+//!
+//! | refusal | how it is found |
+//! |---|---|
+//! | a missing permission, an alarm | the server checks both branches of a transaction, so the writes are sent in the branch that does not run |
+//! | a key that is too large | the same, with the size of the largest value |
+//! | a prefix quota | the changes of the keys are added to its usage |
+
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use prost::Message;
+use quorate_client::{
+    Client, Error, call,
+    gotext::quote,
+    keys::requests::{self, BATCH_BYTES_MAX, BATCH_KEYS_MAX},
+    rpc_error,
+};
+use quorate_proto::{
+    etcdserverpb::{PutRequest, RequestOp, TxnRequest, request_op::Request, response_op::Response},
+    mvccpb::KeyValue,
+    storage::{ListQuotasRequest, Quota},
+};
+use tonic::Code;
+
+use super::{parts::Parts, write::Write};
+
+/// A put alone is smaller than one in a transaction by less than this.
+const TRANSACTION_BYTES: usize = 32;
+
+/// A check in progress. It changes no key.
+pub struct Preflight<'c> {
+    client: &'c Client,
+    quotas: Vec<Usage>,
+    /// The size of the value that each key below a quota has so far, or `None` if it is absent.
+    sizes: HashMap<Bytes, Option<usize>>,
+    largest: Option<PutRequest>,
+}
+
+/// A prefix quota, and what the writes add to its usage.
+struct Usage {
+    quota: Quota,
+    added_keys: i64,
+    added_bytes: i64,
+}
+
+impl<'c> Preflight<'c> {
+    /// Reads the prefix quotas that the user may see.
+    ///
+    /// # Errors
+    /// The error of a failed request.
+    pub async fn start(client: &'c Client) -> Result<Self, Error> {
+        let request = ListQuotasRequest {};
+        let quotas = match Box::pin(call!(client, Idempotent, storage.list_quotas(request))).await {
+            Ok(listed) => listed.quotas,
+            // etcd has no prefix quotas, and a member of 0.1.0 shows them only to root.
+            Err(error) if matches!(error.code(), Code::Unimplemented | Code::PermissionDenied) => {
+                Vec::new()
+            }
+            Err(error) => return Err(error),
+        };
+        let quotas = quotas
+            .into_iter()
+            .filter(|quota| quota.user.is_empty())
+            .map(|quota| Usage {
+                quota,
+                added_keys: 0,
+                added_bytes: 0,
+            })
+            .collect();
+        Ok(Self {
+            client,
+            quotas,
+            sizes: HashMap::new(),
+            largest: None,
+        })
+    }
+
+    /// Checks the next puts and deletes. They must not name a key twice.
+    ///
+    /// # Errors
+    /// The refusal of the server, or the error of a failed request.
+    pub async fn add(&mut self, writes: &[Write]) -> Result<(), Error> {
+        let mut without_values = Vec::new();
+        let mut changes = Vec::new();
+        for operation in writes.iter().flat_map(Write::operations) {
+            match operation {
+                Request::RequestPut(put) => {
+                    self.keep_if_largest(put);
+                    without_values.push(put_of(&put.key, Bytes::new()));
+                    changes.push((put.key.clone(), Some(put.value.len())));
+                }
+                Request::RequestDeleteRange(delete) => {
+                    without_values.push(operation.clone());
+                    changes.push((delete.key.clone(), None));
+                }
+                _ => unreachable!("only plain puts and deletes are checked"),
+            }
+        }
+        let mut parts = Parts::new(&without_values, 2 * BATCH_KEYS_MAX)
+            .with_bytes_max(BATCH_BYTES_MAX, Request::encoded_len);
+        while let Some(part) = parts.current() {
+            parts.record(self.send_without_effect(part).await)?;
+        }
+        self.count(changes).await
+    }
+
+    /// Checks what depends on all writes together.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if they exceed a prefix quota, or if a key is too large. Also the error
+    /// of a failed request.
+    pub async fn finish(&self) -> Result<(), Error> {
+        self.quotas.iter().try_for_each(Usage::check)?;
+        let Some(PutRequest { key, value, .. }) = &self.largest else {
+            return Ok(());
+        };
+        let filler = vec![0; value.len().saturating_sub(TRANSACTION_BYTES)];
+        match self
+            .send_without_effect(&[put_of(key, filler.into())])
+            .await
+        {
+            Err(Error::Status(status)) if rpc_error::is_too_large(&status) => {
+                Err(Error::Conflict(format!(
+                    "the value of {} has {} bytes, which is above --max-request-bytes of the \
+                     server or of this command; nothing was changed",
+                    quote(key),
+                    value.len()
+                )))
+            }
+            checked => checked,
+        }
+    }
+
+    fn keep_if_largest(&mut self, put: &PutRequest) {
+        if put.encoded_len() > self.largest.as_ref().map_or(0, Message::encoded_len) {
+            self.largest = Some(put.clone());
+        }
+    }
+
+    /// Lets the server check operations. A transaction without conditions never runs its branch
+    /// for a failure.
+    async fn send_without_effect(&self, operations: &[Request]) -> Result<(), Error> {
+        let failure = operations.iter().map(|operation| RequestOp {
+            request: Some(operation.clone()),
+        });
+        let request = TxnRequest {
+            failure: failure.collect(),
+            ..TxnRequest::default()
+        };
+        Box::pin(call!(self.client, Idempotent, kv.txn(request))).await?;
+        Ok(())
+    }
+
+    /// Adds changes to the usage of the quotas. Each has a key and the size of its new value.
+    async fn count(&mut self, mut changes: Vec<(Bytes, Option<usize>)>) -> Result<(), Error> {
+        changes.retain(|(key, _)| self.quotas.iter().any(|usage| usage.covers(key)));
+        let keys: Vec<_> = changes.iter().map(|(key, _)| key.clone()).collect();
+        let present = read_keys(self.client, &keys).await?;
+        for ((key, after), present) in changes.into_iter().zip(present) {
+            // A copy, so that the response with this key is not kept.
+            let planned = self.sizes.insert(Bytes::copy_from_slice(&key), after);
+            let before = planned.unwrap_or(present.map(|kv| kv.value.len()));
+            for usage in self.quotas.iter_mut().filter(|usage| usage.covers(&key)) {
+                usage.add(&key, before, after);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Usage {
+    fn covers(&self, key: &[u8]) -> bool {
+        key.starts_with(&self.quota.prefix)
+    }
+
+    /// Counts the change of a key from one size of its value to another.
+    fn add(&mut self, key: &[u8], before: Option<usize>, after: Option<usize>) {
+        let bytes = |size: Option<usize>| size.map_or(0, |size| (key.len() + size) as i64);
+        self.added_keys += i64::from(after.is_some()) - i64::from(before.is_some());
+        self.added_bytes += bytes(after) - bytes(before);
+    }
+
+    fn check(&self) -> Result<(), Error> {
+        let quota = &self.quota;
+        for (unit, used, added, limit) in [
+            ("keys", quota.keys, self.added_keys, quota.keys_max),
+            ("bytes", quota.bytes, self.added_bytes, quota.bytes_max),
+        ] {
+            let needed = used + added;
+            if limit != 0 && added > 0 && needed > limit {
+                return Err(Error::Conflict(format!(
+                    "{} would have {needed} {unit}, and its quota allows {limit}; nothing was changed",
+                    quote(&quota.prefix)
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Reads the present version of each key.
+pub(super) async fn read_keys(
+    client: &Client,
+    keys: &[Bytes],
+) -> Result<Vec<Option<KeyValue>>, Error> {
+    let mut found = Vec::new();
+    let mut parts = Parts::new(keys, BATCH_KEYS_MAX);
+    while let Some(part) = parts.current() {
+        let reads = part
+            .iter()
+            .map(|key| Request::RequestRange(requests::with_key(key)))
+            .collect();
+        let reply = parts.record(requests::run_if(client, Vec::new(), reads).await)?;
+        for response in reply.into_iter().flat_map(|reply| reply.responses) {
+            if let Some(Response::ResponseRange(mut range)) = response.response {
+                found.push(range.kvs.pop());
+            }
+        }
+    }
+    if found.len() != keys.len() {
+        let text = "the server did not respond to a read in a transaction";
+        return Err(Error::Other(text.to_owned()));
+    }
+    Ok(found)
+}
+
+fn put_of(key: &Bytes, value: Bytes) -> Request {
+    Request::RequestPut(PutRequest {
+        key: key.clone(),
+        value,
+        ..PutRequest::default()
+    })
+}

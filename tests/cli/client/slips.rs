@@ -1,0 +1,220 @@
+//! Slips of the hand: empty arguments, work that the server would refuse halfway, and files or keys
+//! that a command would replace. Each must change nothing.
+
+use crate::common::{Cluster, shell::run};
+
+/// Writes 200 keys to the file `in`.
+const INPUT: &str = r#"printf '{"key":"/a/%s","value":"v"}\n' {100..299} >in"#;
+
+/// Starts a member, and runs lines that must succeed.
+async fn cluster_after(lines: &str) -> Cluster {
+    let cluster = Cluster::start(1, &["--bcrypt-cost=4"]).await;
+    let printed = run(&cluster, &format!("set -e; {lines}; echo done")).await;
+    assert!(printed.lines().any(|line| line == "done"), "{printed}");
+    cluster
+}
+
+/// Runs a line that must fail with `reason`, and leave the keys as they are.
+async fn assert_refused(cluster: &Cluster, line: &str, reason: &str) {
+    let all_keys = "quorate get '' --prefix -o json --user root:pw";
+    let before = run(cluster, all_keys).await;
+    let printed = run(cluster, line).await;
+    let has_failed = printed.lines().any(|line| line.starts_with("? "));
+    assert!(has_failed && printed.contains(reason), "{line}: {printed}");
+    assert_eq!(run(cluster, all_keys).await, before, "{line}");
+}
+
+#[tokio::test]
+async fn empty_arguments_select_no_keys() {
+    let cluster = cluster_after("quorate put /a/b 1; quorate put e ''; quorate role add r").await;
+    for line in [
+        "quorate del '' --prefix",
+        "quorate del '' --from-key",
+        "quorate role grant-permission r read '' --prefix",
+        "quorate role grant-permission r write '' --from-key",
+        "quorate member remove ''",
+        "quorate lock '' true",
+        "quorate make-mirror 127.0.0.1:1 --prefix ''",
+        "quorate backup restore store --into-cluster --prefix '' --yes",
+        r#"printf '\ndel "" --prefix\n\n\n' | quorate txn"#,
+        "quorate user add ann:",
+        r#"printf 'cd /a\ndel "" --prefix' | quorate shell"#,
+        r"printf 'let e = get e\nrole grant-permission r read /$e --prefix' | quorate shell",
+    ] {
+        assert_refused(&cluster, line, " is empty").await;
+    }
+    let below = r"printf 'cd /x\ndel --all' | quorate shell";
+    assert_refused(&cluster, below, "beyond the prefix").await;
+    assert_refused(&cluster, "quorate del /a/ --all", "takes no key").await;
+    assert_eq!(
+        run(&cluster, "quorate role get r").await,
+        "Role r\nKV Read:\nKV Write:\n"
+    );
+}
+
+#[tokio::test]
+async fn all_keys_are_selected_by_a_flag_or_as_etcdctl() {
+    let cluster = cluster_after("quorate role add r").await;
+    for delete in [
+        "del --all",
+        "del '' --prefix --all",
+        "etcdctl del '' --prefix",
+    ] {
+        let line = format!("quorate put a 1; quorate put /b 2; quorate {delete}");
+        assert_eq!(run(&cluster, &line).await, "OK\nOK\n2\n");
+    }
+    let grant = "quorate role grant-permission r read --all; quorate role get r";
+    assert!(run(&cluster, grant).await.contains("<open ended>"));
+    let revoke = "quorate role revoke-permission r --all >/dev/null; quorate role get r";
+    assert_eq!(run(&cluster, revoke).await, "Role r\nKV Read:\nKV Write:\n");
+}
+
+#[tokio::test]
+async fn quota_refuses_a_copy_before_its_first_write() {
+    let cluster = cluster_after(&format!(
+        "{INPUT}; quorate import in; quorate quota set /b/ --keys 100; \
+         quorate quota set /c/ --bytes 1000B; quorate quota set /a/ --keys 200"
+    ))
+    .await;
+    for (line, reason) in [
+        ("quorate mv -r /a /b", "200 keys, and its quota allows 100"),
+        ("quorate cp -r /a /c", "1400 bytes, and its quota allows"),
+        ("quorate cp -r /a /b --dry-run", "its quota allows"),
+        ("sed s,/a/,/b/, in | quorate import -", "its quota allows"),
+    ] {
+        assert_refused(&cluster, line, reason).await;
+    }
+    // These keep the number of keys below the full quota.
+    let replace = "sed 's/\"v\"/\"w\"/' in | quorate import - --existing overwrite";
+    assert!(run(&cluster, replace).await.starts_with("Wrote 200 keys"));
+    assert_eq!(
+        run(&cluster, "quorate mv /a/100 /a/new").await,
+        "Moved 1 key\n"
+    );
+}
+
+#[tokio::test]
+async fn permissions_and_quotas_of_a_tenant_are_checked_first() {
+    let cluster = cluster_after(&format!(
+        "{INPUT}; quorate import in; quorate role add t; quorate user add t:pw; \
+         quorate user grant-role t t; quorate role grant-permission t read /b/ --prefix; \
+         for keys in /a/ /b/1 /c/; do quorate role grant-permission t readwrite $keys --prefix; done; \
+         quorate quota set /c/ --keys 100; quorate quota set /other/ --keys 5; \
+         quorate quota set --name root --rate 9999; \
+         quorate user add root:pw; quorate user grant-role root root; quorate auth enable"
+    ))
+    .await;
+    for (line, reason) in [
+        ("quorate mv -r /a /b", "permission denied"),
+        ("sed s,/a/,/b/, in | quorate import -", "permission denied"),
+        ("quorate mv -r /a /c", "its quota allows 100"),
+    ] {
+        assert_refused(&cluster, &format!("{line} --user t:pw"), reason).await;
+    }
+    let listed = run(&cluster, "quorate quota list --user t:pw -o plain").await;
+    assert!(
+        listed.starts_with("/c/\t") && listed.lines().count() == 1,
+        "{listed}"
+    );
+}
+
+#[tokio::test]
+async fn import_writes_nothing_if_its_last_line_is_refused() {
+    let cluster = cluster_after(&format!("{INPUT}; quorate put taken old")).await;
+    let large = r#"{"key":"large","value":"'$(printf %01600000d 0)'"}"#;
+    for (last, flags, reason) in [
+        (r#"{"key":"taken","value":"new"}"#, "", "exists with"),
+        (r#"{"key":"/a/100","value":"new"}"#, "", "twice"),
+        (r#"{"key":"k","value":"","lease":"1f"}"#, "", "had a lease"),
+        (
+            r#"{"key":"k","value":"","lease":"1f"}"#,
+            "--leased keep",
+            "does not exist",
+        ),
+        (large, "", "--max-request-bytes"),
+        (r#"{"key":"#, "", "is cut"),
+    ] {
+        run(&cluster, &format!("(cat in; echo '{last}') >all")).await;
+        for import in ["quorate import all", "cat all | quorate import -"] {
+            assert_refused(&cluster, &format!("{import} {flags}"), reason).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn file_with_keys_is_not_replaced_by_one_without() {
+    let cluster = cluster_after(
+        "quorate snapshot save empty; quorate snapshot save empty; quorate put a 1; \
+         quorate snapshot save good.db; quorate snapshot save --native good.native; \
+         quorate export --file good.json; cksum good.* >sums; quorate del a",
+    )
+    .await;
+    for line in [
+        "quorate export --file good.json",
+        "quorate snapshot save good.db",
+        "quorate snapshot save --native good.native",
+    ] {
+        assert_refused(&cluster, line, "there are no keys to save").await;
+    }
+    assert_eq!(run(&cluster, "cksum good.* | diff sums -").await, "");
+}
+
+#[tokio::test]
+async fn offline_commands_spare_their_source_and_older_files() {
+    let cluster =
+        cluster_after("quorate snapshot save good; quorate snapshot restore good --data-dir d")
+            .await;
+    for (line, reason) in [
+        ("quorate recover salvage --data-dir d good", "good exists"),
+        ("quorate migrate export d --data-dir d/etcd", "lies inside"),
+    ] {
+        assert_refused(&cluster, line, reason).await;
+    }
+}
+
+#[tokio::test]
+async fn mirror_does_not_copy_into_its_own_source() {
+    let cluster = cluster_after("quorate put /a/b 1").await;
+    for flags in ["", "--dest-prefix /b/", "--prefix /a/ --dest-prefix /a/b/"] {
+        let line = format!("timeout 60 quorate make-mirror $ETCDCTL_ENDPOINTS {flags}");
+        assert_refused(&cluster, &line, "overlap").await;
+    }
+}
+
+#[tokio::test]
+async fn bench_leaves_other_keys_and_their_history_alone() {
+    let cluster = cluster_after(
+        "for key in 00000000 watchkey /quorate-bench/00000000 /app/00000000 /app/pods/a; do \
+         quorate put $key mine; done",
+    )
+    .await;
+    let all_keys = "quorate get '' --prefix -o json";
+    let before = run(&cluster, all_keys).await;
+    for load in [
+        "put",
+        "txn",
+        "txn-mixed",
+        "stm --txn-wr-percent 100 --stm-locker lock-client",
+        "watch --streams 1",
+        "watch-get --watchers 2",
+        "watch-latency --streams 1",
+        "kubernetes --nodes 2 --pods 2",
+        "objects create --objects 2 --prefix /app/",
+        "put --prefix /app/",
+    ] {
+        let line = format!("quorate bench {load} --total 4 --timeout 1m -o json");
+        let report = run(&cluster, &line).await;
+        assert!(report.contains(r#""errors":0"#), "{load}: {report}");
+        assert_eq!(run(&cluster, all_keys).await, before, "{load}");
+    }
+    for (load, reason) in [
+        ("load", "has keys"),
+        ("put --keep --prefix /app/", "has keys"),
+        ("objects compact --objects 2", "--compact-all"),
+        ("objects create --no-prefix", "needs a prefix"),
+    ] {
+        assert_refused(&cluster, &format!("quorate bench {load}"), reason).await;
+    }
+    let oldest = "quorate get 00000000 --rev 2 --print-value-only";
+    assert_eq!(run(&cluster, oldest).await, "mine\n");
+}
