@@ -31,7 +31,7 @@ pub fn address(endpoint: &str, tls_by_default: bool) -> Result<String, Error> {
         }
     };
     if !matches!(&*scheme, "http" | "https") || host.is_empty() || host.contains(['/', ' ', '@']) {
-        return Err(Error::BadEndpoint(endpoint.to_owned()));
+        return Err(Error::BadEndpoint(without_user(endpoint)));
     }
     // In Go, a port alone means this machine.
     if host
@@ -41,6 +41,20 @@ pub fn address(endpoint: &str, tls_by_default: bool) -> Result<String, Error> {
         return Ok(format!("{scheme}://localhost{host}"));
     }
     Ok(format!("{scheme}://{host}"))
+}
+
+/// Removes `user:password@` from an endpoint, so that no message can show it. Like etcd's client,
+/// this one does not use that part of a URL. If it is unclear where the host begins, the result is
+/// one that [`address`] refuses.
+pub fn without_user(endpoint: &str) -> String {
+    let is_socket = endpoint.starts_with("unix:") || endpoint.starts_with("unixs:");
+    let Some((before, host)) = endpoint.rsplit_once('@').filter(|_| !is_socket) else {
+        return endpoint.to_owned();
+    };
+    match before.split_once("://") {
+        Some((scheme, user)) if !user.contains('/') => format!("{scheme}://{host}"),
+        _ => format!("***@{host}"),
+    }
 }
 
 #[cfg(test)]
@@ -61,6 +75,16 @@ mod tests {
         assert_eq!(plain(":1"), "http://localhost:1");
         assert_eq!(address("a:1", true).unwrap(), "https://a:1");
         assert_eq!(address("http://a:1", true).unwrap(), "http://a:1");
+    }
+
+    #[test]
+    fn password_is_removed_or_refused() {
+        assert_eq!(without_user("https://u:p@q@a:1"), "https://a:1");
+        assert_eq!(without_user("unix://a@b"), "unix://a@b");
+        for unclear in ["u:p@a:1", "http://u:p/q@a:1", "http://b:2/c@a:1"] {
+            assert_eq!(without_user(unclear), "***@a:1");
+        }
+        assert!(address("***@a:1", false).is_err());
     }
 
     #[test]

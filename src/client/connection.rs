@@ -25,7 +25,7 @@ use tonic::{
 use crate::{
     login::Login,
     observed::Traffic,
-    rpc_error::{NO_LEADER, is_unavailable},
+    rpc_error::{self, NO_LEADER, is_unavailable},
 };
 
 /// API version that is sent to the server, which counts clients by it.
@@ -137,6 +137,16 @@ impl Connection {
             return Err(Status::unavailable(NO_LEADER));
         }
         Ok(status.into_inner())
+    }
+
+    /// Asks for the id of the member's cluster, which needs no leader. Returns `None` if the member
+    /// refuses the request.
+    pub(crate) async fn cluster_id(&self) -> Result<Option<u64>, String> {
+        match self.clone().maintenance().status(StatusRequest {}).await {
+            Ok(status) => Ok(status.into_inner().header.map(|header| header.cluster_id)),
+            Err(status) if is_unavailable(&status) => Err(rpc_error::text(&status)),
+            Err(_) => Ok(None),
+        }
     }
 
     /// Checks that the member answers, votes and has a leader. Otherwise it returns the problem.

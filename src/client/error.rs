@@ -34,6 +34,9 @@ pub enum Error {
     /// An endpoint is malformed, or there is none.
     #[error("endpoint {0:?} is not a valid address")]
     BadEndpoint(String),
+    /// A URL that a member advertises would expose the credentials, or leads to another cluster.
+    #[error("{0}")]
+    AdvertisedUrl(String),
     /// The token in the options cannot be sent in a header.
     #[error("the token has invalid characters")]
     BadToken,

@@ -3,7 +3,11 @@
 use std::time::Duration;
 
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest};
-use tokio::{task::JoinHandle, time::Instant};
+use tokio::{
+    sync::watch,
+    task::JoinHandle,
+    time::{Instant, sleep_until},
+};
 
 use crate::{
     call, client::Client, error::Error, lease_renewal::renew_until_expired,
@@ -17,8 +21,12 @@ const REVOCATION_TIME_MAX: Duration = Duration::from_secs(60);
 /// A lease that is renewed until this value is dropped. Then it expires after its time to live.
 #[derive(Debug)]
 pub struct Lease {
-    client: Client,
+    pub(crate) client: Client,
     id: i64,
+    /// The time to live that the server has granted.
+    ttl: Duration,
+    /// When the last renewal was confirmed.
+    renewed_at: watch::Receiver<Instant>,
     /// Ends when the lease is lost.
     renewals: JoinHandle<Result<(), Error>>,
 }
@@ -34,10 +42,9 @@ impl Client {
             ttl: ttl_secs,
             id: 0,
         };
-        let id = call!(self, Idempotent, lease.lease_grant(request))
-            .await?
-            .id;
-        let ttl = Duration::from_secs(ttl_secs.unsigned_abs());
+        let granted = call!(self, Idempotent, lease.lease_grant(request)).await?;
+        let id = granted.id;
+        let ttl = Duration::from_secs(granted.ttl.unsigned_abs());
 
         // The first renewal may take as long as the lease lives. The renewal adds one second to
         // this limit, so one is subtracted here.
@@ -45,12 +52,19 @@ impl Client {
             .saturating_sub(Duration::from_secs(1))
             .max(self.options().dial_timeout);
         let client = self.clone();
+        let (confirmations, renewed_at) = watch::channel(Instant::now());
         let renewals = tokio::spawn(async move {
-            renew_until_expired(&client, id, first_timeout, |_| Ok(())).await
+            let confirm = |_: &_| {
+                confirmations.send_replace(Instant::now());
+                Ok(())
+            };
+            renew_until_expired(&client, id, first_timeout, confirm).await
         });
         Ok(Lease {
             client: self.clone(),
             id,
+            ttl,
+            renewed_at,
             renewals,
         })
     }
@@ -66,6 +80,11 @@ impl Lease {
         self.id
     }
 
+    /// Returns the time to live. The server may have raised the one that was asked for.
+    pub fn ttl(&self) -> Duration {
+        self.ttl
+    }
+
     /// Whether the lease has expired, may have expired, or can no longer be renewed.
     pub fn is_lost(&self) -> bool {
         self.renewals.is_finished()
@@ -79,7 +98,27 @@ impl Lease {
         }
     }
 
-    /// Revokes the lease, which deletes the keys attached to it. A lost lease is no error.
+    /// Waits until the lease is lost, or will expire within `margin` unless a renewal succeeds.
+    /// Cancel-safe.
+    pub(crate) async fn until_at_risk(&self, margin: Duration) {
+        let mut renewed_at = self.renewed_at.clone();
+        loop {
+            let at_risk = *renewed_at.borrow_and_update() + self.ttl.saturating_sub(margin);
+            tokio::select! {
+                biased;
+                renewed = renewed_at.changed() => {
+                    // The sender ends with the renewals.
+                    if renewed.is_err() {
+                        return;
+                    }
+                }
+                () = sleep_until(at_risk) => return,
+            }
+        }
+    }
+
+    /// Revokes the lease, which deletes the keys attached to it. A lease that is lost, or expires
+    /// meanwhile, is no error.
     ///
     /// # Errors
     /// [`Error::Deadline`], [`Error::Status`] or [`Error::Login`] if the request fails. The lease
@@ -90,6 +129,7 @@ impl Lease {
             return Ok(());
         }
         self.renewals.abort();
+        let expires_at = *self.renewed_at.borrow() + self.ttl;
         let request = LeaseRevokeRequest { id: self.id };
         let deadline = self
             .client
@@ -102,7 +142,11 @@ impl Lease {
             lease.lease_revoke(request),
             until = Some(deadline)
         );
-        match revocation.await {
+        let revoked = tokio::select! {
+            revoked = revocation => revoked,
+            () = sleep_until(expires_at) => return Ok(()),
+        };
+        match revoked {
             Err(error) if error.to_string() != LEASE_NOT_FOUND => Err(error),
             _ => Ok(()),
         }

@@ -62,7 +62,7 @@ pub mod revision_watch;
 pub mod rpc_error;
 pub mod watcher;
 
-pub use address::address;
+pub use address::{address, without_user};
 pub use client::{Client, Retry};
 pub use connection::{
     BeforeSending, Connection, ask_for_all_client_urls, ask_for_low_priority,

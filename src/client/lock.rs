@@ -66,6 +66,30 @@ impl Lock {
         }
     }
 
+    /// Waits until the lock is lost, also by a deletion of its key. It returns `margin` before the
+    /// lease may expire, so that the holder can stop before the next one begins. Cancel-safe.
+    pub async fn until_lost(&self, margin: Duration) {
+        tokio::select! {
+            () = self.lease.until_at_risk(margin) => {}
+            () = Box::pin(self.until_key_is_gone()) => {}
+        }
+    }
+
+    /// Waits until the key does not exist. While it cannot be read, only the lease can show a loss.
+    async fn until_key_is_gone(&self) {
+        let client = &self.lease.client;
+        loop {
+            match requests::get(client, &self.key, 0).await {
+                Ok((None, _)) => return,
+                Ok((Some(_), revision)) => {
+                    let watch = Watch::key(self.key.clone());
+                    watch_until(client, watch, revision, is_deletion).await;
+                }
+                Err(_) => sleep(RETRY_PAUSE).await,
+            }
+        }
+    }
+
     /// Releases the lock, or resigns the leadership.
     ///
     /// # Errors
@@ -98,6 +122,28 @@ impl Client {
         self.campaign(name, Bytes::new(), ttl_secs, cancel).await
     }
 
+    /// Like [`Client::lock_or_cancel`], but does not wait for another holder.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the lock is held, and those of [`Client::lock_or_cancel`].
+    pub async fn try_lock(
+        &self,
+        name: impl Into<Bytes>,
+        ttl_secs: i64,
+        cancel: impl Future<Output = ()> + Send,
+    ) -> Result<Lock, Error> {
+        let cancel = Box::pin(cancel);
+        acquire(
+            self,
+            name.into(),
+            Bytes::new(),
+            ttl_secs,
+            IfHeld::Fail,
+            cancel,
+        )
+        .await
+    }
+
     /// Waits until this client leads an election, and publishes `value` to its observers. The rest
     /// is as in [`Client::lock_or_cancel`].
     ///
@@ -111,7 +157,16 @@ impl Client {
         ttl_secs: i64,
         cancel: impl Future<Output = ()> + Send,
     ) -> Result<Lock, Error> {
-        acquire(self, name.into(), value.into(), ttl_secs, Box::pin(cancel)).await
+        let cancel = Box::pin(cancel);
+        acquire(
+            self,
+            name.into(),
+            value.into(),
+            ttl_secs,
+            IfHeld::Wait,
+            cancel,
+        )
+        .await
     }
 
     /// Calls `report` with the leader of an election, and again for each new leader or value,
@@ -175,12 +230,20 @@ impl Client {
     }
 }
 
+/// What a client does if another key is before its own.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum IfHeld {
+    Wait,
+    Fail,
+}
+
 /// Waits in the queue `name` under a new lease. After a failure, it revokes the lease.
 async fn acquire(
     client: &Client,
     name: Bytes,
     value: Bytes,
     ttl_secs: i64,
+    if_held: IfHeld,
     mut cancel: BoxFuture<'_, ()>,
 ) -> Result<Lock, Error> {
     let mut lease = tokio::select! {
@@ -190,7 +253,7 @@ async fn acquire(
     };
     let waiter = Waiter::new(client, &name, lease.id());
     let first_at = tokio::select! {
-        first_at = waiter.join_and_wait(value) => first_at,
+        first_at = waiter.join_and_wait(value, if_held) => first_at,
         () = lease.until_lost() => Err(Error::LeaseLost),
         () = &mut cancel => Err(Error::Canceled),
     };
@@ -231,16 +294,18 @@ impl<'a> Waiter<'a> {
 
     /// Returns a revision at which the key is the first of its queue. It outlasts any outage, so
     /// the caller must end it when the lease is lost.
-    async fn join_and_wait(&self, value: Bytes) -> Result<i64, Error> {
+    async fn join_and_wait(&self, value: Bytes, if_held: IfHeld) -> Result<i64, Error> {
         let mut queue = until_answered(|| self.join(value.clone())).await?;
         let created = queue.kvs.first().ok_or(Error::LeaseLost)?.create_revision;
         loop {
             let revision = queue.header.unwrap_or_default().revision;
             match &queue.kvs[..] {
                 [own] if own.key == self.key => return Ok(revision),
+                [own, _] if own.key == self.key && if_held == IfHeld::Fail => {
+                    return Err(Error::Conflict("the lock is held".to_owned()));
+                }
                 [own, previous] if own.key == self.key => {
                     let watch = Watch::key(previous.key.clone());
-                    let is_deletion = |_, event: Event| event.r#type() == EventType::Delete;
                     watch_until(self.client, watch, revision, is_deletion).await;
                 }
                 _ => return Err(Error::LeaseLost),
@@ -289,6 +354,10 @@ impl<'a> Waiter<'a> {
             ..requests::with_prefix(&self.prefix, 0)
         }
     }
+}
+
+fn is_deletion(_: Option<ResponseHeader>, event: Event) -> bool {
+    event.r#type() == EventType::Delete
 }
 
 /// Passes each event after `revision` to `is_last`, until that returns true or the watch fails.

@@ -52,6 +52,9 @@ pub struct Options {
     pub explains_timeouts: bool,
     /// Whether a failover refuses the members of other clusters, which is the default.
     pub stays_in_cluster: bool,
+    /// The id of the only cluster to use. Each endpoint is asked for its id before the login. If it
+    /// answers only users, the id is checked after the login.
+    pub cluster: Option<u64>,
     /// Receives messages for the user, for example that a watch waits for a connection.
     pub on_warning: Option<fn(&str)>,
     /// Receives a message for each connection attempt and each retry.
@@ -86,6 +89,7 @@ impl Options {
             limits_first_login: false,
             explains_timeouts: true,
             stays_in_cluster: true,
+            cluster: None,
             on_warning: None,
             on_debug: None,
         }
@@ -112,11 +116,30 @@ impl Options {
         Ok(needs_tls)
     }
 
-    /// Whether a call to `url` would send the credentials in clear text, although all endpoints use
-    /// TLS. A client must not follow such a URL that a member advertises.
+    /// Whether a call to `url` would send the credentials in clear text, although the endpoints ask
+    /// for TLS. A client must not follow such a URL that a member advertises.
     pub fn would_expose_credentials(&self, url: &str) -> bool {
+        self.credentials.is_some() && self.leaves_tls(url)
+    }
+
+    /// Returns those of a member's URLs that keep the TLS of the endpoints. If there are none, a
+    /// client without credentials may follow the others.
+    pub fn urls_to_follow<'a>(&self, urls: &'a [String]) -> Vec<&'a String> {
+        let safe: Vec<_> = urls.iter().filter(|url| !self.leaves_tls(url)).collect();
+        if safe.is_empty() && self.credentials.is_none() {
+            return urls.iter().collect();
+        }
+        safe
+    }
+
+    /// Whether an endpoint uses TLS, while `url` does not and is none of the endpoints.
+    pub fn leaves_tls(&self, url: &str) -> bool {
         let uses_tls = |url: &str| matches!(self.uses_tls(url), Ok(true));
-        self.credentials.is_some() && self.endpoints.iter().all(|it| uses_tls(it)) && !uses_tls(url)
+        let address_of = |url: &str| address(url, self.tls_by_default).ok();
+        let is_endpoint = |endpoint: &String| address_of(endpoint) == address_of(url);
+        self.endpoints.iter().any(|endpoint| uses_tls(endpoint))
+            && !uses_tls(url)
+            && !self.endpoints.iter().any(is_endpoint)
     }
 
     fn uses_tls(&self, endpoint: &str) -> Result<bool, Error> {

@@ -34,7 +34,7 @@ use tonic::{
 use crate::{
     address::address,
     client::{Client, Retry},
-    connection::Connection,
+    connection::{Connection, SILENCE_MAX},
     error::Error,
     observed::{self, Traffic},
     options::Options,
@@ -63,6 +63,8 @@ pub struct Member {
     pub url: String,
     /// Opens further connections, for example for [`fetch_page`](crate::fetch_page).
     pub connector: Connector,
+    /// Has the settings of the connections, and knows the cluster that an advertised URL must lead to.
+    client: Client,
     connection: Connection,
     /// Separate connections, so that watches cannot use up the streams for other calls.
     watch_channels: Vec<Channel>,
@@ -157,7 +159,7 @@ impl Relay {
         let others = self.members.lock()[1..].to_vec();
         let mut checks: FuturesUnordered<_> = others
             .iter()
-            .map(async |member| member.connection.check_voter().await.map(|()| &member.url))
+            .map(async |member| member.check().await.map(|()| &member.url))
             .collect();
         while let Some(checked) = checks.next().await {
             if let Ok(url) = checked {
@@ -170,7 +172,8 @@ impl Relay {
         }
     }
 
-    /// Replaces the endpoints by the client URLs of the cluster's voters.
+    /// Replaces the endpoints by the client URLs of the cluster's voters. If the endpoints use TLS,
+    /// it follows no URL without TLS, because calls carry the passwords of their clients.
     ///
     /// # Errors
     /// If the member in use does not return the member list within the request timeout, no voter
@@ -183,15 +186,20 @@ impl Relay {
             .into_inner();
         let urls: Vec<_> = list
             .members
-            .into_iter()
+            .iter()
             .filter(|member| !member.is_learner)
-            .flat_map(|member| member.client_ur_ls)
+            .flat_map(|member| member.client_ur_ls.clone())
+            .filter(|url| !self.client.options().leaves_tls(url))
             .collect();
-        anyhow::ensure!(!urls.is_empty(), "no member has a client URL");
+        anyhow::ensure!(
+            !urls.is_empty(),
+            "no member has a client URL, or none with the TLS of the endpoints"
+        );
         let mut members = self.members.lock();
         for url in &urls {
             if members.iter().all(|member| member.url != *url) {
-                members.push(Member::new(&self.client.for_endpoint(url)?, url)?);
+                let client = self.client.for_advertised(vec![url.clone()], &list)?;
+                members.push(Member::new(&client, url)?);
                 tracing::info!(endpoint = url, "added an endpoint");
             }
         }
@@ -215,11 +223,20 @@ impl Member {
         let watch_channel = |_| settings.connect_with_connector_lazy(connector.clone());
         Ok(Arc::new(Self {
             url: address(endpoint, options.tls_by_default)?,
+            client: client.clone(),
             connection: client.connection_over(channel, traffic),
             watch_channels: (0..WATCH_CONNECTIONS).map(watch_channel).collect(),
             watches_opened: AtomicUsize::new(0),
             connector,
         }))
+    }
+
+    /// Checks that calls may move to this member.
+    async fn check(&self) -> Result<(), String> {
+        self.connection.check_voter().await?;
+        let checking = self.client.check_required_cluster(&self.connection);
+        let checked = timeout(SILENCE_MAX, checking).await;
+        checked.map_err(|elapsed| elapsed.to_string())?
     }
 
     /// Starts a call of the method `/package.Service/Method`, with one attempt.

@@ -2,6 +2,7 @@
 
 use std::{fmt, str::FromStr, sync::Arc};
 
+use quorate_client::without_user;
 use quorate_net::tls::ClientTls;
 
 use crate::error::Error;
@@ -18,6 +19,7 @@ impl FromStr for Endpoint {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let text = &*without_user(text);
         let (tls, authority) = match text.split_once("://") {
             None => (None, text),
             Some(("http", rest)) => (Some(false), rest),
@@ -45,7 +47,7 @@ impl FromStr for Endpoint {
 
 impl Endpoint {
     /// The URL. Without a scheme, TLS is used if it is configured.
-    pub(crate) fn url(&self, tls: Option<&Arc<ClientTls>>) -> String {
+    pub fn url(&self, tls: Option<&Arc<ClientTls>>) -> String {
         let scheme = if self.tls.unwrap_or(tls.is_some()) {
             "https"
         } else {

@@ -28,7 +28,9 @@ use super::Client;
 use crate::{
     address::address,
     connection::{Connection, SILENCE_MAX},
+    login::Login,
     observed::{self, Traffic},
+    options::Credentials,
     rpc_error::{self, NO_LEADER},
 };
 
@@ -258,8 +260,13 @@ impl Client {
         Ok((self.connection_over(channel, traffic), preface))
     }
 
-    /// Checks the leader and the cluster id of a member, if there are several endpoints.
+    /// Checks the leader and the cluster id of a member, if there is a choice or a required cluster.
     async fn test(&self, connection: Connection) -> Result<Dialed, String> {
+        let anonymous = Connection {
+            login: Login::default(),
+            ..connection.clone()
+        };
+        self.check_required_cluster(&anonymous).await?;
         if self.options.endpoints.len() == 1 {
             return Ok(Dialed::Usable(connection));
         }
@@ -275,17 +282,34 @@ impl Client {
         }
     }
 
-    /// Refuses an endpoint whose cluster differs from that of the first one. etcdctl has no such
-    /// check.
-    fn check_cluster(&self, cluster: u64) -> Result<(), String> {
-        if !self.options.stays_in_cluster || !self.has_other_endpoints() {
-            return Ok(());
+    /// Refuses a member that names another cluster than that of the options, if they have one.
+    pub(crate) async fn check_required_cluster(
+        &self,
+        connection: &Connection,
+    ) -> Result<(), String> {
+        if self.options.cluster.is_some()
+            && let Some(cluster) = connection.cluster_id().await?
+        {
+            self.check_cluster(cluster)?;
         }
-        let first_cluster = *self.state.lock().cluster.get_or_insert(cluster);
+        Ok(())
+    }
+
+    /// Refuses an endpoint whose cluster differs from that of the options, or else from that of the
+    /// first endpoint. etcdctl has no such check.
+    fn check_cluster(&self, cluster: u64) -> Result<(), String> {
+        let first_cluster = match self.options.cluster {
+            Some(required) => required,
+            None if self.options.stays_in_cluster && self.has_other_endpoints() => {
+                *self.state.lock().cluster.get_or_insert(cluster)
+            }
+            None => return Ok(()),
+        };
         if cluster == first_cluster {
             return Ok(());
         }
-        if !std::mem::replace(&mut self.state.lock().has_met_other_cluster, true) {
+        let has_warned = std::mem::replace(&mut self.state.lock().has_met_other_cluster, true);
+        if !has_warned && self.has_other_endpoints() {
             self.warn(&format!(
                 "An endpoint belongs to another cluster, {cluster:x}, and is not used. If a \
                  recovery has replaced cluster {first_cluster:x}, start this command again."
@@ -296,6 +320,9 @@ impl Client {
 
     /// Logs in. Returns the server's refusal, if there is one.
     async fn log_in(&self, connection: &Connection) -> Result<Option<Status>, String> {
+        if matches!(self.options.credentials, Some(Credentials::Token(_))) {
+            return self.check_required_cluster(connection).await.map(|()| None);
+        }
         match self.login.log_in(connection.channel.clone()).await {
             Err(status) if rpc_error::is_unavailable(&status) => Err(rpc_error::text(&status)),
             Err(status) if self.can_leave_learner(&status) => Err(rpc_error::text(&status)),

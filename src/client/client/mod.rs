@@ -25,10 +25,12 @@ use backon::{ExponentialBuilder, Retryable};
 use futures_util::future::{BoxFuture, select};
 use parking_lot::Mutex;
 use quorate_net::tls::{ClientTls, connect::root_cause};
+use quorate_proto::etcdserverpb::MemberListResponse;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Code, Request, Response, Status};
 
 use crate::{
+    address::without_user,
     connection::{Connection, announce_version, require_leader},
     error::Error,
     login::Login,
@@ -93,7 +95,7 @@ struct State {
     answered_at: Option<Instant>,
     /// The cluster of the first usable endpoint. The client must not continue in another one.
     cluster: Option<u64>,
-    /// Whether the user was told that an endpoint belongs to another cluster.
+    /// Whether an endpoint has belonged to another cluster.
     has_met_other_cluster: bool,
     /// Why endpoints could not be dialed, by their index. Timeouts are not included.
     dial_errors: BTreeMap<usize, String>,
@@ -125,9 +127,12 @@ impl Client {
     ///
     /// # Errors
     /// [`Error::BadEndpoint`], [`Error::Tls`] or [`Error::BadToken`].
-    pub fn new(options: Options) -> Result<Self, Error> {
+    pub fn new(mut options: Options) -> Result<Self, Error> {
         if options.endpoints.is_empty() {
             return Err(Error::BadEndpoint(String::new()));
+        }
+        for endpoint in &mut options.endpoints {
+            *endpoint = without_user(endpoint);
         }
         Ok(Self {
             tls: options.load_tls()?,
@@ -154,6 +159,31 @@ impl Client {
     /// Those of [`Self::new`], for example [`Error::BadEndpoint`] if the endpoint is malformed.
     pub fn for_endpoint(&self, endpoint: &str) -> Result<Self, Error> {
         self.with_endpoints(vec![endpoint.to_owned()])
+    }
+
+    /// Creates a separate client with the same settings, for URLs from a member list. The user has
+    /// not chosen those: `localhost` may lead to another cluster, which the client then refuses.
+    ///
+    /// # Errors
+    /// [`Error::AdvertisedUrl`] if a URL would expose the credentials, and those of [`Self::new`].
+    pub fn for_advertised(
+        &self,
+        urls: Vec<String>,
+        list: &MemberListResponse,
+    ) -> Result<Self, Error> {
+        let is_exposing = |url: &&String| self.options.would_expose_credentials(url);
+        if let Some(url) = urls.iter().find(is_exposing) {
+            return Err(Error::AdvertisedUrl(format!(
+                "{url} has no TLS, which the password needs"
+            )));
+        }
+        // A proxy that lists itself as the member names no cluster.
+        let cluster = list.header.map(|header| header.cluster_id);
+        Self::new(Options {
+            endpoints: urls,
+            cluster: cluster.filter(|id| *id != 0),
+            ..self.options().clone()
+        })
     }
 
     /// Returns the settings that the client was created with.
@@ -353,11 +383,15 @@ impl Client {
     /// until `deadline`.
     ///
     /// # Errors
-    /// [`Error::Deadline`].
+    /// [`Error::Deadline`], or [`Error::AdvertisedUrl`] if the only endpoint leads to another cluster
+    /// than that of the options.
     pub async fn connection(&self, deadline: Instant) -> Result<Connection, Error> {
         let connecting = async {
+            let is_misled =
+                || !self.has_other_endpoints() && self.state.lock().has_met_other_cluster;
             self.check_reachable().await?;
-            Ok(self.connection_without_deadline().await)
+            let connection = self.connect_in_rounds(|| !is_misled()).await;
+            connection.ok_or_else(|| Error::AdvertisedUrl(self.last_error().unwrap_or_default()))
         };
         timeout_at(deadline, Box::pin(connecting))
             .await
@@ -366,6 +400,12 @@ impl Client {
 
     /// As [`Client::connection`], without a deadline.
     pub async fn connection_without_deadline(&self) -> Connection {
+        let connection = self.connect_in_rounds(|| true).await;
+        connection.expect("the rounds have no limit")
+    }
+
+    /// Returns the open connection, or tries all endpoints for as long as `continues` holds.
+    async fn connect_in_rounds(&self, continues: impl Fn() -> bool + Sync) -> Option<Connection> {
         let pauses = ExponentialBuilder::new()
             .with_min_delay(RETRY_PAUSE)
             .with_max_delay(ROUND_PAUSE_MAX)
@@ -376,8 +416,8 @@ impl Client {
             }
             self.connect_once().await.ok_or(())
         };
-        let rounds: BoxFuture<'_, _> = Box::pin(round.retry(pauses));
-        rounds.await.expect("the rounds have no limit")
+        let rounds: BoxFuture<'_, _> = Box::pin(round.retry(pauses).when(|()| continues()));
+        rounds.await.ok()
     }
 
     /// Why the server refused the login on the open connection.

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-use quorate_client::{Client, Error};
+use quorate_client::{Client, Error, Options};
+use quorate_proto::etcdserverpb::MemberListResponse;
 use tokio::time::{Instant, timeout_at};
 
 /// Makes a client for each endpoint of a member.
@@ -25,9 +26,9 @@ impl Connections {
         self.kept.get_or_insert_default();
     }
 
-    /// Whether a login at this URL would send the password without the TLS that the user expects.
-    pub(super) fn would_expose_credentials(&self, url: &str) -> bool {
-        self.model.options().would_expose_credentials(url)
+    /// Returns the settings of all clients.
+    pub(super) fn options(&self) -> &Options {
+        self.model.options()
     }
 
     /// Returns the kept client of an endpoint, or else one that is not connected yet.
@@ -37,11 +38,21 @@ impl Connections {
     }
 
     /// Returns a client that is connected, after at most one attempt. Fails with the reason.
-    pub(super) async fn connect(&self, url: &str, deadline: Instant) -> Result<Client, String> {
+    /// `advertised_in` is the member list that the URL is from, unless the user has given it.
+    pub(super) async fn connect(
+        &self,
+        url: &str,
+        advertised_in: Option<&MemberListResponse>,
+        deadline: Instant,
+    ) -> Result<Client, String> {
         if let Some(client) = self.kept(url) {
             return Ok(client);
         }
-        let client = self.client_of(url).map_err(|error| error.to_string())?;
+        let client = match advertised_in {
+            Some(list) => self.model.for_advertised(vec![url.to_owned()], list),
+            None => self.model.for_endpoint(url),
+        };
+        let client = client.map_err(|error| error.to_string())?;
         let connection = tokio::select! {
             connection = timeout_at(deadline, client.connect_once()) => connection.ok().flatten(),
             () = client.found_waiting_member() => None,

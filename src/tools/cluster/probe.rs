@@ -7,7 +7,7 @@ use quorate_client::{Client, Connection, Error, Retry, call};
 use quorate_planner::view::{Answer, MemberStatus};
 use quorate_proto::{
     CANNOT_COMMIT,
-    etcdserverpb::{Member, RangeRequest, StatusRequest},
+    etcdserverpb::{Member, MemberListResponse, RangeRequest, StatusRequest},
     metadata::{
         CONFLICT, DETOUR, ETCD_MODE, FULL_DISK, LAG_MILLIS, PREFERRED, QUORATE, REACHES_WITNESS,
         SINGLE_COPY, SLOW_DISK, STALE, SYNCED,
@@ -36,7 +36,7 @@ pub(super) struct Probed {
 pub(super) async fn probe_member(
     connections: &Connections,
     member: &Member,
-    cluster: u64,
+    list: &MemberListResponse,
     deadline: Instant,
 ) -> Answer {
     if member.name.is_empty() {
@@ -51,16 +51,15 @@ pub(super) async fn probe_member(
         Role::Voter
     };
     let mut probes = FuturesUnordered::new();
-    for url in &member.client_ur_ls {
-        if !connections.would_expose_credentials(url) {
-            probes.push(probe_endpoint(connections, url, role, deadline));
-        }
+    for url in connections.options().urls_to_follow(&member.client_ur_ls) {
+        probes.push(probe_endpoint(connections, url, Some(list), role, deadline));
     }
     if probes.is_empty() {
         let reason = "advertises no URL with TLS, which the password needs; add one to --endpoints";
         return Answer::Unreachable(reason.to_owned());
     }
 
+    let cluster = list.header.unwrap_or_default().cluster_id;
     let mut reasons = Vec::new();
     while let Some(answer) = probes.next().await {
         match answer {
@@ -78,14 +77,15 @@ pub(super) async fn probe_member(
     Answer::Unreachable(reasons.join("; "))
 }
 
-/// Asks one address once.
+/// Asks one address once. `advertised_in` is as for [`Connections::connect`].
 pub(super) async fn probe_endpoint(
     connections: &Connections,
     url: &str,
+    advertised_in: Option<&MemberListResponse>,
     role: Role,
     deadline: Instant,
 ) -> Result<Probed, String> {
-    let client = connections.connect(url, deadline).await?;
+    let client = connections.connect(url, advertised_in, deadline).await?;
     let rpc = async |connection: Connection, request| {
         // The client unwraps the outer response. The inner one keeps the metadata.
         Ok(Response::new(

@@ -92,13 +92,12 @@ impl StatusCollector {
             .and_then(|answer| answer.to_bytes().ok())
             .map(|answer| answer == "true");
         let reply = list.into_inner();
-        self.learn_endpoints(&reply.members);
+        self.learn_endpoints(&reply);
 
-        let cluster = reply.header.unwrap_or_default().cluster_id;
         let deadline = self.client.deadline();
         let mut probes = Vec::new();
         for member in &reply.members {
-            probes.push(probe_member(&self.connections, member, cluster, deadline));
+            probes.push(probe_member(&self.connections, member, &reply, deadline));
         }
         let answers = join_all(probes).await;
 
@@ -158,6 +157,7 @@ impl StatusCollector {
                 probes.push(probe_endpoint(
                     &self.connections,
                     endpoint,
+                    None,
                     Role::Voter,
                     deadline,
                 ));
@@ -188,21 +188,21 @@ impl StatusCollector {
     }
 
     /// Makes the client use the given endpoints and the voters' client URLs.
-    fn learn_endpoints(&mut self, members: &[Member]) {
+    fn learn_endpoints(&mut self, list: &MemberListResponse) {
         let mut endpoints = self.given_endpoints.clone();
-        for url in members
+        for url in list
+            .members
             .iter()
             .filter(|member| !member.is_learner)
             .flat_map(|member| &member.client_ur_ls)
         {
             let known = endpoints.iter().any(|endpoint| names_url(endpoint, url));
-            let is_safe = !self.client.options().would_expose_credentials(url);
-            if !known && is_safe && self.client.for_endpoint(url).is_ok() {
+            if !known && self.client.for_advertised(vec![url.clone()], list).is_ok() {
                 endpoints.push(url.clone());
             }
         }
         if endpoints != self.client.options().endpoints
-            && let Ok(client) = self.client.with_endpoints(endpoints)
+            && let Ok(client) = self.client.for_advertised(endpoints, list)
         {
             self.client = client;
         }
