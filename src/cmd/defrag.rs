@@ -41,8 +41,7 @@ impl Args {
         }
         let mut failed = false;
         let mut rows = Vec::new();
-        for endpoint in endpoints(context, self.cluster).await? {
-            let client = context.global.client_of(&endpoint)?;
+        for (endpoint, client) in endpoints(context, self.cluster).await? {
             let start = Instant::now();
             let result = call!(
                 client,

@@ -177,11 +177,9 @@ fn explain_conflict(old: &KeyValue, now: &KeyValue, file: &Path, endpoints: &[St
     } else {
         "changed"
     };
-    // The suggested command must reach the same cluster. It gets no flag for endpoints if one of
-    // these variables is set, because that would be an error.
-    let is_in_environment = ["ETCDCTL_ENDPOINTS", "ETCDCTL_DISCOVERY_SRV"]
-        .iter()
-        .any(|name| env::var_os(name).is_some());
+    // The suggested command must reach the same cluster.
+    let is_in_environment =
+        env::var("ETCDCTL_ENDPOINTS").is_ok_and(|list| list == endpoints.join(","));
     let cluster = if is_in_environment {
         String::new()
     } else {

@@ -9,6 +9,7 @@ use quorate_platform::StopSignals;
 use quorate_proto::{etcdserverpb::RangeResponse, mvccpb::KeyValue};
 use tonic::Code;
 
+use super::lock;
 use super::support::{
     context::{Context, Session},
     error::{CliError, Kind},
@@ -77,7 +78,7 @@ async fn campaign(context: &Context, name: Bytes, value: Bytes) -> Result<(), Cl
         })?;
         tokio::select! {
             _ = signals.wait() => Ok(()),
-            () = leadership.lease.until_lost() => {
+            () = lock::until_lost(&mut leadership, context.personality) => {
                 Err(CliError::new(Kind::General, SESSION_EXPIRED))
             }
         }

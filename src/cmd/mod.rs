@@ -87,12 +87,7 @@ mod version;
 mod wait;
 mod watch;
 
-use std::{
-    env,
-    ffi::OsString,
-    io::{self, IsTerminal},
-    process::ExitCode,
-};
+use std::{ffi::OsString, process::ExitCode};
 
 use catalog::{
     Cli, TOOLS, Verb, definitions, dispatch, help_definitions, parser_definitions_for, print_help,
@@ -101,9 +96,10 @@ use catalog::{
 use clap::Parser;
 use quorate_command_line::{self as command_line, Invocation, Personality, Program};
 use support::{
-    args::{contexts, global, ignored},
+    args::ignored,
+    client::resolve,
     context::Context,
-    error::{CliError, Kind, note},
+    error::{CliError, Kind},
     key, output,
     runtime::{runtime, runtime_with_worker},
 };
@@ -116,6 +112,9 @@ pub(crate) fn run(invocation: &Invocation) -> ExitCode {
     let args = invocation.args();
     match (invocation.program, invocation.command()) {
         (Program::Quorate, ("serve", rest)) => serve::run(Program::Quorate, rest),
+        (Program::Quorate, (lock::watchdog::COMMAND, [])) => {
+            lock::watchdog::run().unwrap_or_else(|error| error.report())
+        }
         (Program::Quorate, ("--version" | "-V", rest)) => {
             run_client(Personality::Quorate, &[&["version".into()], rest].concat())
         }
@@ -184,8 +183,10 @@ fn read_tool<C: Parser>(
     let mut command = command_line::command_at(&root, &line.path).clone();
     if line.help.is_none() && !command.has_subcommands() {
         let given = line.clone();
-        if root.get_name() == "bench" {
-            bench::add_environment(&mut line);
+        match root.get_name() {
+            "bench" => bench::add_environment(&mut line),
+            "cert" if line.path == ["rotate"] => resolve::complete_for_tool(&command, &mut line)?,
+            _ => {}
         }
         let cli = line
             .fill(&root)
@@ -250,18 +251,8 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     }
     let given = line.clone();
     if !LOCAL.contains(&first) {
-        for name in global::add_environment(personality, &mut line, env::vars_os())? {
-            note(format_args!(
-                "Warning: {name} in the environment is not used by this command"
-            ));
-        }
-        // Nothing on the command line shows which cluster this is.
-        if !ignored::is_offline(personality, &root, &line)
-            && let Some(name) = contexts::add_context(personality, &mut line)?
-            && io::stderr().is_terminal()
-        {
-            note(format_args!("Context: {name}"));
-        }
+        let connects = !ignored::is_offline(personality, &root, &line);
+        resolve::complete(personality, &mut line, connects)?.report();
     }
     let cli: Cli = line.fill(&root)?;
     ignored::check(personality, &root, &given, &line)?;

@@ -272,7 +272,8 @@ fn read_long(
             .get_arguments()
             .filter(|arg| !arg.is_hide_set())
             .filter_map(Arg::get_long);
-        return Err(match nearest(&name, known) {
+        let name = without_value(&name);
+        return Err(match nearest(name, known) {
             Some(near) if is_etcd => {
                 Mistake::new(format!("unknown flag --{name}; did you mean --{near}?"))
             }
@@ -301,6 +302,11 @@ fn read_long(
     push_flag(arg, value, line)
 }
 
+/// Returns the beginning of an unknown flag. The rest may be a password, as in `-password=secret`.
+fn without_value(flag: &str) -> &str {
+    flag.split(['=', ':', ' ']).next().unwrap_or_default()
+}
+
 /// Reads a row of single-letter flags. The first one that takes a value ends the row.
 fn read_short(
     command: &Command,
@@ -320,6 +326,7 @@ fn read_short(
                 rest = tail;
                 continue;
             }
+            let shown = without_value(&shown);
             let error = Mistake::new(format!("unknown shorthand flag: '{name}' in -{shown}"));
             let number = name.is_ascii_digit() || name == '.';
             return Err(if number {

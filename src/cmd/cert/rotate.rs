@@ -33,6 +33,9 @@ pub(crate) struct Args {
         default_value = "127.0.0.1:2379"
     )]
     endpoints: Vec<String>,
+    /// Take the endpoints from this context; see `quorate help context`
+    #[arg(long = "context", value_name = "NAME")]
+    _context: Option<String>,
     /// Connect with the certificate of this client; with authentication, it needs the role root
     #[arg(long, value_name = "NAME", default_value = "root")]
     client: String,

@@ -6,19 +6,15 @@
 pub(crate) mod candidates;
 mod shells;
 
-use std::{env, ffi::OsString};
+use std::ffi::OsString;
 
 use candidates::Candidates;
 use quorate_command_line::Line;
 pub(crate) use shells::SHELLS;
 
 use super::support::{
-    args::{
-        contexts,
-        global::{self, Global},
-        operands::Operand,
-    },
-    client,
+    args::{global::Global, operands::Operand},
+    client::{self, resolve},
     error::{CliError, Kind},
     key, output,
 };
@@ -78,8 +74,7 @@ pub(crate) fn respond(root: &clap::Command, text: &str) -> Result<(), CliError> 
 }
 
 fn look_up(operand: Operand, mut line: Line, word: &str) -> Result<Vec<String>, CliError> {
-    global::add_environment(super::Personality::Quorate, &mut line, env::vars_os())?;
-    contexts::add_context(super::Personality::Quorate, &mut line)?;
+    resolve::complete(super::Personality::Quorate, &mut line, true)?;
     let mut global = lookup_flags(&Global::of_line(&line)?, &line);
     if global.asks_for_password() {
         return Ok(Vec::new());

@@ -28,8 +28,7 @@ impl Args {
         let output = context.output()?;
         let mut list = Vec::new();
         let mut failure = None;
-        for endpoint in endpoints(context, cluster).await? {
-            let client = context.global.client_of(&endpoint)?;
+        for (endpoint, client) in endpoints(context, cluster).await? {
             let request = HashKvRequest { revision: self.rev };
             match call!(client, Idempotent, maintenance.hash_kv(request)).await {
                 Ok(reply) => list.push((endpoint, reply)),

@@ -34,8 +34,7 @@ impl Args {
         let output = context.output()?;
         let mut checks = JoinSet::new();
         let endpoints = find_endpoints(context, cluster).await?;
-        for (at, endpoint) in endpoints.urls.into_iter().enumerate() {
-            let client = context.global.client_of(&endpoint)?;
+        for (at, (endpoint, client)) in endpoints.clients.into_iter().enumerate() {
             checks.spawn(async move { (at, check(&client, endpoint).await) });
         }
         let mut list = checks.join_all().await;

@@ -28,8 +28,7 @@ impl Args {
         let output = context.output()?;
         let mut list = Vec::new();
         let mut failed = false;
-        for endpoint in endpoints(context, cluster).await? {
-            let client = context.global.client_of(&endpoint)?;
+        for (endpoint, client) in endpoints(context, cluster).await? {
             match call!(client, Idempotent, maintenance.status(StatusRequest {})).await {
                 Ok(status) => list.push((endpoint, status)),
                 Err(error) => {

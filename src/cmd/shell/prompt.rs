@@ -8,6 +8,8 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_client::{Client, Credentials};
+use quorate_net::tls::PeerCertificate;
 use rustix::{
     process::{Signal, getpid, kill_process},
     termios::{OptionalActions, tcgetattr, tcsetattr},
@@ -72,6 +74,7 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
         context.global.endpoints.join(", ")
     ));
 
+    let title = title(&context, &shell.client);
     let mut terminate = signal(SignalKind::terminate())?;
     let settings = tcgetattr(io::stdin()).map_err(io::Error::from)?;
     while !shell.has_ended {
@@ -82,7 +85,7 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
             .update(&shell.scope);
         let prompt = format!(
             "{}> ",
-            format!("quorate {}", printable(&shell.scope.prefix)).trim_end()
+            format!("{title} {}", printable(&shell.scope.prefix)).trim_end()
         );
         // The editor blocks, and this thread must serve the connections meanwhile.
         let reader = Arc::clone(&editor);
@@ -121,6 +124,26 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
         }
     }
     Ok(())
+}
+
+/// Returns the beginning of the prompt, such as `quorate ann@prod`. It names the context and the user.
+fn title(context: &Context, client: &Client) -> String {
+    let options = client.options();
+    let user = match (&options.credentials, &options.tls.identity) {
+        (Some(Credentials::User { name, .. }), _) => Some(name.clone()),
+        // The connection reports a file that cannot be read.
+        (None, Some(files)) => PeerCertificate::of_file(&files.cert)
+            .ok()
+            .map(|certificate| certificate.common_name.to_string()),
+        _ => None,
+    };
+    let title = match (user, &context.global.context) {
+        (Some(user), Some(name)) => format!("quorate {user}@{name}"),
+        (Some(user), None) => format!("quorate {user}@{}", options.endpoints[0]),
+        (None, Some(name)) => format!("quorate @{name}"),
+        (None, None) => "quorate".to_owned(),
+    };
+    printable(title.as_bytes()).to_string()
 }
 
 /// Lets commands ask for passwords through the editor. Returns the printer for background jobs.
@@ -180,12 +203,13 @@ async fn run_lines(shell: &mut Interpreter, text: &str) -> Result<(), CliError> 
     Ok(())
 }
 
-/// Whether a text may hold a secret: in a flag, as `user add NAME:PASSWORD`, or in a line that was
+/// Whether a text may hold a secret: in a flag or a URL, as `user add NAME:PASSWORD`, or in a line that was
 /// pasted behind such a command. The command may be abbreviated.
 fn has_credentials(text: &str) -> bool {
     let adds_user =
         text.contains([':', '\n']) && text.split_whitespace().any(|word| "user".starts_with(word));
-    adds_user || SECRET.iter().any(|secret| text.contains(secret))
+    let has_user_in_url = text.contains("://") && text.contains('@');
+    adds_user || has_user_in_url || SECRET.iter().any(|secret| text.contains(secret))
 }
 
 fn history_file() -> Option<PathBuf> {

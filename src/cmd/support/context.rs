@@ -1,7 +1,6 @@
 //! What a client command gets besides its own arguments, and the client and output made from it.
 
 use std::{
-    ffi::OsString,
     io::{self, IsTerminal},
     time::Duration,
 };
@@ -10,7 +9,7 @@ use quorate_client::Client;
 use quorate_command_line::{Line, Personality};
 
 use super::{
-    args::{contexts, global::Global},
+    args::global::Global,
     error::CliError,
     output::{FirstRow, Format, Mode, Output, OutputOptions},
 };
@@ -22,7 +21,7 @@ pub(crate) struct Context {
     pub global: Global,
     pub line: Line,
     pub shell: Option<ShellLink>,
-    /// The line before variables and contexts were added. It decides which context a child process gets.
+    /// The line before variables and contexts were added.
     pub given: Line,
 }
 
@@ -79,11 +78,6 @@ impl Context {
             line,
             shell: None,
         }
-    }
-
-    /// Returns the variables that keep a child process in the cluster of this command.
-    pub(crate) fn variables_for_child(&self) -> Vec<(OsString, OsString)> {
-        contexts::variables_for_child(&self.given, self.global.context.as_deref())
     }
 
     /// Checks the global flags and creates the client and the output. Does not connect yet.

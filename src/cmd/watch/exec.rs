@@ -10,7 +10,10 @@ use quorate_client::gotext::quote;
 use quorate_proto::mvccpb::{Event, event::EventType};
 use tokio::process::Command;
 
-use crate::cmd::support::error::{CliError, Kind, note};
+use crate::cmd::support::{
+    client::inherited::ChildEnvironment,
+    error::{CliError, Kind, note},
+};
 
 /// Runs the command, if there is one, with the event in its environment. Waits until it ends, so
 /// that events are handled in order.
@@ -18,7 +21,7 @@ use crate::cmd::support::error::{CliError, Kind, note};
 /// # Errors
 /// The command cannot be started, or fails: exit code 1.
 pub(crate) async fn run(
-    inherited: Vec<(OsString, OsString)>,
+    inherited: &ChildEnvironment,
     command: &[OsString],
     revision: i64,
     event: &Event,
@@ -26,10 +29,11 @@ pub(crate) async fn run(
     let Some((program, args)) = command.split_first() else {
         return Ok(());
     };
-    let status = Command::new(program)
+    let mut child = Command::new(program);
+    inherited.apply(&mut child);
+    let status = child
         .args(args)
         .envs(variables(revision, event))
-        .envs(inherited)
         .stdin(Stdio::null())
         .status()
         .await;
@@ -38,10 +42,10 @@ pub(crate) async fn run(
         Ok(status) => status.to_string(),
         Err(error) => error.to_string(),
     };
-    let words: Vec<String> = command.iter().map(|word| quote(word.as_bytes())).collect();
+    // The arguments may have a password.
     note(format_args!(
         "command [{}] error ({problem})",
-        words.join(" ")
+        quote(program.as_bytes())
     ));
     Err(CliError::already_reported(Kind::General))
 }
@@ -86,7 +90,7 @@ mod tests {
         let event = Event::default();
         let run = async |words: &[&str]| {
             let words: Vec<OsString> = words.iter().map(Into::into).collect();
-            run(Vec::new(), &words, 1, &event)
+            run(&ChildEnvironment::default(), &words, 1, &event)
                 .await
                 .map_err(|error| error.kind())
         };

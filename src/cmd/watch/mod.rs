@@ -23,6 +23,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 
 use super::support::{
     args::words::words,
+    client::inherited::ChildEnvironment,
     context::{Context, Session},
     error::{CliError, Kind, note},
     output::Reply,
@@ -34,7 +35,7 @@ const READER_RUNS: &str = "the reader runs while it can get requests";
 ///
 /// A command after -- is run for every event. ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
 /// ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment describe the event. ETCDCTL_WATCH_KEY and
-/// ETCDCTL_WATCH_RANGE_END can replace the arguments.
+/// ETCDCTL_WATCH_RANGE_END can replace the arguments. The command inherits the connection.
 #[derive(Clone, Debug, clap::Args)]
 #[command(
     override_usage = "quorate watch [options] [key or prefix] [range_end] [--] \
@@ -83,11 +84,12 @@ impl Args {
         )?;
         let session = context.session()?;
         session.client.check_reachable().await?;
+        let inherited = ChildEnvironment::of(context, &session.client)?;
         let (requests, mut replies) = ReadAhead::start(&session.client);
         requests.send(Request::Watch(watch)).expect(READER_RUNS);
         drop(requests);
         while let Some(received) = replies.next().await {
-            show(context, &session, received).await?;
+            show(&inherited, &session, received).await?;
         }
         Err(CliError::new(
             Kind::Interrupted,
@@ -107,6 +109,7 @@ async fn interactive(
         session.client.check_reachable().await?;
         check_login(session)?;
     }
+    let inherited = ChildEnvironment::of(context, &session.client)?;
     let (requests, mut replies) = ReadAhead::start(&session.client);
     loop {
         tokio::select! {
@@ -120,7 +123,7 @@ async fn interactive(
                     requests.send(request).expect(READER_RUNS);
                 }
             }
-            Some(received) = replies.next() => show(context, session, received).await?,
+            Some(received) = replies.next() => show(&inherited, session, received).await?,
         }
     }
 }
@@ -160,7 +163,11 @@ fn parse_line(
 }
 
 /// Prints one reply and runs the command for its events.
-async fn show(context: &Context, session: &Session, received: Received) -> Result<(), CliError> {
+async fn show(
+    inherited: &ChildEnvironment,
+    session: &Session,
+    received: Received,
+) -> Result<(), CliError> {
     let Received { reply, command, .. } = &received;
     if reply.canceled {
         check_login(session)?;
@@ -176,7 +183,7 @@ async fn show(context: &Context, session: &Session, received: Received) -> Resul
     }
     session.output.print(Reply::Watch(reply))?;
     for event in &reply.events {
-        exec::run(context.variables_for_child(), command, revision, event).await?;
+        exec::run(inherited, command, revision, event).await?;
     }
     Ok(())
 }

@@ -434,7 +434,7 @@ async fn fenced_lock_refuses_writes_after_it_is_lost() {
         env!("CARGO_BIN_EXE_quorate")
     );
     let script = format!(
-        "set -- before; {write}; echo $QUORATE_LOCK_REVISION; touch {}; while [ ! -e {} ]; do sleep 0.02; done; set -- after; {write}",
+        "trap '' TERM; set -- before; {write}; echo $QUORATE_LOCK_REVISION; touch {}; while [ ! -e {} ]; do sleep 0.02; done; set -- after; {write}",
         started_file.display(),
         continue_file.display()
     );
@@ -447,8 +447,8 @@ async fn fenced_lock_refuses_writes_after_it_is_lost() {
     let mut holder = Running::start(&mut command);
     wait_until("the command writes", async || started_file.exists()).await;
     let key = keys(&endpoints, "a/").await.remove(0);
-    // Simulates a holder that was paused for longer than its lease. It does not know yet that the
-    // lock is lost.
+    // Simulates a holder that was paused for longer than its lease. The command ignores the signal
+    // that tells it of the loss.
     stdout(&mut etcdctl(&endpoints, &["lease", "revoke", &key[2..]])).await;
     let mut next = Running::start(&mut quorate(&endpoints, &["lock", "--fenced", "a"]));
     let printed = next.lines(3).await;
@@ -471,10 +471,7 @@ async fn fenced_lock_refuses_writes_after_it_is_lost() {
     );
     let mut stderr_text = String::new();
     stderr.read_to_string(&mut stderr_text).await.unwrap();
-    assert_eq!(
-        stderr_text,
-        "Error: the lock was lost while the command ran\n"
-    );
+    assert!(stderr_text.ends_with("Error: the lock was lost while the command ran\n"));
     assert_eq!(
         stdout(&mut etcdctl(&endpoints, &["get", "state"])).await,
         "state\nbefore\n"

@@ -4,6 +4,7 @@
 //! recording of etcd 3.5.1. If `QUORATE_TEST_VS_SERVER` names another server, its responses are
 //! compared with the recording too.
 
+mod command;
 mod recording_client;
 mod repeated_calls;
 

@@ -1,10 +1,12 @@
 //! Members that are far apart or partly connected, and members that lost their data ([`data`]).
 //! [`like_go`] has what etcd gets from Go's library, and [`open_ports`] the warnings of `doctor`.
+//! [`one_cluster`] has commands that must not reach a second cluster.
 //!
 //! The second suite has the tests in network namespaces.
 
 mod data;
 mod like_go;
+mod one_cluster;
 mod open_ports;
 
 use std::time::Duration;

@@ -9,6 +9,29 @@ async fn shell(cluster: &Cluster) -> Terminal {
     terminal
 }
 
+#[tokio::test]
+async fn prompt_names_the_context_and_the_user() {
+    let cluster = Cluster::single().await;
+    run(&cluster, "quorate context set prod --user ann:secret").await;
+    let mut terminal = Terminal::start(&cluster, 200, "exec quorate shell --context prod");
+    terminal.expect("quorate ann@prod> ").await;
+    terminal.press("cd /app/\r").await;
+    terminal.expect("quorate ann@prod /app/> ").await;
+}
+
+#[tokio::test]
+async fn command_of_lock_can_use_the_terminal_and_returns_it() {
+    let cluster = Cluster::single().await;
+    let line = "quorate lock a -- sh -c 'echo first?; read it </dev/tty; echo \"got $it\"'; \
+                read it; echo \"then $it\"";
+    let mut terminal = Terminal::start(&cluster, 200, line);
+    terminal.expect("first?").await;
+    terminal.press("one\r").await;
+    terminal.expect("got one").await;
+    terminal.press("two\r").await;
+    terminal.expect("then two").await;
+}
+
 /// Types a line, and returns the output before the next prompt.
 async fn enter(terminal: &mut Terminal, keys: &str) -> String {
     terminal.press(&format!("{keys}\r")).await;

@@ -3,7 +3,10 @@
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{Arg, ArgAction, Args, Command};
-use quorate_client::gotext::{flag_int, parse_bool, parse_duration};
+use quorate_client::{
+    gotext::{flag_int, parse_bool, parse_duration},
+    without_user,
+};
 use quorate_command_line::{Line, Personality};
 use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 
@@ -12,6 +15,9 @@ use crate::cmd::support::{
     error::{CliError, Kind},
     output::{Decode, Format, Layout},
 };
+
+/// Where commands connect if no source names a cluster.
+pub(crate) const DEFAULT_ENDPOINT: &str = "127.0.0.1:2379";
 
 const HEADING: &str = "Global options";
 const PREFIX: &str = "ETCDCTL_";
@@ -23,11 +29,12 @@ const REQUEST_BYTES_MAX: usize = 2 * 1024 * 1024;
 const RESPONSE_BYTES_MAX: usize = i32::MAX as usize;
 
 /// Removes the spaces, line breaks and quotes that templates and files of variables leave around an
-/// endpoint. etcd's programs work in spite of them, and also read only the first line.
+/// endpoint. etcd's programs work in spite of them, and also read only the first line. It also
+/// removes a user and a password.
 #[expect(clippy::unnecessary_wraps, reason = "clap needs a result")]
 pub(crate) fn bare_endpoint(text: &str) -> Result<String, !> {
     let first_line = text.trim().lines().next().unwrap_or_default();
-    Ok(first_line.trim_matches('"').to_owned())
+    Ok(without_user(first_line.trim_matches('"')))
 }
 
 /// Flags of every client command.
@@ -42,7 +49,7 @@ pub(crate) struct Global {
         action = ArgAction::Append,
         value_delimiter = ',',
         value_parser = bare_endpoint,
-        default_value = "127.0.0.1:2379",
+        default_value = DEFAULT_ENDPOINT,
     )]
     pub endpoints: Vec<String>,
 
@@ -401,10 +408,10 @@ pub(crate) fn add_environment(
             .iter()
             .any(|arg| arg.get_long() == Some(flag.as_str()));
         let has_lowercase = rest.chars().any(|c| c.is_ascii_lowercase());
-        let is_ours = flag == "context" && personality != Personality::Quorate;
-        if !names_flag || has_lowercase || is_ours {
+        let may_be_overridden = personality == Personality::Quorate || flag == "context";
+        if !names_flag || has_lowercase {
             unknown.push(name.into_owned());
-        } else if personality == Personality::Quorate && overrides(&given, &flag) {
+        } else if may_be_overridden && overrides(&given, &flag) {
             // The variable is not used.
         } else if line.has(&flag) {
             return Err(CliError::new(

@@ -4,7 +4,7 @@ use quorate_core::{config::SrvDiscovery, startup::discovery};
 use quorate_serve::name_server::name_server;
 
 use crate::cmd::support::{
-    args::global::Global,
+    args::global::{DEFAULT_ENDPOINT, Global},
     error::{CliError, Kind, note},
 };
 
@@ -12,7 +12,7 @@ use crate::cmd::support::{
 /// usable endpoints, `--endpoints` applies. Source: etcd 3.7, `etcdctl/ctlv3/command/global.go`.
 ///
 /// # Errors
-/// The DNS lookup fails: exit code 1.
+/// The DNS lookup fails, or only the default endpoint would remain: exit code 1.
 pub(crate) async fn discover_endpoints(global: &mut Global) -> Result<(), CliError> {
     if global.discovery_srv.is_empty() {
         return Ok(());
@@ -25,9 +25,19 @@ pub(crate) async fn discover_endpoints(global: &mut Global) -> Result<(), CliErr
     let found = discovery::client_endpoints(&from)
         .await
         .map_err(|error| CliError::caused(Kind::General, error))?;
-    let found = usable(found, global.insecure_discovery);
+    // Like an advertised URL, a DNS record must not lead a password out of TLS.
+    let has_secret = !global.user.is_empty() || !global.auth_jwt_token.is_empty();
+    let expects_tls =
+        global.tls_by_default() || found.iter().any(|url| url.starts_with("https://"));
+    let found = usable(
+        found,
+        global.insecure_discovery && !(has_secret && expects_tls),
+    );
     if !found.is_empty() {
         global.endpoints = found;
+    } else if global.endpoints == [DEFAULT_ENDPOINT] {
+        let problem = format!("DNS names no usable endpoint for {}", from.domain);
+        return Err(CliError::new(Kind::General, problem));
     }
     Ok(())
 }

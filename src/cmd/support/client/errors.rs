@@ -75,6 +75,10 @@ fn hint(error: &Error) -> Option<String> {
         Error::BadEndpoint(_) => {
             "Write host:port, http://host:port, https://host:port, unix:///path or unixs:///path"
         }
+        Error::AdvertisedUrl(_) => {
+            "A member advertises this URL. Name the members with --endpoints, or correct their \
+             --advertise-client-urls."
+        }
         Error::ScanOvertaken => {
             "A compaction has overtaken this command. Run it again, and let it write to a file, \
              not to a slow reader."

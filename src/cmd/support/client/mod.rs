@@ -4,7 +4,9 @@ mod discovery;
 pub(crate) mod each_member;
 pub(crate) mod endpoints;
 mod errors;
+pub(crate) mod inherited;
 mod patience;
+pub(crate) mod resolve;
 
 pub(crate) use discovery::discover_endpoints;
 pub(crate) use errors::own_call_error;

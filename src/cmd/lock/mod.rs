@@ -1,30 +1,54 @@
 //! `lock`: holds a lock while a command runs, or until a signal.
+//!
+//! The command must not work without the lock:
+//!
+//! | event | what ends the command |
+//! |---|---|
+//! | the lock is lost, or its lease is about to expire | this process, through [`job`] |
+//! | this process gets a signal | the signal, which [`job`] forwards |
+//! | this process is killed | [`watchdog`] |
+
+mod group;
+mod job;
+pub(crate) mod watchdog;
 
 use std::{
     ffi::{OsStr, OsString},
+    future::pending,
     io,
     os::unix::{ffi::OsStrExt, process::ExitStatusExt},
     process::{ExitStatus, Stdio},
+    time::Duration,
 };
 
 use bytes::Bytes;
-use futures_util::FutureExt;
 use quorate_client::{
     Client, Error, Lease, Lock,
-    gotext::{flag_int, quote},
+    gotext::{flag_int, format_duration, parse_duration, quote},
     keys::requests,
 };
 use quorate_command_line::Personality;
 use quorate_platform::StopSignals;
-use tokio::process::Command;
+use tokio::{
+    process::Command,
+    time::{Instant, timeout},
+};
 
+use self::{job::Job, watchdog::Watchdog};
 use super::support::{
     args::extensions,
+    client::{Patience, inherited::ChildEnvironment},
     context::{Context, Session},
     error::{CliError, Kind, note},
     key,
+    keys::progress::until_signal,
     output::{self, Format, Reply},
 };
+
+/// The command has this part of the time to live between SIGTERM and SIGKILL.
+const GRACE_DIVISOR: u32 = 5;
+/// Limit of that time. If the lock was taken away, the next holder already works meanwhile.
+const GRACE_MAX: Duration = Duration::from_secs(10);
 
 const FENCED: &str = "A lock alone does not prevent concurrent writes: a paused or disconnected holder may not know that its lease has expired.
 With --fenced, the command can guard each write, so that the server refuses it once the lock is lost. The command gets
@@ -44,8 +68,13 @@ printed after the key and value.";
 /// Hold a lock while a command runs, or until a signal
 ///
 /// The lock is a key with the lock's name as its prefix. Its lease is renewed while the lock is
-/// held. The command gets ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment. Its exit status is
-/// passed on. Under the name quorate, losing the lock meanwhile is an error.
+/// held. The command gets ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment, and inherits the
+/// connection. It gets the signals that lock receives, and is ended if lock is killed. Its exit
+/// status is passed on. Ctrl-Z has no effect.
+///
+/// Under the name quorate, the command never outlasts the lock. If the lease is not renewed, all its
+/// processes get SIGTERM a fifth of --ttl before the expiry (10s at most), and SIGKILL at the expiry.
+/// They get both signals too if the lock is taken away, or if the command leaves them behind.
 #[derive(Clone, Debug, clap::Args)]
 #[command(
     override_usage = "quorate lock [options] <lockname> [--] [exec-command arg1 arg2 ...]",
@@ -63,6 +92,19 @@ pub(crate) struct Args {
     /// Provide a fencing token and a compare for guarded writes
     #[arg(long, help_heading = extensions::HEADING)]
     fenced: bool,
+
+    /// Fail with exit code 7 if the lock is held, instead of waiting
+    #[arg(long = "try", conflicts_with = "timeout", help_heading = extensions::HEADING)]
+    only_if_free: bool,
+
+    /// Fail with exit code 7 if the lock is not acquired within this time; 0 means --try
+    #[arg(
+        long,
+        value_name = "DURATION",
+        value_parser = parse_duration,
+        help_heading = extensions::HEADING,
+    )]
+    timeout: Option<Duration>,
 }
 
 impl Args {
@@ -75,6 +117,19 @@ impl Args {
         let name = key::bytes(self.args.remove(0));
         let session = context.session()?;
         let mut signals = StopSignals::listen()?;
+        let mut lock = self.acquire(&session.client, name, &mut signals).await?;
+        let held = self.hold(&session, context, &mut lock, &mut signals).await;
+        let ended = lock.release().await.map_err(CliError::from);
+        held.and(ended)
+    }
+
+    /// Waits for the lock until a signal arrives, or for as long as the flags allow.
+    async fn acquire(
+        &self,
+        client: &Client,
+        name: Bytes,
+        signals: &mut StopSignals,
+    ) -> Result<Lock, CliError> {
         // A TTL of 0 or less means the default. Source: etcd 3.7,
         // `client/v3/concurrency/session.go`.
         let ttl = if self.ttl > 0 {
@@ -82,19 +137,31 @@ impl Args {
         } else {
             Lease::DEFAULT_TTL_SECS
         };
-        let mut lock = match session
-            .client
-            .lock_or_cancel(name, ttl, signals.wait().map(drop))
-            .await
-        {
-            Err(Error::LeaseLost) => {
-                return Err(CliError::new(Kind::General, "mutex: session is expired"));
-            }
-            acquired => acquired?,
+        let began = Instant::now();
+        let limit = self.timeout.unwrap_or(Duration::MAX);
+        let waits = !self.only_if_free && !limit.is_zero();
+        if waits && self.timeout.is_some() {
+            until_signal(wait_for_cluster(client, limit)).await?;
+        }
+        let time_left = limit.saturating_sub(began.elapsed());
+        let acquired = if waits {
+            let cancel = async { _ = timeout(time_left, signals.wait()).await };
+            client.lock_or_cancel(name, ttl, cancel).await
+        } else {
+            let cancel = async { _ = signals.wait().await };
+            client.try_lock(name, ttl, cancel).await
         };
-        let held = self.hold(&session, context, &mut lock, &mut signals).await;
-        let ended = lock.release().await.map_err(CliError::from);
-        held.and(ended)
+        acquired.map_err(|error| match error {
+            Error::LeaseLost => CliError::new(Kind::General, "mutex: session is expired"),
+            Error::Canceled if waits && began.elapsed() >= limit => CliError::new(
+                Kind::Unmet,
+                format!(
+                    "the lock was not acquired within {}",
+                    format_duration(limit)
+                ),
+            ),
+            error => error.into(),
+        })
     }
 
     /// Holds the lock until the command ends, a signal arrives or the lease is lost.
@@ -128,20 +195,14 @@ impl Args {
         }
         if let Some((program, args)) = self.args.split_first() {
             variables.extend(guard.iter().flat_map(Guard::variables));
-            let variables = variables
-                .into_iter()
-                .map(|(name, value)| (name.into(), value));
-            let variables = variables.chain(context.variables_for_child()).collect();
-            run(program, args, variables, &mut lock.lease).await?;
-            let fails_on_loss = self.fenced || context.personality == Personality::Quorate;
-            if !fails_on_loss {
-                return Ok(());
-            }
-            if lock.lease.is_lost() || !is_held(&session.client, lock, guard.as_ref()).await? {
-                return Err(CliError::new(
-                    Kind::General,
-                    "the lock was lost while the command ran",
-                ));
+            let mut command = Command::new(program);
+            command.args(args).envs(variables).stdin(Stdio::null());
+            ChildEnvironment::of(context, &session.client)?.apply(&mut command);
+            run(&mut command, context.personality, lock, signals).await?;
+            if context.personality == Personality::Quorate
+                && (lock.lease.is_lost() || !is_held(&session.client, lock, guard.as_ref()).await?)
+            {
+                return Err(lost());
             }
             return Ok(());
         }
@@ -152,9 +213,34 @@ impl Args {
         }
         tokio::select! {
             _ = signals.wait() => Ok(()),
-            () = lock.lease.until_lost() => Err(CliError::new(Kind::General, "session expired")),
+            () = until_lost(lock, context.personality) => {
+                Err(CliError::new(Kind::General, "session expired"))
+            }
         }
     }
+}
+
+/// Waits until a lock or a leadership is lost. etcdctl notices only the loss of the lease.
+pub(super) async fn until_lost(lock: &mut Lock, personality: Personality) {
+    if personality == Personality::Quorate {
+        lock.until_lost(Duration::ZERO).await;
+    } else {
+        lock.lease.until_lost().await;
+    }
+}
+
+/// Waits for a connection. Its failure must not be reported as a lock that is held.
+async fn wait_for_cluster(client: &Client, limit: Duration) -> Result<(), CliError> {
+    let deadline = Instant::now() + limit;
+    let mut patience = Patience::new(Some(limit));
+    while let Err(error) = client.connection(deadline).await {
+        patience.pause_after(error).await?;
+    }
+    Ok(())
+}
+
+fn lost() -> CliError {
+    CliError::new(Kind::General, "the lock was lost while the command ran")
 }
 
 /// The lock's key and revision. A transaction compares them to write only while the lock is held.
@@ -188,27 +274,43 @@ async fn is_held(client: &Client, lock: &Lock, guard: Option<&Guard>) -> Result<
         .is_some_and(|kv| guard.is_none_or(|guard| kv.create_revision == guard.revision)))
 }
 
-/// Runs the command until it ends, even if the lock is lost. The lease is renewed meanwhile.
-/// Signals are left to the command, because a terminal sends them to both processes.
+/// Runs the command, and ends it when the lock is lost. Under the name etcdctl it continues, because
+/// scripts restart or defragment the cluster under its own lock.
 async fn run(
-    program: &OsStr,
-    args: &[OsString],
-    variables: Vec<(OsString, OsString)>,
-    lease: &mut Lease,
+    command: &mut Command,
+    personality: Personality,
+    lock: &mut Lock,
+    signals: &mut StopSignals,
 ) -> Result<(), CliError> {
-    let mut child = Command::new(program)
-        .args(args)
-        .envs(variables)
-        .stdin(Stdio::null())
-        .spawn()
-        .map_err(|error| CliError::new(Kind::General, not_run(program, &error)))?;
-    let status = tokio::select! {
-        status = child.wait() => status?,
-        () = lease.until_lost() => {
-            note("Warning: the lock is lost, and the command still runs");
-            child.wait().await?
+    let grace = (lock.lease.ttl() / GRACE_DIVISOR).min(GRACE_MAX);
+    let mut watchdog = Watchdog::start()?;
+    let mut job = Job::start(command, grace).map_err(|error| {
+        CliError::new(
+            Kind::General,
+            not_run(command.as_std().get_program(), &error),
+        )
+    })?;
+    let must_end = async {
+        if personality == Personality::Quorate {
+            return lock.until_lost(grace).await;
         }
+        lock.lease.until_lost().await;
+        note("Warning: the lock is lost, and the command still runs");
+        pending::<()>().await;
     };
+    let status = tokio::select! {
+        biased;
+        status = job.wait(&mut watchdog, signals) => Some(status?),
+        () = must_end => None,
+    };
+    if status.is_none() {
+        note("The lock is lost, or its lease is about to expire. Ending the command.");
+        job.end().await?;
+    } else if personality == Personality::Quorate {
+        job.end_leftovers().await?;
+    }
+    watchdog.dismiss().await?;
+    let status = status.ok_or_else(lost)?;
     match outcome(status) {
         None => Ok(()),
         Some((text, code)) => Err(CliError::new(Kind::Command(code), text)),

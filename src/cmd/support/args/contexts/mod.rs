@@ -4,19 +4,20 @@
 //! |---|---|---|
 //! | `--context` | always | are ignored |
 //! | `ETCDCTL_CONTEXT` | unless a flag names endpoints; empty means none | override it; endpoints are an error |
-//! | the current context | unless a flag or a variable names endpoints, and not as `etcdctl` | override it |
+//! | the current context | unless a flag or a variable names endpoints, and not as `etcdctl` or in a child of `lock` or `watch` | override it |
 //!
 //! Other flags override a context. So `--endpoints` gets the credentials of a context only if
 //! `--context` is on the command line too.
+
+mod private_file;
 
 use std::{
     collections::BTreeMap,
     env,
     ffi::OsString,
-    fs,
-    io::{self, Write},
-    os::unix::fs::DirBuilderExt,
-    path::PathBuf,
+    fs::File,
+    io::{self, Read},
+    path::{self, Path, PathBuf},
 };
 
 use quorate_command_line::{Line, Personality};
@@ -24,12 +25,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::cmd::support::error::{CliError, Kind};
 
-/// The flags that say where to connect.
-const ENDPOINT_FLAGS: &[&str] = &["endpoints", "discovery-srv", "discovery-srv-name"];
+/// The flags whose values are files.
+pub(crate) const FILES: [&str; 3] = ["cacert", "cert", "key"];
 
 /// The flags that a context can hold, in groups. A flag from another source replaces its whole group.
 const GROUPS: [&[&str]; 7] = [
-    ENDPOINT_FLAGS,
+    &["endpoints", "discovery-srv", "discovery-srv-name"],
     &["user", "auth-jwt-token"],
     &["cert", "key"],
     &["cacert"],
@@ -65,13 +66,26 @@ impl Contexts {
         if !path.exists() {
             return Ok(Self::default());
         }
-        let text = fs::read_to_string(&path).map_err(CliError::of_file(&path))?;
+        let open = || -> io::Result<_> {
+            let file = File::open(&path)?;
+            file.lock_shared()?;
+            Ok(file)
+        };
+        Self::read(&mut open().map_err(CliError::of_file(&path))?, &path)
+    }
+
+    fn read(file: &mut File, path: &Path) -> Result<Self, CliError> {
+        let mut text = String::new();
+        quorate_net::text::reader(file)
+            .read_to_string(&mut text)
+            .map_err(CliError::of_file(path))?;
         let malformed = |problem: String| {
             CliError::new(Kind::Io, format!("{}: {problem}", path.display()))
                 .hint("Correct the file, or remove it.")
         };
-        let contexts: Self =
+        let mut contexts: Self =
             serde_norway::from_str(&text).map_err(|error| malformed(error.to_string()))?;
+        contexts.contexts.values_mut().for_each(separate_password);
         let mut flags = contexts.contexts.values().flat_map(Flags::keys);
         match flags.find(|flag| !is_connection_flag(flag)) {
             Some(flag) => Err(malformed(format!(
@@ -81,7 +95,7 @@ impl Contexts {
         }
     }
 
-    /// Changes the file atomically. Only its owner can read it, because it may hold passwords.
+    /// Changes the file. Only its owner can read it, because it may hold passwords.
     ///
     /// # Errors
     /// Those of `change` and of [`Self::load`]. It cannot be written: exit code 6.
@@ -92,29 +106,11 @@ impl Contexts {
             CliError::new(Kind::Io, "there is no folder for contexts")
                 .hint("Set HOME or XDG_CONFIG_HOME.")
         })?;
-        let folder = path.parent().expect("the path has a folder");
-        let lock = || -> io::Result<_> {
-            fs::DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(folder)?;
-            let lock = fs::File::open(folder)?;
-            lock.lock()?;
-            Ok(lock)
-        };
-        let _lock = lock().map_err(CliError::of_file(folder))?;
-        let mut contexts = Self::load()?;
+        let mut file = private_file::open(&path).map_err(CliError::of_file(&path))?;
+        let mut contexts = Self::read(&mut file, &path)?;
         change(&mut contexts)?;
-
         let text = serde_norway::to_string(&contexts).expect("maps of text can be encoded");
-        let write = || -> io::Result<()> {
-            let mut file = tempfile::NamedTempFile::new_in(folder)?;
-            file.write_all(text.as_bytes())?;
-            file.as_file().sync_all()?;
-            file.persist(&path)?;
-            Ok(())
-        };
-        write().map_err(CliError::of_file(&path))
+        private_file::rewrite(&file, &text).map_err(CliError::of_file(&path))
     }
 
     /// Returns the flags of a context.
@@ -129,9 +125,14 @@ impl Contexts {
     }
 }
 
+/// Returns the flags that a context can hold.
+pub(crate) fn connection_flags() -> impl Iterator<Item = &'static str> {
+    GROUPS.into_iter().flatten().copied().chain(["password"])
+}
+
 /// Whether a context can hold this flag.
 pub(crate) fn is_connection_flag(flag: &str) -> bool {
-    flag == "password" || GROUPS.iter().any(|group| group.contains(&flag))
+    connection_flags().any(|known| known == flag)
 }
 
 /// Adds the flags of the context that applies to a line, if one does. Returns the name of the
@@ -166,48 +167,50 @@ pub(crate) fn names_endpoints(line: &Line) -> bool {
     line.has("endpoints") || line.has("discovery-srv")
 }
 
-/// Returns the variables for a program that a command starts. If that runs `quorate`, it must not
-/// reach another cluster through a variable that a flag has replaced, or through a later
-/// `context use`. `given` is the line as it was typed, and `context` the one that the command uses.
-pub(crate) fn variables_for_child(
-    given: &Line,
-    context: Option<&str>,
-) -> Vec<(OsString, OsString)> {
-    let mut variables = Vec::new();
-    if names_endpoints(given) {
-        // A file that cannot be read is reported by the child.
-        let has_current = Contexts::load().is_ok_and(|all| all.current.is_some());
-        if has_current || env::var_os(VARIABLE).is_some() {
-            variables.push((VARIABLE.into(), OsString::new()));
+/// Returns the connection flags of a line, in a form that also works in another directory.
+///
+/// # Errors
+/// A value is not UTF-8: exit code 128.
+pub(crate) fn flags_of(line: &Line) -> Result<Flags, CliError> {
+    let mut flags = Flags::new();
+    for (flag, value) in &line.flags {
+        if !is_connection_flag(flag) {
+            continue;
         }
-        // Only variables that are set change, since etcdctl refuses a variable beside its flag.
-        for flag in ENDPOINT_FLAGS {
-            let variable = variable_of(flag);
-            if env::var_os(&variable).is_some() {
-                let values = given.flags.iter().filter(|(name, _)| name == flag);
-                let values: Vec<_> = values.map(|(_, value)| value.as_os_str()).collect();
-                variables.push((variable, values.join(",".as_ref())));
-            }
+        let value = if FILES.contains(&flag.as_str()) && !value.is_empty() {
+            path::absolute(value)?.into_os_string()
+        } else {
+            value.clone()
+        };
+        let value = value.into_string();
+        let value = value.map_err(|_| CliError::bad_args(format!("--{flag} must be UTF-8")))?;
+        match flags.get_mut(flag) {
+            Some(list) if flag == "endpoints" => list.extend([",", &value]),
+            _ => _ = flags.insert(flag.clone(), value),
         }
-        return variables;
     }
-    if given.has("context") {
-        // An empty variable counts as absent.
-        let flags = GROUPS.iter().copied().flatten().chain(&["password"]);
-        let all = flags.map(|flag| variable_of(flag));
-        let replaced = all.filter(|variable| env::var_os(variable).is_some());
-        variables.extend(replaced.map(|variable| (variable, OsString::new())));
-    }
-    variables.extend(context.map(|name| (VARIABLE.into(), name.into())));
-    variables
+    Ok(flags)
 }
 
-fn variable_of(flag: &str) -> OsString {
+/// Splits `name:password`, so that another source can replace the password alone.
+pub(crate) fn separate_password(flags: &mut Flags) {
+    if !flags.contains_key("password")
+        && let Some(user) = flags.get("user").cloned()
+        && let Some((name, password)) = user.split_once(':')
+        && !password.is_empty()
+    {
+        flags.insert("user".to_owned(), name.to_owned());
+        flags.insert("password".to_owned(), password.to_owned());
+    }
+}
+
+/// Returns the name of the variable for a flag.
+pub(crate) fn variable_of(flag: &str) -> OsString {
     format!("ETCDCTL_{}", flag.to_uppercase().replace('-', "_")).into()
 }
 
 /// Adds the flags whose groups the line lacks. A password stays with its user.
-fn add_flags(line: &mut Line, flags: &Flags) {
+pub(crate) fn add_flags(line: &mut Line, flags: &Flags) {
     let is_replaced = |flag: &str| {
         let leader = if flag == "password" { "user" } else { flag };
         let mut group = GROUPS

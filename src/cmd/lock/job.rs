@@ -1,0 +1,153 @@
+//! The command of `lock`, with all processes that it starts.
+//!
+//! They have a separate process group, so that one signal reaches all of them. A process in that
+//! group stops when it uses the terminal, as `sudo` does for a password. The group then gets the
+//! terminal until the command ends.
+
+use std::{fs::File, io, process::ExitStatus, time::Duration};
+
+use futures_util::future::select_all;
+use quorate_platform::StopSignals;
+use rustix::{
+    process::{
+        Pid, Signal, WaitId, WaitIdOptions, WaitOptions, getpgrp, test_kill_process_group, waitid,
+        waitpgid,
+    },
+    termios::tcsetpgrp,
+};
+use tokio::{
+    process::{Child, Command},
+    signal::unix::{self, SignalKind},
+};
+
+use super::{group, watchdog::Watchdog};
+use crate::cmd::support::error::note;
+
+/// The signals that the command gets from this process, besides SIGINT and SIGTERM.
+const FORWARDED: [Signal; 5] = [
+    Signal::HUP,
+    Signal::QUIT,
+    Signal::USR1,
+    Signal::USR2,
+    Signal::WINCH,
+];
+/// After the command's end, its other processes have this time to finish, as a `tee` needs it.
+const FINISHING_TIME: Duration = Duration::from_secs(1);
+
+/// A command that was started.
+pub(super) struct Job {
+    child: Child,
+    group: Pid,
+    /// The time between SIGTERM and SIGKILL.
+    grace: Duration,
+    /// The terminal, if the group has got it.
+    terminal: Option<File>,
+}
+
+impl Job {
+    /// Starts the command.
+    pub(super) fn start(command: &mut Command, grace: Duration) -> io::Result<Self> {
+        let child = command.process_group(0).spawn()?;
+        let id = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
+        Ok(Self {
+            child,
+            group: id.expect("nobody has waited for the process yet"),
+            grace,
+            terminal: None,
+        })
+    }
+
+    /// Waits until the command ends, and forwards signals to it meanwhile.
+    pub(super) async fn wait(
+        &mut self,
+        watchdog: &mut Watchdog,
+        stop_signals: &mut StopSignals,
+    ) -> io::Result<ExitStatus> {
+        watchdog.watch(self.group, self.grace).await?;
+        // The handlers are installed after the start, so that the command inherits `nohup`.
+        let listen = |signal: Signal| unix::signal(SignalKind::from_raw(signal.as_raw()));
+        let listeners = FORWARDED.into_iter().map(listen);
+        let mut listeners = listeners.collect::<io::Result<Vec<_>>>()?;
+        let mut child_changes = listen(Signal::CHILD)?;
+        // Ctrl-Z would stop the renewals of the lease, but not the command.
+        let _suspensions = listen(Signal::TSTP)?;
+        loop {
+            self.continue_if_suspended()?;
+            let receiving = listeners.iter_mut().map(|it| Box::pin(it.recv()));
+            let signal = tokio::select! {
+                status = self.child.wait() => return status,
+                _ = child_changes.recv() => continue,
+                (_, at, _) = select_all(receiving) => FORWARDED[at],
+                name = stop_signals.wait() => match name {
+                    "SIGINT" => Signal::INT,
+                    _ => Signal::TERM,
+                },
+            };
+            group::send(self.group, signal);
+        }
+    }
+
+    /// Ends the command and all its processes.
+    pub(super) async fn end(&mut self) -> io::Result<()> {
+        group::end(self.group, self.grace, || self.is_running()).await;
+        self.child.wait().await.map(drop)
+    }
+
+    /// Ends the processes that the command has left behind, which would work without the lock.
+    pub(super) async fn end_leftovers(&mut self) -> io::Result<()> {
+        if group::ends_within(FINISHING_TIME, || self.is_running()).await {
+            return Ok(());
+        }
+        note("Ending the processes that the command has left behind. Use setsid for a service.");
+        self.end().await
+    }
+
+    fn is_running(&mut self) -> bool {
+        if matches!(self.child.try_wait(), Ok(None)) {
+            return true;
+        }
+        // The first process of a container inherits orphans. They count until it waits for them.
+        while matches!(waitpgid(self.group, WaitOptions::NOHANG), Ok(Some(_))) {}
+        test_kill_process_group(self.group).is_ok()
+    }
+
+    /// Continues a command that has stopped for the terminal, or for Ctrl-Z.
+    fn continue_if_suspended(&mut self) -> io::Result<()> {
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG;
+        // This fails if the command has ended.
+        let Ok(Some(status)) = waitid(WaitId::Pid(self.group), options) else {
+            return Ok(());
+        };
+        match status.stopping_signal().and_then(Signal::from_named_raw) {
+            Some(Signal::TTIN | Signal::TTOU) => {
+                let terminal = File::open("/dev/tty")?;
+                // In a background job, this call stops the process until the user types `fg`.
+                tcsetpgrp(&terminal, self.group)?;
+                self.terminal = Some(terminal);
+            }
+            Some(Signal::TSTP) => {}
+            _ => return Ok(()),
+        }
+        group::send(self.group, Signal::CONT);
+        Ok(())
+    }
+}
+
+impl Drop for Job {
+    fn drop(&mut self) {
+        if let Some(terminal) = &self.terminal {
+            // This process is in the background now, so the call would stop it.
+            let before = set_action_of_sigttou(libc::SIG_IGN);
+            // It fails only if the terminal is gone.
+            let _ = tcsetpgrp(terminal, getpgrp());
+            set_action_of_sigttou(before);
+        }
+    }
+}
+
+/// Sets the action to `SIG_IGN` or `SIG_DFL`, and returns the one before.
+#[expect(unsafe_code, reason = "rustix lacks this call")]
+fn set_action_of_sigttou(action: libc::sighandler_t) -> libc::sighandler_t {
+    // SAFETY: neither action runs code, and this program installs no handler for the signal.
+    unsafe { libc::signal(libc::SIGTTOU, action) }
+}
