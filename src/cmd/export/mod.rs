@@ -4,7 +4,7 @@
 //! synced, and `FILE.resume` records how much of it is valid.
 //!
 //! The directories of the HTTP keys API come first, so that `import` knows their TTLs when it reads
-//! their keys.
+//! their keys. A [`Marker`] marks the first and the last line, so that `import` refuses a cut export.
 
 mod lines;
 mod resume;
@@ -28,7 +28,7 @@ use quorate_client::{
     rpc_error::REQUIRED_COMPACTED,
 };
 use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
-use quorate_tools::keys::tree::TreeEntries;
+use quorate_tools::{keys::tree::TreeEntries, values::key_files::marks::Marker};
 use resume::{Checkpoint, open_partial};
 
 use super::support::{
@@ -80,12 +80,11 @@ impl Args {
         let Some(path) = &self.file else {
             let mut scan = Scan::start(client, with_prefix(&prefix, self.rev)).await?;
             let tree = TreeEntries::of_prefix(client, &prefix, scan.revision()).await?;
-            io::stdout().write_all(directory_lines(&tree, &prefix).as_bytes())?;
-            return self
-                .copy(&mut scan, &mut |kvs| {
-                    Ok(io::stdout().write_all(lines(kvs, &tree).as_bytes())?)
-                })
-                .await;
+            let mut marker = Marker { has_begun: false };
+            print(&marker.add(&directory_lines(&tree, &prefix)))?;
+            self.copy(&mut scan, &mut |kvs| print(&marker.add(&lines(kvs, &tree))))
+                .await?;
+            return print(&marker.end());
         };
         let written = progress::until_signal(Box::pin(self.write_file(client, &prefix, path)));
         let Checkpoint { keys, revision, .. } = written
@@ -144,8 +143,11 @@ impl Args {
             return Err(would_empty(path));
         }
         let mut file = open_partial(&partial, state.bytes).map_err(CliError::of_file(&partial))?;
+        let mut marker = Marker {
+            has_begun: state.bytes > 0,
+        };
         if state.bytes == 0 {
-            let text = directory_lines(&tree, prefix);
+            let text = marker.add(&directory_lines(&tree, prefix));
             file.write_all(text.as_bytes())
                 .and_then(|()| file.sync_data())
                 .map_err(CliError::of_file(&partial))?;
@@ -153,7 +155,7 @@ impl Args {
         }
         state.save(&resume).map_err(CliError::of_file(&resume))?;
         let mut write = |kvs: &[KeyValue]| {
-            let text = lines(kvs, &tree);
+            let text = marker.add(&lines(kvs, &tree));
             file.write_all(text.as_bytes())
                 .and_then(|()| file.sync_data())
                 .map_err(CliError::of_file(&partial))?;
@@ -163,6 +165,9 @@ impl Args {
             state.save(&resume).map_err(CliError::of_file(&resume))
         };
         self.copy(&mut scan, &mut write).await?;
+        file.write_all(marker.end().as_bytes())
+            .and_then(|()| file.sync_data())
+            .map_err(CliError::of_file(&partial))?;
 
         let renamed = fs::rename(&partial, path).and_then(|()| fs::remove_file(&resume));
         renamed
@@ -194,6 +199,12 @@ impl Args {
         }
         Ok(())
     }
+}
+
+fn print(text: &str) -> Result<(), CliError> {
+    let mut out = io::stdout().lock();
+    out.write_all(text.as_bytes())?;
+    Ok(out.flush()?)
 }
 
 /// Adds advice on how to continue, if the failed export has left a checkpoint.

@@ -30,7 +30,7 @@ use super::support::{
 /// HTTP keys API ends at its original time, and what has expired since the export is skipped.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Lines of JSON with "key" and "value", or - for standard input
+    /// JSON, YAML or CSV with "key" and "value", or - for standard input
     file: PathBuf,
 
     /// What to do with a key or directory that exists with another value or TTL

@@ -2,11 +2,12 @@
 
 use std::{
     fs::File,
-    io::{self, BufRead, IsTerminal, Write},
+    io::{self, BufRead, BufReader, IsTerminal, Write},
     sync::OnceLock,
 };
 
 use super::error::{CliError, Kind};
+use super::text_input::StandardInput;
 
 /// Shows a prompt and reads a password. Returns `None` if it cannot be used now.
 type PasswordReader = Box<dyn Fn(&str) -> Option<io::Result<String>> + Send + Sync>;
@@ -55,8 +56,9 @@ fn ask_at_terminal(prompt: &str) -> io::Result<String> {
 /// Standard input cannot be read.
 pub(crate) fn line_from_input() -> io::Result<String> {
     let mut line = String::new();
-    io::stdin().lock().read_line(&mut line)?;
-    Ok(line.trim_end_matches(['\r', '\n']).to_owned())
+    // A larger buffer would take the lines that belong to the next reader.
+    BufReader::with_capacity(1, StandardInput).read_line(&mut line)?;
+    Ok(quorate_net::text::without_line_end(&line).to_owned())
 }
 
 /// Whether a person can see a question and answer it.

@@ -8,6 +8,8 @@ mod interrupts;
 
 use std::{env, fs, path::Path};
 
+use quorate_tools::values::key_files::marks;
+
 use crate::common::{Cluster, shell::run};
 
 macro_rules! transcripts {
@@ -72,10 +74,10 @@ async fn replay(name: &str) {
     let random =
         regex::Regex::new(r"\b[0-9a-f]{13,16}\b|/\S+/quorate-edit-\w+|127.0.0.1:\d{5}").unwrap();
     for line in expected.lines().filter_map(|line| line.strip_prefix("$ ")) {
-        actual += &format!(
-            "$ {line}\n{}",
-            random.replace_all(&run(&cluster, line).await, "<random>")
-        );
+        // The marks of an export are white space, which editors would remove from a transcript.
+        let output = run(&cluster, line).await;
+        let output = output.replace(marks::END, "").replace(marks::BEGIN, "");
+        actual += &format!("$ {line}\n{}", random.replace_all(&output, "<random>"));
     }
     if env::var_os("QUORATE_TEST_RECORD").is_some() {
         return fs::write(path, actual).unwrap();

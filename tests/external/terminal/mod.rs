@@ -184,7 +184,7 @@ async fn export_resumes_at_its_revision() {
     );
     let resumed = run(
         &cluster,
-        "quorate export --file out --resume; cmp in out; ls out*",
+        "quorate export --file out --resume; tr -d '[:blank:]' <out | cmp in -; ls out*",
     )
     .await;
     assert_eq!(resumed, "Exported 300 keys at revision 6\nout\n");
