@@ -7,9 +7,10 @@ use clap::CommandFactory;
 use quorate_command_line::{self as command_line, Personality};
 
 use super::{
-    bench::Cli,
+    bench::{self, Cli},
     support::{
         args::ignored,
+        client::inherited,
         error::{CliError, Kind},
         output,
     },
@@ -49,8 +50,13 @@ pub(crate) fn run(args: &[OsString]) -> Result<ExitCode, CliError> {
         )?;
         line.args.clear();
     }
+    let given = line.clone();
+    // etcd's tool reads no variables, but a child must stay in the cluster of its parent.
+    if line.has("context") || (!line.has("endpoints") && inherited::flags()?.is_some()) {
+        bench::add_connection(command, &mut line)?;
+    }
     let mut cli: Cli = line.fill(&root)?;
-    ignored::check(Personality::Etcd, &root.name("bench"), &line, &line)?;
+    ignored::check(Personality::Etcd, &root.name("bench"), &given, &line)?;
     cli.shared.as_benchmark = true;
     cli.run()
 }

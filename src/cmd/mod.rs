@@ -184,7 +184,7 @@ fn read_tool<C: Parser>(
     if line.help.is_none() && !command.has_subcommands() {
         let given = line.clone();
         match root.get_name() {
-            "bench" => bench::add_environment(&mut line),
+            "bench" => bench::add_connection(&command, &mut line)?,
             "cert" if line.path == ["rotate"] => resolve::complete_for_tool(&command, &mut line)?,
             _ => {}
         }

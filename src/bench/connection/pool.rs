@@ -4,9 +4,7 @@ use std::{rc::Rc, time::Duration};
 
 use anyhow::{Context, bail, ensure};
 use prost::Message;
-use quorate_proto::etcdserverpb::{
-    MemberListRequest, MemberListResponse, StatusRequest, StatusResponse,
-};
+use quorate_proto::etcdserverpb::{StatusRequest, StatusResponse};
 use tokio::time::{Instant, sleep};
 
 use crate::{
@@ -38,13 +36,6 @@ impl Pool {
     /// The first failed connection, or a refused login.
     pub(crate) async fn connect(settings: &Settings) -> anyhow::Result<Pool> {
         let mut endpoints = settings.endpoints.clone();
-        if settings.all_members {
-            endpoints = Pool::open(&endpoints, 1, settings)
-                .await?
-                .voters()
-                .await
-                .context("cannot read the member list")?;
-        }
         if settings.target_leader {
             endpoints = vec![
                 Pool::open(&endpoints, endpoints.len(), settings)
@@ -126,21 +117,6 @@ impl Pool {
                 .context("cannot log in")?;
         }
         Ok(pool)
-    }
-
-    async fn voters(&self) -> anyhow::Result<Vec<Endpoint>> {
-        let list: MemberListResponse = self
-            .call(
-                0,
-                method::MEMBER_LIST,
-                &MemberListRequest { linearizable: true },
-            )
-            .await?;
-        let voters = list.members.iter().filter(|member| !member.is_learner);
-        voters
-            .filter_map(|member| member.client_ur_ls.first())
-            .map(|url| Ok(url.parse()?))
-            .collect()
     }
 
     async fn leader(&self) -> anyhow::Result<Endpoint> {

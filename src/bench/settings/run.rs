@@ -27,8 +27,6 @@ pub struct Settings {
     pub endpoints: Vec<Endpoint>,
     /// Whether only the endpoint that is the leader gets requests.
     pub target_leader: bool,
-    /// Whether all voting members replace `endpoints`. The member list is read before the run.
-    pub all_members: bool,
     /// For `https` endpoints, and for endpoints without a scheme.
     pub tls: Option<Arc<ClientTls>>,
     /// The user to log in as.

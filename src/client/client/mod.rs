@@ -182,6 +182,8 @@ impl Client {
         Self::new(Options {
             endpoints: urls,
             cluster: cluster.filter(|id| *id != 0),
+            // The first login was that for the list.
+            limits_first_login: false,
             ..self.options().clone()
         })
     }

@@ -31,6 +31,9 @@ pub(crate) struct Shared {
         default_value = "127.0.0.1:2379"
     )]
     pub endpoints: Vec<Endpoint>,
+    /// Take endpoints and credentials from this context; see `quorate help context`
+    #[arg(long = "context", global = true, value_name = "NAME")]
+    pub _context: Option<String>,
     /// Send only to the endpoint that is the leader
     #[arg(long, global = true)]
     pub target_leader: bool,
@@ -187,7 +190,6 @@ impl Shared {
         Ok(Settings {
             endpoints: self.endpoints.clone(),
             target_leader: self.target_leader,
-            all_members: !self.auto_sync_interval.is_zero(),
             tls: self.tls()?,
             user: login_request(&self.user, &self.password),
             clients: self.clients,
@@ -262,18 +264,21 @@ impl Shared {
         if !is_asked_for && !has_https {
             return Ok(None);
         }
+        Ok(Some(Arc::new(ClientTls::new(&self.tls_settings())?)))
+    }
+
+    pub(super) fn tls_settings(&self) -> ClientTlsSettings {
         let identity = self
             .cert
             .clone()
             .zip(self.tls_key.clone())
             .map(|(cert, key)| IdentityFiles { cert, key });
-        let settings = ClientTlsSettings {
+        ClientTlsSettings {
             identity,
             ca: self.cacert.clone(),
             skip_verify: self.insecure_skip_tls_verify,
             ..ClientTlsSettings::default()
-        };
-        Ok(Some(Arc::new(ClientTls::new(&settings)?)))
+        }
     }
 }
 

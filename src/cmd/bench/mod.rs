@@ -2,11 +2,13 @@
 //!
 //! | module | content |
 //! |---|---|
+//! | [`connection`] | which servers a load connects to |
 //! | [`flags`] | the flags that all loads share |
 //! | [`loads`] | a subcommand for each load |
 //! | [`suite`] | the subcommand `suite`, and its table of loads |
 //! | [`output`] | the results as text, JSON, CSV, HTML, and in the format of etcd's tool |
 
+mod connection;
 pub(crate) mod flags;
 mod loads;
 mod output;
@@ -20,6 +22,7 @@ use anyhow::{Context, bail};
 use clap::Parser;
 use quorate_bench::{Report, Settings, Side, Suite};
 
+pub(super) use self::connection::add_connection;
 use crate::cmd::{
     bench::{flags::Shared, loads::OperationArgs, output::results::Results},
     support::error::{CliError, Kind},
@@ -47,31 +50,6 @@ enum Verb {
     #[command(flatten)]
     Operation(OperationArgs),
     Suite(suite::SuiteArgs),
-}
-
-/// Adds the endpoints, TLS files and credentials from `ETCDCTL_` variables to a command line. Does
-/// nothing if the line has `--endpoints`, or if the benchmark needs no running cluster.
-pub(super) fn add_environment(line: &mut quorate_command_line::Line) {
-    let needs_no_cluster = line.path == ["suite"] || line.path == ["mvcc", "put"];
-    if line.has("endpoints") || needs_no_cluster {
-        return;
-    }
-    for flag in [
-        "endpoints",
-        "cacert",
-        "cert",
-        "key",
-        "insecure-skip-tls-verify",
-        "password",
-        "user",
-    ] {
-        let is_given = line.has(flag) || (flag == "password" && line.has("user"));
-        let value = std::env::var_os(format!("ETCDCTL_{}", flag.to_uppercase().replace('-', "_")));
-        let value = value.unwrap_or_default();
-        if !is_given && !value.is_empty() {
-            line.flags.push((flag.to_owned(), value));
-        }
-    }
 }
 
 impl Cli {
@@ -143,7 +121,7 @@ fn measure(cli: &Cli) -> anyhow::Result<Results> {
     let settings = shared.settings(operation.total_default(), place)?;
     let load = operation.clone().into_load()?;
     if shared.vs.is_empty() {
-        let report = quorate_bench::run(&load, settings)?;
+        let report = quorate_bench::run(&load, connection::with_voters(shared, settings)?)?;
         return Ok(Results::Single(Side::new(vec![report])));
     }
 
@@ -152,6 +130,8 @@ fn measure(cli: &Cli) -> anyhow::Result<Results> {
         server_pids: shared.vs_pid.clone(),
         ..settings.clone()
     };
+    let settings = connection::with_voters(shared, settings)?;
+    let other = connection::with_voters(shared, other)?;
     let comparison = quorate_bench::compare(&load, &settings, &other, shared.rounds())?;
     Ok(Results::Comparison(Box::new(comparison)))
 }

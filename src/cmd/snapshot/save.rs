@@ -92,14 +92,20 @@ async fn with_one_member(context: &Context) -> Result<Context, CliError> {
         return Ok(context);
     }
     context.global = context.global.with_password("Password: ")?;
-    let view = overview::view(&mut StatusCollector::new(context.global.client()?)).await?;
+    let client = context.global.client()?;
+    let view = overview::view(&mut StatusCollector::new(client.clone())).await?;
     let answering = view
         .members
         .iter()
-        .filter_map(|member| Some((member, member.status()?)));
+        .filter_map(|member| Some((member, member.status()?)))
+        // A snapshot has all keys, and the hashes of passwords.
+        .filter(|(_, status)| !client.options().leaves_tls(&status.endpoint));
     let (member, status) = answering
         .max_by_key(|(member, status)| (view.is_healthy(member), status.applied))
-        .ok_or_else(|| interrupted("no member reports its status"))?;
+        .ok_or_else(|| {
+            interrupted("no member reports its status")
+                .hint("To ask a certain member, give only its endpoint.")
+        })?;
     match view.problem(member) {
         Some(problem) => note(format_args!(
             "Warning: no member is healthy, so the snapshot may lack recent writes. {}: {problem}",

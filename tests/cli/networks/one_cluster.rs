@@ -13,12 +13,13 @@ use crate::common::{
 };
 
 /// The commands that follow the URLs of the member list.
-const FOLLOWING: [&str; 6] = [
+const FOLLOWING: [&str; 7] = [
     "endpoint status --cluster",
     "endpoint health --cluster",
     "endpoint hashkv --cluster",
     "defrag --cluster",
-    "etcdctl defrag --cluster --dial-timeout 0",
+    "etcdctl defrag --cluster",
+    "bench put --total 1 --auto-sync-interval 1s",
     "snapshot save --endpoints $ETCDCTL_ENDPOINTS,$ETCDCTL_ENDPOINTS saved.db",
 ];
 const ENABLE_USERS: &str = "quorate user add root:secret-word && quorate user grant-role root root \
@@ -59,6 +60,7 @@ async fn children_inherit_the_connection_under_each_name() {
     let script = format!(
         "quorate get k; quorate etcdctl get k; quorate lock inner -- quorate get k
          env -u ETCDCTL_USER quorate etcdctl {flags} get k
+         quorate benchmark range k --total 1 >/dev/null
          ETCDCTL_ENDPOINTS={there} quorate get k; quorate get k --context other; exit 9"
     );
     for parent in parents {
@@ -79,12 +81,30 @@ async fn children_inherit_the_connection_under_each_name() {
 }
 
 #[tokio::test]
+async fn bench_uses_contexts_and_variables() {
+    let cluster = named("chosen", &[]).await;
+    let here = &cluster.endpoints()[0];
+    succeed(&cluster, ENABLE_USERS).await;
+    succeed(&cluster, "quorate context set it --user root:secret-word").await;
+    let bench = "quorate bench range k --total 1";
+    for line in [
+        format!("ETCDCTL_USER=root:secret-word {bench} --endpoints {here}"),
+        format!("{bench} --context it"),
+        format!("unset ETCDCTL_ENDPOINTS; quorate context use it; {bench}"),
+    ] {
+        succeed(&cluster, &line).await;
+    }
+    let line = format!("unset ETCDCTL_ENDPOINTS; {bench} --vs {here}");
+    assert!(run(&cluster, &line).await.contains("would be sent to --vs"));
+}
+
+#[tokio::test]
 async fn advertised_url_of_another_cluster_is_not_used() {
     let other = named("other", &[]).await;
     let advertised = format!("--advertise-client-urls=http://{}", other.endpoints()[0]);
     let chosen = named("chosen", &[&advertised]).await;
     let check = async |prefix: &str| {
-        for command in &FOLLOWING[..5] {
+        for command in &FOLLOWING[..6] {
             let printed = run(&chosen, &format!("{prefix} quorate {command}")).await;
             let is_refused = printed.contains("belongs to another cluster");
             assert!(
@@ -182,6 +202,7 @@ async fn no_message_shows_a_password() {
         "endpoint health --endpoints",
         "endpoint status -w json --endpoints",
         "defrag --endpoints",
+        "bench range k --endpoints",
         "diff --from-endpoints",
         "context set it --endpoints",
     ];

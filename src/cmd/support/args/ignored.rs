@@ -316,7 +316,8 @@ impl Checker<'_> {
             ArgumentsMaxWith(flag, max) if self.is_set(flag) => {
                 self.check_arguments(&format!("{} --{flag}", self.name), max)?;
             }
-            Needs(flags, other) if !self.is_set(other) => {
+            // A context may have the other flag already.
+            Needs(flags, other) if !self.is_set(other) && self.name != "context set" => {
                 for (flag, _) in self.given_among(flags) {
                     let problem = format!("--{flag} has no effect without --{other}");
                     let remedy = format!("Add --{other}, or leave out --{flag}");
