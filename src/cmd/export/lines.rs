@@ -1,6 +1,7 @@
 //! The lines of an export. `quorate_tools::values::key_files` reads them.
 
 use quorate_client::gotext::Hex16;
+use quorate_escape::escape_controls;
 use quorate_proto::mvccpb::KeyValue;
 use quorate_tools::keys::tree::TreeEntries;
 use serde_json::{Value, json};
@@ -38,5 +39,5 @@ fn with_ttl(mut line: Value, ttl: Option<u64>) -> String {
     if let Some(ttl) = ttl {
         line["expires_millis"] = ttl.into();
     }
-    line.to_string() + "\n"
+    format!("{}\n", escape_controls(&line.to_string()))
 }

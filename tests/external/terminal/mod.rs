@@ -2,6 +2,7 @@
 
 mod console;
 mod first_start;
+mod hostile_names;
 mod shell;
 
 use std::{path::Path, process::Stdio};
