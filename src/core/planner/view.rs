@@ -8,7 +8,7 @@
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
-use quorate_proto::MemberKind;
+use quorate_proto::{MemberKind, is_standby};
 
 /// A standby that is this far behind makes the cluster degraded.
 pub const STANDBY_LAG_WARNING: Duration = Duration::from_secs(5);
@@ -339,6 +339,8 @@ impl View {
         let status = member.status().into_iter();
         status
             .flat_map(|status| &status.detours)
+            // The members may be behind NAT, where a standby cannot connect to them.
+            .filter(|(to, via)| to != via || !is_standby(member.id))
             .map(describe)
             .collect()
     }

@@ -203,7 +203,7 @@ impl BoundPorts {
     }
 
     /// Serves `history` and `page` to other members, until the future is dropped. `on_call` is called when a
-    /// member tries to connect.
+    /// member tries to connect, or one of a cluster that has served asks for the history.
     pub(crate) async fn serve_newcomer(
         &self,
         history: ClusterAnswer,
@@ -211,7 +211,13 @@ impl BoundPorts {
         on_call: impl Fn() + Clone + Send + Sync + 'static,
     ) -> ServeError {
         let peers = self.peers.iter().map(|listener| listener.socket.clone());
-        let Err(error) = serve_newcomer(peers.collect(), history, page, on_call, drop).await;
+        let on_question = on_call.clone();
+        let on_history = move |caller: ClusterAnswer| {
+            if caller.origin != 0 && caller.successor.is_empty() {
+                on_question();
+            }
+        };
+        let Err(error) = serve_newcomer(peers.collect(), history, page, on_call, on_history).await;
         ServeError::Runtime(error)
     }
 

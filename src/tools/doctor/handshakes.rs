@@ -7,7 +7,10 @@ use futures_util::future::join_all;
 use quorate_client::{Client, Error, call};
 use quorate_net::tls::connect::UrlRefused;
 use quorate_planner::view::{Answer, MemberView, View};
-use quorate_proto::storage::{Handshake, TryHandshakesRequest};
+use quorate_proto::{
+    is_standby,
+    storage::{Handshake, TryHandshakesRequest},
+};
 
 use super::finding::{Finding, Verdict};
 
@@ -53,7 +56,7 @@ pub(super) async fn check(client: &Client, view: &View) -> Result<Vec<Finding>, 
     let findings = members.iter().zip(&replies).map(|((member, _), reply)| {
         let verdict = match reply {
             Ok(reply) => rate(view, &reply.handshakes, &|peer| {
-                reaches(peer.id, member.id) == Some(true)
+                is_standby(member.id) || reaches(peer.id, member.id) == Some(true)
             }),
             Err(error) => {
                 Verdict::unknown(&error.to_string(), "Run this as a user with the role root.")

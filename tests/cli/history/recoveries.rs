@@ -118,20 +118,21 @@ async fn restore_third(site: &mut Site, backup: &str) {
     step(&site.cluster, &restore).await;
 }
 
-async fn with_backup() -> (Site, String) {
-    let site = Site::start(Layout::new(3, None, false), &[]).await;
+/// Saves a backup between two writes, and returns its path.
+async fn save(site: &Site) -> String {
     site.write(0, "saved").await;
     let backup = site.cluster.dir().join("backup.db").display().to_string();
     let endpoint = format!("--endpoints={}", site.cluster.members[0].endpoint());
     let mut save = quorate(&[], &["snapshot", "save", &backup, &endpoint]);
     stdout(&mut save).await;
     site.write(0, "later").await;
-    (site, backup)
+    backup
 }
 
 #[tokio::test]
 async fn restored_cluster_replaces_the_members_that_return() {
-    let (mut site, backup) = with_backup().await;
+    let mut site = Site::start(Layout::new(3, None, false), &[]).await;
+    let backup = save(&site).await;
     site.kill(&[0, 1, 2]);
     restore_third(&mut site, &backup).await;
     site.restart(&[2]).await;
@@ -144,7 +145,8 @@ async fn restored_cluster_replaces_the_members_that_return() {
 
 #[tokio::test]
 async fn backup_that_is_restored_on_one_machine_does_not_stop_its_cluster() {
-    let (mut site, backup) = with_backup().await;
+    let mut site = Site::start(Layout::new(3, None, false), &[]).await;
+    let backup = save(&site).await;
     site.kill(&[2]);
     site.write(0, "later").await;
     restore_third(&mut site, &backup).await;
@@ -157,6 +159,23 @@ async fn backup_that_is_restored_on_one_machine_does_not_stop_its_cluster() {
     site.launch(&[2]);
     assert!(fault(site.at(2)).await.contains("still served"));
     site.restart(&[0, 1]).await;
+    assert_eq!(site.keys(0).await, ["later", "saved"]);
+}
+
+/// The members wait many seconds for the silent one in each round of questions.
+#[tokio::test]
+async fn silent_standby_does_not_hide_the_cluster_from_a_restored_member() {
+    let layout = Layout::new(3, Some(STANDBY), false);
+    let mut site = Site::start(layout, &["--election-timeout=5000"]).await;
+    let backup = save(&site).await;
+    site.at(3).kill();
+    let address = format!("127.0.0.1:{}", site.at(3).peer_port);
+    let _silent = std::net::TcpListener::bind(address).unwrap();
+    site.terminate(&[2]).await;
+    site.write(0, "later").await;
+    restore_third(&mut site, &backup).await;
+    site.launch(&[2]);
+    assert!(fault(site.at(2)).await.contains("still served"));
     assert_eq!(site.keys(0).await, ["later", "saved"]);
 }
 
@@ -195,6 +214,24 @@ async fn forced_survivor_does_not_give_way_to_the_members_that_it_has_removed() 
         wait_for("the member exits", async || site.at(at).exited()).await;
     }
     assert_eq!(site.keys(0).await, ["forced"]);
+}
+
+#[tokio::test]
+async fn empty_site_founds_no_cluster_beside_its_recovered_standby() {
+    let mut site = Site::start(Layout::new(2, Some(STANDBY), true), &["--marker-file=none"]).await;
+    site.write(0, "old").await;
+    site.settle().await;
+    site.kill(&[0, 1]);
+    site.recover_one_of(&[2]).await;
+    let list = format!("--join={},{}", site.at(0).peer_url(), site.at(1).peer_url());
+    for at in 0..2 {
+        fs::remove_dir_all(&site.at(at).data_dir).unwrap();
+        site.at(at).add_flags(&[&list]);
+    }
+    site.launch(&[0, 1]);
+    site.logs(0, "a member of an earlier cluster has called")
+        .await;
+    assert_eq!(site.keys(2).await, ["old"]);
 }
 
 /// The first member has no link to the standby, in either direction.

@@ -125,4 +125,5 @@ async fn added_standby_joins() {
     let sites = add("--standby").await;
     step(&sites.cluster, &["put", "k", "v"]).await;
     sites.status_with("Standby m3: at most").await;
+    sites.status_with("Healthy").await;
 }

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures_util::future::{BoxFuture, join, join_all, select};
+use futures_util::future::{BoxFuture, join_all, join3, select};
 use parking_lot::Mutex;
 use quorate_peer::{
     history::{Meetings, Verdict, compare},
@@ -80,6 +80,8 @@ pub struct Guard {
     clock: Clock,
     election_timeout: Duration,
     last_round: Mutex<Option<Round>>,
+    /// The start of the round that is in progress.
+    round_began: Mutex<Option<Instant>>,
     findings: watch::Sender<Findings>,
 }
 
@@ -105,6 +107,7 @@ impl Guard {
             clock,
             election_timeout,
             last_round: Mutex::default(),
+            round_began: Mutex::default(),
             findings: watch::Sender::default(),
         }
     }
@@ -123,7 +126,9 @@ impl Guard {
                 self.decide();
             }
         };
-        join(self.run_rounds(), deciding).await.0
+        join3(self.run_rounds(), self.ask_during_long_rounds(), deciding)
+            .await
+            .0
     }
 
     /// Waits until this process, which has caught up, may begin to serve clients.
@@ -151,9 +156,11 @@ impl Guard {
                 had_leader_at = self.clock.now();
             }
             let earlier = std::mem::replace(&mut listed, self.listed());
+            *self.round_began.lock() = Some(self.clock.now());
             let round = self
                 .ask(&own, &listed, self.is_lost(&own, had_leader_at))
                 .await;
+            *self.round_began.lock() = None;
             *self.last_round.lock() = Some(round);
             self.meetings.met().retain(|_, meeting| {
                 meeting.age = meeting.age.saturating_add(1);
@@ -162,6 +169,21 @@ impl Guard {
             });
             self.decide();
             self.pause().await;
+        }
+    }
+
+    /// Keeps calling while a round waits for a silent process. Others rely on a call each second.
+    async fn ask_during_long_rounds(&self) -> ! {
+        loop {
+            self.clock.sleep_to_multiple(CHECK_INTERVAL).await;
+            let began = *self.round_began.lock();
+            if began.is_some_and(|began| self.clock.now() >= began + PAUSE_MIN) {
+                let (own, listed) = (self.meetings.own(), self.listed());
+                let asking = self.ask(&own, &listed, false);
+                // The answers are recorded as they arrive, and the round asks the slow processes.
+                let limit = CHECK_INTERVAL.saturating_sub(PAUSE_MIN);
+                let _ = self.clock.timeout(limit, asking).await;
+            }
         }
     }
 

@@ -63,6 +63,8 @@ struct Claim {
     has_data: bool,
     /// The remains of an earlier cluster must not stop one that works.
     has_quorum: bool,
+    /// A restore that has not served yet must not stop a cluster that has.
+    is_established: bool,
     /// The other side knows no earlier data directory of this member.
     has_first_directory: bool,
     /// Its members. Of two clusters behind one list, only the listed ones count.
@@ -213,6 +215,7 @@ fn claims(scene: &Scene<'_>, other: &ClusterAnswer, list: Option<&[String]>) -> 
         Claim {
             has_data: !side.is_empty || opponent.revision <= 1,
             has_quorum,
+            is_established: side.origin != 0 || side.ancestors.is_empty(),
             has_first_directory: !knows_other_directory(opponent, side),
             members: side.members.iter().filter(is_listed).count(),
         }
@@ -247,6 +250,8 @@ fn precedence(own: Claim, other: Claim) -> &'static str {
         "only that cluster has ever had keys"
     } else if own.has_quorum != other.has_quorum {
         "only that cluster has a quorum"
+    } else if own.is_established != other.is_established {
+        "only that cluster has served clients"
     } else if own.members != other.members {
         "that cluster has more of the listed members"
     } else {

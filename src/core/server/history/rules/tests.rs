@@ -3,7 +3,7 @@
 use quorate_peer::history::{Meeting, Met};
 use quorate_proto::{
     MemberKind,
-    peer::{ClusterAnswer, ClusterMember, Directory, LogHistory, Term},
+    peer::{Ancestor, ClusterAnswer, ClusterMember, Directory, LogHistory, Term},
 };
 
 use super::{
@@ -154,6 +154,22 @@ fn link_from_before_the_fork_is_no_quorum() {
     apart.truncate(1);
     let serving = side(&[1, 2, 3], &[1, 2], with_term(2));
     assert_eq!(duties([serving, apart], [0, 0]), SECOND_HAS_DIVERGED);
+}
+
+#[test]
+fn larger_restore_does_not_stop_a_cluster_that_serves() {
+    let restored = |it: &mut ClusterAnswer| {
+        let (cluster_id, origin) = (0, it.origin);
+        it.ancestors = vec![Ancestor { cluster_id, origin }];
+        (it.cluster_id, it.origin) = (8, 0);
+    };
+    let sides = [
+        side(&[4], &[4], |_| {}),
+        side(&[1, 2, 3], &[1, 2], restored),
+    ];
+    let [serving, restored] = duties(sides, [0, 0]);
+    assert_eq!(serving, Duty::Serve);
+    assert!(matches!(restored, Duty::Replaced(_)), "{restored:?}");
 }
 
 #[test]
