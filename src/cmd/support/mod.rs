@@ -2,7 +2,7 @@
 //!
 //! | purpose | modules |
 //! |---|---|
-//! | reading the command line | [`args`], [`key`], [`terminal`] |
+//! | reading the command line | [`args`], [`key`], [`line_ends`], [`terminal`] |
 //! | reading scripts and other text | [`text_input`], [`stray_syntax`] |
 //! | running a command | [`context`], [`runtime`], [`error`] |
 //! | talking to a cluster | [`client`] |
@@ -18,6 +18,7 @@ pub(crate) mod context;
 pub(crate) mod error;
 pub(crate) mod key;
 pub(crate) mod keys;
+pub(crate) mod line_ends;
 pub(crate) mod output;
 pub(crate) mod proxy;
 pub(crate) mod rows;

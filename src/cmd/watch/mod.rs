@@ -19,7 +19,7 @@ use quorate_client::{
 };
 use quorate_command_line::Personality;
 use read_ahead::{ReadAhead, Received, Request};
-use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::io::AsyncBufReadExt;
 
 use super::support::{
     args::words::words,
@@ -27,6 +27,7 @@ use super::support::{
     context::{Context, Session},
     error::{CliError, Kind, note},
     output::Reply,
+    text_input::{self, StandardInput},
 };
 
 const READER_RUNS: &str = "the reader runs while it can get requests";
@@ -104,7 +105,7 @@ async fn interactive(
     environment: &args::Environment,
     context: &Context,
 ) -> Result<(), CliError> {
-    let mut lines = BufReader::new(tokio::io::stdin()).split(b'\n');
+    let mut lines = text_input::in_background(StandardInput).split(b'\n');
     if context.personality == Personality::Etcdctl {
         session.client.check_reachable().await?;
         check_login(session)?;
