@@ -6,6 +6,8 @@ use std::{
     sync::OnceLock,
 };
 
+use quorate_escape::escape_controls;
+
 use super::error::{CliError, Kind};
 use super::text_input::StandardInput;
 
@@ -21,6 +23,7 @@ pub(crate) static SHELL_EDITOR: OnceLock<PasswordReader> = OnceLock::new();
 /// # Errors
 /// The input cannot be read or is interrupted, or the password is not UTF-8.
 pub(crate) fn ask_password(prompt: &str) -> io::Result<String> {
+    let prompt = &*escape_controls(prompt);
     if let Some(read) = SHELL_EDITOR.get().and_then(|read| read(prompt)) {
         return read;
     }
@@ -77,7 +80,7 @@ pub(crate) fn confirm(question: &str) -> Result<(), CliError> {
             "{question} There is no terminal to ask at, so confirm that with --yes."
         )));
     }
-    write!(io::stderr(), "{question} [y/N] ")?;
+    write!(io::stderr(), "{} [y/N] ", escape_controls(question))?;
     let answer = line_from_input()?.trim().to_lowercase();
     if ["y", "yes"].contains(&answer.as_str()) {
         Ok(())

@@ -306,11 +306,11 @@ mod tests {
             r#"lease("k") != "3f""#,
         ];
         quorate_testing::mangle::never_panics_on_text(&good, |text| {
-            if !text.contains(['"', '\'']) {
-                assert_eq!(
-                    words(text, Personality::Quorate).unwrap(),
-                    text.split_ascii_whitespace().collect::<Vec<_>>()
-                );
+            // Stray syntax is refused.
+            if !text.contains(['"', '\''])
+                && let Ok(words) = words(text, Personality::Quorate)
+            {
+                assert_eq!(words, text.split_ascii_whitespace().collect::<Vec<_>>());
             }
             _ = (
                 words(text, Personality::Quorate),

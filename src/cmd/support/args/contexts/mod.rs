@@ -83,6 +83,9 @@ impl Contexts {
             CliError::new(Kind::Io, format!("{}: {problem}", path.display()))
                 .hint("Correct the file, or remove it.")
         };
+        // Only a `Value` refuses a name that occurs twice, and only the text keeps spellings.
+        serde_norway::from_str::<serde_norway::Value>(&text)
+            .map_err(|error| malformed(error.to_string()))?;
         let mut contexts: Self =
             serde_norway::from_str(&text).map_err(|error| malformed(error.to_string()))?;
         contexts.contexts.values_mut().for_each(separate_password);
