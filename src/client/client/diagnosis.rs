@@ -85,7 +85,10 @@ impl Client {
     /// Keeps asking the member at an endpoint why it does not begin HTTP/2, and records its reason.
     pub(super) async fn follow_waiting_member(&self, at: usize) -> ! {
         let endpoint = &self.options.endpoints[at];
-        while self.options.explains_timeouts {
+        loop {
+            if !self.options.explains_timeouts {
+                break;
+            }
             sleep(ASK_REASON_AFTER).await;
             let Ok(connector) = self.connector(endpoint) else {
                 break;

@@ -143,7 +143,7 @@ fn title(context: &Context, client: &Client) -> String {
         (None, Some(name)) => format!("quorate @{name}"),
         (None, None) => "quorate".to_owned(),
     };
-    printable(title.as_bytes()).to_string()
+    printable(title.as_bytes())
 }
 
 /// Lets commands ask for passwords through the editor. Returns the printer for background jobs.

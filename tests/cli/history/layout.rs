@@ -177,11 +177,12 @@ impl Site {
             .await
             .raft_applied_index;
         for at in self.all() {
-            let has_all = async || match self.layout.is_witness(at) {
-                true => LastRun::read(&self.cluster.members[at].data_dir).committed >= index,
-                false => status(at)
-                    .await
-                    .is_some_and(|it| it.raft_applied_index >= index),
+            let has_all = async || {
+                if self.layout.is_witness(at) {
+                    return LastRun::read(&self.cluster.members[at].data_dir).committed >= index;
+                }
+                let status = status(at).await;
+                status.is_some_and(|it| it.raft_applied_index >= index)
             };
             wait_until("each process has all writes", has_all).await;
         }

@@ -93,6 +93,7 @@ impl ApplyBugs {
         if let Some(member) = repeated {
             assembly
                 .apply
+                .state
                 .members
                 .write()
                 .set(member, &assembly.apply.backend.state().active);

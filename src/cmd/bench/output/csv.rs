@@ -46,7 +46,7 @@ fn round_rows(load: &str, side: &str, round: usize, run: &Report) -> String {
             &latency.max,
             &latency.mean,
         ];
-        let usage = usage.map(|figure| figure.map(|it| it.to_string()).unwrap_or_default());
+        let usage = usage.map(|figure| figure.map_or_default(|it| it.to_string()));
         csv::row(cells.iter().map(ToString::to_string).chain(usage))
     };
 

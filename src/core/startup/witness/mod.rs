@@ -51,6 +51,10 @@ use crate::{
 };
 
 /// Runs a witness, and blocks until it must stop. `ready` is called when it has found its cluster.
+#[expect(
+    clippy::too_many_arguments,
+    reason = "each comes from another step of the start"
+)]
 pub(crate) fn serve(
     config: &ServerConfig,
     Prepared { ports, new_member }: Prepared,

@@ -50,7 +50,7 @@ impl<'a> Rows<'a> {
                 break;
             }
         }
-        for end in [b'\r', b'\n'] {
+        for end in *b"\r\n" {
             if self.input.fill_buf()?.first() == Some(&end) {
                 self.input.consume(1);
             }

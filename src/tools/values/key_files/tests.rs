@@ -100,13 +100,10 @@ fn field_that_would_be_dropped_is_refused() {
         (r#"{"header":{},"prev_kvs":[]}"#, "prev_kvs"),
         (
             "- key: a\n  value: b\n- key: c\n  ttl: 5\n",
-            r#"line 3: import cannot"#,
+            "line 3: import cannot",
         ),
         ("- key: a\n  value: b\n  value: c\n", "twice"),
-        (
-            "key,value,note\na,1,\nb,2,old\n",
-            r#"line 3: import cannot"#,
-        ),
+        ("key,value,note\na,1,\nb,2,old\n", "line 3: import cannot"),
         ("key,value\na,1,5\n", "column 3 has no title"),
         ("a,1\nkey,value\nz,2\n", "line 1: this looks like data"),
     ]);
