@@ -107,6 +107,9 @@ impl Reach {
         let open = || Bytes::from_static(&[0]);
         let key = words.first().map_or_default(|word| bytes(word.clone()));
         let has_end = words.len() > 1 && !key.is_empty();
+        if has_end {
+            key::range_end(bytes(words[1].clone()))?;
+        }
         if self.prefix && self.from_key && !has_end {
             return Err(CliError::bad_args(
                 "--from-key and --prefix flags are mutually exclusive",

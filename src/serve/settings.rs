@@ -80,6 +80,11 @@ impl Settings {
         self.given.insert(flag.name, (flag, value, source));
     }
 
+    /// Whether any value comes from this source.
+    pub(crate) fn has_source(&self, source: Origin) -> bool {
+        self.given.values().any(|(.., origin)| *origin == source)
+    }
+
     /// Returns the value of a flag, or its default.
     pub(crate) fn get<T: FlagType>(&self, flag: &TypedFlag<T>) -> T {
         T::from_value(self.value(flag))

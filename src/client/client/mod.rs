@@ -38,6 +38,8 @@ use crate::{
     rpc_error::{self, NO_LEADER, is_timeout},
 };
 
+/// What a member advertises without `--advertise-client-urls`.
+const DEFAULT_ADVERTISED_URL: &str = "http://localhost:2379";
 /// Attempts of a request in quick succession. Further ones follow until its time has passed.
 /// Source: etcd 3.7, `client/v3/options.go`.
 const QUICK_ATTEMPTS: u32 = 100;
@@ -171,6 +173,13 @@ impl Client {
         urls: Vec<String>,
         list: &MemberListResponse,
     ) -> Result<Self, Error> {
+        // All members with default settings have the same ids, and advertise this URL.
+        let is_default = list.members.len() == 1 && urls == [DEFAULT_ADVERTISED_URL];
+        let urls = if is_default {
+            self.options.endpoints.clone()
+        } else {
+            urls
+        };
         let is_exposing = |url: &&String| self.options.would_expose_credentials(url);
         if let Some(url) = urls.iter().find(is_exposing) {
             return Err(Error::AdvertisedUrl(format!(

@@ -12,7 +12,7 @@ mod resume;
 use std::{
     ffi::OsString,
     fs::{self, File},
-    io::{self, IsTerminal, Write},
+    io::{self, IsTerminal, Read, Write},
     num::NonZeroU32,
     path::{Path, PathBuf},
 };
@@ -139,7 +139,7 @@ impl Args {
 
         let tree = TreeEntries::of_prefix(client, prefix, state.revision).await?;
         let is_empty = state.keys == 0 && scan.count == 0 && tree.directories.is_empty();
-        if is_empty && path.metadata().is_ok_and(|old| old.len() > 0) {
+        if is_empty && has_content(path) {
             return Err(would_empty(path));
         }
         let mut file = open_partial(&partial, state.bytes).map_err(CliError::of_file(&partial))?;
@@ -219,4 +219,13 @@ fn with_resume_hint(error: CliError, path: &Path) -> CliError {
         "The keys so far are in {}.partial. Continue with --resume.",
         path.display()
     ))
+}
+
+/// Whether a regular file has more than the white space of an export without keys.
+fn has_content(path: &Path) -> bool {
+    let Some(file) = path.is_file().then(|| File::open(path)) else {
+        return false;
+    };
+    let is_blank = |byte: io::Result<u8>| byte.is_ok_and(|byte| byte.is_ascii_whitespace());
+    !file.is_ok_and(|file| io::BufReader::new(file).bytes().all(is_blank))
 }

@@ -1,10 +1,13 @@
-//! Signals a process group, and ends it.
+//! Signals the processes of a command, and ends them.
+//!
+//! The command has its own process group. Programs such as `timeout` make further groups, which are
+//! found through `/proc`. A process that has called `setsid` is left alone.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, fs, time::Duration};
 
 use rustix::{
     io::Errno,
-    process::{Pid, Signal, kill_process_group},
+    process::{Pid, Signal, kill_process_group, test_kill_process_group},
 };
 use tokio::time::{sleep, timeout};
 
@@ -13,30 +16,95 @@ use crate::cmd::support::error::note;
 /// No call waits for the end of a group, so it is checked at this interval.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Sends a signal to all processes of a group. It warns if they belong to another user.
-pub(super) fn send(group: Pid, signal: Signal) {
-    match kill_process_group(group, signal) {
-        Ok(()) | Err(Errno::SRCH) => {}
-        Err(error) => note(format_args!("Warning: cannot signal the command: {error}")),
-    }
-}
+/// The process groups of a command.
+pub(super) struct Groups(BTreeSet<i32>);
 
-/// Sends SIGTERM to a group, and SIGKILL if it still runs after `grace`.
-pub(super) async fn end(group: Pid, grace: Duration, is_running: impl FnMut() -> bool) {
-    send(group, Signal::TERM);
-    // A stopped process cannot handle SIGTERM.
-    send(group, Signal::CONT);
-    if !ends_within(grace, is_running).await {
-        send(group, Signal::KILL);
+impl Groups {
+    pub(super) fn of(first: Pid) -> Self {
+        Self([first.as_raw_pid()].into())
     }
-}
 
-/// Waits until `is_running` is false. Returns whether that happened in time.
-pub(super) async fn ends_within(limit: Duration, mut is_running: impl FnMut() -> bool) -> bool {
-    let waiting = async {
-        while is_running() {
-            sleep(CHECK_INTERVAL).await;
+    pub(super) fn iter(&self) -> impl Iterator<Item = Pid> {
+        self.0.iter().copied().filter_map(Pid::from_raw)
+    }
+
+    /// Sends a signal to all processes. It warns if they belong to another user.
+    pub(super) fn send(&mut self, signal: Signal) {
+        // The signal may end a parent, after which its children cannot be found.
+        self.add_descendants();
+        for group in self.iter() {
+            match kill_process_group(group, signal) {
+                Ok(()) | Err(Errno::SRCH) => {}
+                Err(error) => note(format_args!("Warning: cannot signal the command: {error}")),
+            }
         }
-    };
-    timeout(limit, waiting).await.is_ok()
+    }
+
+    /// Sends SIGTERM, and SIGKILL if a process still runs after `grace`.
+    pub(super) async fn end(&mut self, grace: Duration, reap: impl FnMut(&Self)) {
+        self.send(Signal::TERM);
+        // A stopped process cannot handle SIGTERM.
+        self.send(Signal::CONT);
+        if !self.ends_within(grace, reap).await {
+            self.send(Signal::KILL);
+        }
+    }
+
+    /// Waits until no process is left. Returns whether that happened in time. A process counts until
+    /// its parent has waited for it, which `reap` does for the children of this one.
+    pub(super) async fn ends_within(&self, limit: Duration, mut reap: impl FnMut(&Self)) -> bool {
+        let mut is_running = || {
+            reap(self);
+            self.iter().any(|it| test_kill_process_group(it).is_ok())
+        };
+        let waiting = async {
+            while is_running() {
+                sleep(CHECK_INTERVAL).await;
+            }
+        };
+        timeout(limit, waiting).await.is_ok()
+    }
+
+    fn add_descendants(&mut self) {
+        let processes = Process::all();
+        let is_known = |groups: &Self, it: &Process| groups.0.contains(&it.group);
+        while let Some(child) = processes.iter().find(|child| {
+            let is_parent = |it: &&Process| it.id == child.parent && it.session == child.session;
+            let parent = processes.iter().find(is_parent);
+            !is_known(self, child) && parent.is_some_and(|it| is_known(self, it))
+        }) {
+            self.0.insert(child.group);
+        }
+    }
+}
+
+struct Process {
+    id: i32,
+    parent: i32,
+    group: i32,
+    session: i32,
+}
+
+impl Process {
+    /// Returns none on a system without `/proc`. Processes that end meanwhile are left out.
+    fn all() -> Vec<Self> {
+        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+        let texts = entries.filter_map(|entry| fs::read(entry.path().join("stat")).ok());
+        texts
+            .filter_map(|text| Self::parse(&String::from_utf8_lossy(&text)))
+            .collect()
+    }
+
+    /// Reads `ID (NAME) STATE PARENT GROUP SESSION …`. The name may contain anything.
+    fn parse(stat: &str) -> Option<Self> {
+        let (id, _) = stat.split_once(' ')?;
+        let (_, fields) = stat.rsplit_once(") ")?;
+        let mut numbers = fields.split(' ').skip(1).map(|field| field.parse().ok());
+        Some(Self {
+            id: id.parse().ok()?,
+            parent: numbers.next()??,
+            group: numbers.next()??,
+            session: numbers.next()??,
+        })
+    }
 }

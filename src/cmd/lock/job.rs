@@ -9,10 +9,7 @@ use std::{fs::File, io, process::ExitStatus, time::Duration};
 use futures_util::future::select_all;
 use quorate_platform::StopSignals;
 use rustix::{
-    process::{
-        Pid, Signal, WaitId, WaitIdOptions, WaitOptions, getpgrp, test_kill_process_group, waitid,
-        waitpgid,
-    },
+    process::{Pid, Signal, WaitId, WaitIdOptions, WaitOptions, getpgrp, waitid, waitpgid},
     termios::tcsetpgrp,
 };
 use tokio::{
@@ -20,7 +17,7 @@ use tokio::{
     signal::unix::{self, SignalKind},
 };
 
-use super::{group, watchdog::Watchdog};
+use super::{group::Groups, watchdog::Watchdog};
 use crate::cmd::support::error::note;
 
 /// The signals that the command gets from this process, besides SIGINT and SIGTERM.
@@ -38,6 +35,7 @@ const FINISHING_TIME: Duration = Duration::from_secs(1);
 pub(super) struct Job {
     child: Child,
     group: Pid,
+    groups: Groups,
     /// The time between SIGTERM and SIGKILL.
     grace: Duration,
     /// The terminal, if the group has got it.
@@ -49,9 +47,11 @@ impl Job {
     pub(super) fn start(command: &mut Command, grace: Duration) -> io::Result<Self> {
         let child = command.process_group(0).spawn()?;
         let id = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
+        let group = id.expect("nobody has waited for the process yet");
         Ok(Self {
             child,
-            group: id.expect("nobody has waited for the process yet"),
+            group,
+            groups: Groups::of(group),
             grace,
             terminal: None,
         })
@@ -83,32 +83,24 @@ impl Job {
                     _ => Signal::TERM,
                 },
             };
-            group::send(self.group, signal);
+            self.groups.send(signal);
         }
     }
 
     /// Ends the command and all its processes.
     pub(super) async fn end(&mut self) -> io::Result<()> {
-        group::end(self.group, self.grace, || self.is_running()).await;
+        self.groups.end(self.grace, reaper(&mut self.child)).await;
         self.child.wait().await.map(drop)
     }
 
     /// Ends the processes that the command has left behind, which would work without the lock.
     pub(super) async fn end_leftovers(&mut self) -> io::Result<()> {
-        if group::ends_within(FINISHING_TIME, || self.is_running()).await {
+        let reap = reaper(&mut self.child);
+        if self.groups.ends_within(FINISHING_TIME, reap).await {
             return Ok(());
         }
         note("Ending the processes that the command has left behind. Use setsid for a service.");
         self.end().await
-    }
-
-    fn is_running(&mut self) -> bool {
-        if matches!(self.child.try_wait(), Ok(None)) {
-            return true;
-        }
-        // The first process of a container inherits orphans. They count until it waits for them.
-        while matches!(waitpgid(self.group, WaitOptions::NOHANG), Ok(Some(_))) {}
-        test_kill_process_group(self.group).is_ok()
     }
 
     /// Continues a command that has stopped for the terminal, or for Ctrl-Z.
@@ -128,7 +120,7 @@ impl Job {
             Some(Signal::TSTP) => {}
             _ => return Ok(()),
         }
-        group::send(self.group, Signal::CONT);
+        self.groups.send(Signal::CONT);
         Ok(())
     }
 }
@@ -141,6 +133,20 @@ impl Drop for Job {
             // It fails only if the terminal is gone.
             let _ = tcsetpgrp(terminal, getpgrp());
             set_action_of_sigttou(before);
+        }
+    }
+}
+
+/// Returns a function that waits for the processes which have ended.
+fn reaper(child: &mut Child) -> impl FnMut(&Groups) {
+    move |groups| {
+        // `waitpgid` must not take the status of the command itself.
+        if matches!(child.try_wait(), Ok(None)) {
+            return;
+        }
+        // The first process of a container inherits orphans. They count until it waits for them.
+        for group in groups.iter() {
+            while matches!(waitpgid(group, WaitOptions::NOHANG), Ok(Some(_))) {}
         }
     }
 }

@@ -72,7 +72,7 @@ printed after the key and value.";
 /// connection. It gets the signals that lock receives, and is ended if lock is killed. Its exit
 /// status is passed on. Ctrl-Z has no effect.
 ///
-/// Under the name quorate, the command never outlasts the lock. If the lease is not renewed, all its
+/// Under the name quorate, the command ends with the lock, unless lock itself is frozen. If the lease is not renewed, all its
 /// processes get SIGTERM a fifth of --ttl before the expiry (10s at most), and SIGKILL at the expiry.
 /// They get both signals too if the lock is taken away, or if the command leaves them behind.
 #[derive(Clone, Debug, clap::Args)]

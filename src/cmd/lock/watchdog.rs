@@ -9,13 +9,13 @@ use std::{
     time::Duration,
 };
 
-use rustix::process::{Pid, test_kill_process_group};
+use rustix::process::Pid;
 use tokio::{
     io::AsyncWriteExt,
     process::{Child, Command},
 };
 
-use super::group;
+use super::group::Groups;
 use crate::cmd::support::{error::CliError, runtime::runtime};
 
 /// The hidden command that runs the watchdog.
@@ -58,7 +58,6 @@ pub(crate) fn run() -> Result<ExitCode, CliError> {
     // For the system, the group 1 means all processes.
     let group = Some(id).filter(|id| *id > 1).and_then(Pid::from_raw);
     let group = group.ok_or_else(|| CliError::bad_args(format!("{id} is no process group")))?;
-    let is_running = || test_kill_process_group(group).is_ok();
-    runtime()?.block_on(group::end(group, grace, is_running));
+    runtime()?.block_on(Groups::of(group).end(grace, |_| {}));
     Ok(ExitCode::SUCCESS)
 }

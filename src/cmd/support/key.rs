@@ -67,9 +67,25 @@ pub(crate) fn range(
         Some(_) if prefix || from_key => Err(CliError::bad_args(
             "too many arguments, only accept one argument when `--prefix` or `--from-key` is set",
         )),
-        Some(end) => Ok((key, end)),
+        Some(end) => Ok((key, range_end(end)?)),
         None => Ok(open_range(key, prefix, from_key)),
     }
+}
+
+/// Checks the end of a range. A flag whose `--` an editor has made a dash would end it after all
+/// ASCII keys.
+///
+/// # Errors
+/// It is such a flag: exit code 128.
+pub(crate) fn range_end(end: Bytes) -> Result<Bytes, CliError> {
+    let text = String::from_utf8_lossy(&end);
+    let name = text.trim_start_matches(['–', '—', '−', '‐', '‑', '-']);
+    let is_flag = name.starts_with(|c: char| c.is_ascii_alphabetic());
+    if is_flag && !text.starts_with(|c: char| c.is_ascii()) {
+        let problem = format!("{text} begins with a dash, so it would be the end of a range");
+        return Err(CliError::bad_args(problem).hint(format!("For the flag, type --{name}.")));
+    }
+    Ok(end)
 }
 
 /// The range of all keys, for `--all`. `keys` are the arguments in the place of a key.

@@ -372,7 +372,7 @@ fn pages(config: &ServerConfig, facts: Arc<dyn HealthFacts>, metrics: &Arc<Metri
         gateway: None,
         keys: None,
         log_level: None,
-        origins: Arc::new(AllowedOrigins::new(&config.cors)),
+        origins: Arc::new(AllowedOrigins::of_member(config)),
     }
 }
 

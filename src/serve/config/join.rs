@@ -153,6 +153,7 @@ pub(super) fn initial_users(settings: &Settings) -> Result<Vec<InitialUser>, Con
 fn granted_prefixes(items: Vec<Option<String>>, has_all: bool) -> Option<Vec<String>> {
     items
         .into_iter()
+        .map(|item| item.map(|prefix| text::without_line_end(&prefix).to_owned()))
         .map(|item| item.filter(|prefix| !prefix.is_empty()))
         .chain(has_all.then(|| Some(String::new())))
         .collect()

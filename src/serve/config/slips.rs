@@ -5,7 +5,7 @@ use quorate_core::config::{ListenUrl, MemberKind, ServerConfig};
 
 use crate::{
     error::ConfigError,
-    flags::{self, Flag},
+    flags::{self, Flag, Value},
     settings::{Origin, Settings},
 };
 
@@ -59,9 +59,17 @@ fn refuse_empty_paths(settings: &Settings) -> Result<(), ConfigError> {
         flags::CONFIG_FILE,
         flags::INITIAL_USERS_FILE,
     ];
+    let has_file = settings.has_source(Origin::File);
     for flag in paths {
-        let is_given = settings.source(flag) == Some(Origin::CommandLine);
-        if is_given && settings.value(flag) == flag.default_value() {
+        let is_default = settings.value(flag) == flag.default_value();
+        let is_given = match settings.source(flag) {
+            Some(_) => true,
+            // Empty variables count as unset otherwise. Beside a file, they have no effect.
+            None => !has_file && std::env::var_os(flag.env_name()).is_some(),
+        };
+        // With `--data-dir $DIR --name=a`, the next flag becomes the path.
+        let is_flag = matches!(settings.value(flag), Value::Text(path) if path.starts_with("--"));
+        if (is_given && is_default) || is_flag {
             return Err(ConfigError::Empty(flag.name));
         }
     }

@@ -25,6 +25,49 @@ async fn assert_refused(cluster: &Cluster, line: &str, reason: &str) {
 }
 
 #[tokio::test]
+async fn pasted_dash_is_no_end_of_a_range() {
+    let cluster = cluster_after("quorate put /a/b 1; quorate put z 1; quorate role add r").await;
+    for line in [
+        "quorate del /a/ –prefix",
+        "quorate role grant-permission r read /a/ —prefix",
+        r"printf '\ndel /a/ –prefix\n\n\n' | quorate txn",
+    ] {
+        assert_refused(&cluster, line, "type --prefix").await;
+    }
+}
+
+#[tokio::test]
+async fn joined_or_filtered_files_are_not_misread() {
+    let cluster = Cluster::single().await;
+    let joined = r"printf 'key,value\na,1\n\xef\xbb\xbfkey,value\nb,2\n' | quorate import -";
+    assert_refused(&cluster, joined, "repeats the titles").await;
+    let filtered = r#"echo '{"key":"YQ==","value":"aGk=","mod_revision":3}' | quorate import -"#;
+    assert_refused(&cluster, filtered, "base64").await;
+}
+
+#[tokio::test]
+async fn export_without_keys_can_be_repeated() {
+    cluster_after("quorate export /none/ --file out; quorate export /none/ --file out").await;
+}
+
+#[tokio::test]
+async fn server_refuses_the_path_of_an_unset_variable() {
+    let cluster = Cluster::single().await;
+    for line in [
+        "ETCD_DATA_DIR= quorate serve",
+        "quorate serve --data-dir $UNSET --name=a",
+        "echo 'data-dir: \"\"' >file; quorate serve --config-file file",
+    ] {
+        let line = format!("unset ${{!ETCDCTL_*}}; {line}");
+        let printed = run(&cluster, &line).await;
+        assert!(
+            printed.contains("--data-dir must not be empty"),
+            "{printed}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn empty_arguments_select_no_keys() {
     let cluster = cluster_after("quorate put /a/b 1; quorate put e ''; quorate role add r").await;
     for line in [

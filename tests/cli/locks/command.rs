@@ -34,6 +34,17 @@ async fn command_ends_when_the_cluster_is_gone() {
     assert_eq!(holder.finish().await, (Vec::new(), Some(1)));
 }
 
+/// `timeout` makes a process group of its own.
+#[tokio::test]
+async fn further_process_groups_end_with_the_command() {
+    let cluster = Cluster::single().await;
+    let script = "timeout 600 sh -c 'echo $ETCD_LOCK_KEY; exec sleep 600'; echo done";
+    let (holder, key) = hold(&cluster, 3600, script).await;
+    stdout(&mut quorate(&cluster.endpoints(), &["del", &key])).await;
+    let (printed, code) = holder.finish().await;
+    assert_eq!(code, Some(1), "{printed:?}");
+}
+
 /// The next renewal is far away, so only the watch of the key can notice that.
 #[tokio::test]
 async fn holders_end_when_their_key_is_deleted() {

@@ -10,6 +10,7 @@ use http::{
         ORIGIN, VARY,
     },
 };
+use quorate_config::ServerConfig;
 
 use super::host_whitelist::{ALL, host_of, is_local_or_address, without_port};
 
@@ -20,6 +21,11 @@ pub struct AllowedOrigins(Vec<String>);
 impl AllowedOrigins {
     pub fn new(allowed: &[String]) -> Self {
         Self(allowed.to_vec())
+    }
+
+    /// Allows `--cors`, and the advertised URLs. The member has no pages, and no foreign page has its name.
+    pub fn of_member(config: &ServerConfig) -> Self {
+        Self([&config.cors[..], &config.advertise_client_urls].concat())
     }
 
     /// Whether a request comes from an allowed origin, or from no web page.

@@ -106,7 +106,12 @@ fn csv_fields(titles: &[String], row: &[Cell], is_padded: bool) -> Result<Fields
         return Err("the row has fewer cells than the titles".into());
     }
     let mut pairs = titles.iter().zip(row);
-    if pairs.all(|(title, cell)| cell.text.trim().eq_ignore_ascii_case(title)) {
+    // `cat` leaves the byte order mark of the second file.
+    let is_title = |(title, cell): (&String, &Cell)| {
+        let text = cell.text.trim_start_matches('\u{feff}').trim();
+        text.trim_matches('"').eq_ignore_ascii_case(title)
+    };
+    if pairs.all(is_title) {
         return Err("the row repeats the titles; remove it".into());
     }
     let mut fields = Fields::default();

@@ -83,8 +83,8 @@ impl Fields {
         }
         // Our rows always have a lease, which is null or a string.
         let has_our_lease = self.0.get("lease").is_some_and(|lease| !lease.is_number());
-        let created = self.0.get("create_revision");
-        if created.is_none_or(|revision| has_our_lease && revision.is_number()) {
+        let revision = self.0.get("create_revision").or(self.0.get("mod_revision"));
+        if revision.is_none_or(|revision| has_our_lease && revision.is_number()) {
             return Ok(Dialect::Quorate);
         }
         // A filter may have decoded the key or the value, and text such as "/app" is valid base64.
