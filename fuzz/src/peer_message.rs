@@ -273,4 +273,5 @@ fn start(log: &Arc<MemoryLog>, applied: &AppliedState) -> Node {
         &recover(&**log, applied).unwrap(),
         applied.clone(),
     )
+    .unwrap()
 }

@@ -333,12 +333,15 @@ impl Member {
             kept_bytes_max: u64::MAX,
             cut_entries_min: 1,
         };
-        drop(Node::new(
-            options,
-            Arc::clone(&self.log) as Arc<dyn LogStore>,
-            &state,
-            self.machine.applier.applied().clone(),
-        ));
+        drop(
+            Node::new(
+                options,
+                Arc::clone(&self.log) as Arc<dyn LogStore>,
+                &state,
+                self.machine.applier.applied().clone(),
+            )
+            .map_err(|fault| fault.to_string())?,
+        );
         Ok(())
     }
 

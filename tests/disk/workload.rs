@@ -51,9 +51,10 @@ pub fn initial_states() -> AllowedStates {
     }
 }
 
-/// Creates a temporary directory, in memory if possible.
+/// Creates a temporary directory, in `QUORATE_TEST_DIR` or else in memory if possible.
 pub fn scratch() -> tempfile::TempDir {
-    let memory = Path::new("/dev/shm");
+    let chosen = std::env::var_os("QUORATE_TEST_DIR").unwrap_or("/dev/shm".into());
+    let memory = Path::new(&chosen);
     if memory.is_dir() {
         tempfile::tempdir_in(memory).unwrap()
     } else {

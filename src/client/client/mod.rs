@@ -38,8 +38,13 @@ use crate::{
     rpc_error::{self, NO_LEADER, is_timeout},
 };
 
-/// What a member advertises without `--advertise-client-urls`.
-const DEFAULT_ADVERTISED_URL: &str = "http://localhost:2379";
+/// The default client port, on whichever machine the URL is used.
+const LOCAL_ADDRESSES: [&str; 4] = [
+    "//localhost:2379",
+    "//127.0.0.1:2379",
+    "//[::1]:2379",
+    "//0.0.0.0:2379",
+];
 /// Attempts of a request in quick succession. Further ones follow until its time has passed.
 /// Source: etcd 3.7, `client/v3/options.go`.
 const QUICK_ATTEMPTS: u32 = 100;
@@ -173,8 +178,9 @@ impl Client {
         urls: Vec<String>,
         list: &MemberListResponse,
     ) -> Result<Self, Error> {
-        // All members with default settings have the same ids, and advertise this URL.
-        let is_default = list.members.len() == 1 && urls == [DEFAULT_ADVERTISED_URL];
+        // All single members with default settings have the same ids, so those prove nothing.
+        let is_local = |url: &String| LOCAL_ADDRESSES.iter().any(|it| url.ends_with(it));
+        let is_default = list.members.len() == 1 && urls.iter().any(is_local);
         let urls = if is_default {
             self.options.endpoints.clone()
         } else {

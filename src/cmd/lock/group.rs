@@ -1,14 +1,15 @@
 //! Signals the processes of a command, and ends them.
 //!
 //! The command has its own process group. Programs such as `timeout` make further groups, which are
-//! found through `/proc`. A process that has called `setsid` is left alone.
+//! found through `/proc`: by their parent, or by the key of the lock in their environment. A process that has called `setsid` is left alone.
 
 use std::{collections::BTreeSet, fs, time::Duration};
 
 use rustix::{
     io::Errno,
-    process::{Pid, Signal, kill_process_group, test_kill_process_group},
+    process::{Pid, Signal, getsid, kill_process_group, test_kill_process_group},
 };
+use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
 use crate::cmd::support::error::note;
@@ -17,15 +18,23 @@ use crate::cmd::support::error::note;
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The process groups of a command.
-pub(super) struct Groups(BTreeSet<i32>);
+#[derive(Deserialize, Serialize)]
+pub(super) struct Groups {
+    ids: BTreeSet<i32>,
+    /// `NAME=VALUE` of a variable that only the processes of this command inherit.
+    variable: Vec<u8>,
+}
 
 impl Groups {
-    pub(super) fn of(first: Pid) -> Self {
-        Self([first.as_raw_pid()].into())
+    pub(super) fn new(first: Pid, variable: Vec<u8>) -> Self {
+        let ids = [first.as_raw_pid()].into();
+        Self { ids, variable }
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = Pid> {
-        self.0.iter().copied().filter_map(Pid::from_raw)
+        // For the system, the group 1 means all processes.
+        let ids = self.ids.iter().copied().filter(|id| *id > 1);
+        ids.filter_map(Pid::from_raw)
     }
 
     /// Sends a signal to all processes. It warns if they belong to another user.
@@ -65,15 +74,21 @@ impl Groups {
         timeout(limit, waiting).await.is_ok()
     }
 
-    fn add_descendants(&mut self) {
-        let processes = Process::all();
-        let is_known = |groups: &Self, it: &Process| groups.0.contains(&it.group);
+    /// Adds the groups that the command has made since.
+    pub(super) fn add_descendants(&mut self) {
+        let mut processes = Process::all();
+        let session = getsid(None).ok().map(Pid::as_raw_pid);
+        processes.retain(|it| Some(it.session) == session);
+        let heirs = processes.iter().filter(|it| it.has(&self.variable));
+        let groups: Vec<_> = heirs.map(|it| it.group).collect();
+        self.ids.extend(groups);
+
+        let is_known = |groups: &Self, it: &Process| groups.ids.contains(&it.group);
         while let Some(child) = processes.iter().find(|child| {
-            let is_parent = |it: &&Process| it.id == child.parent && it.session == child.session;
-            let parent = processes.iter().find(is_parent);
+            let parent = processes.iter().find(|it| it.id == child.parent);
             !is_known(self, child) && parent.is_some_and(|it| is_known(self, it))
         }) {
-            self.0.insert(child.group);
+            self.ids.insert(child.group);
         }
     }
 }
@@ -93,6 +108,12 @@ impl Process {
         texts
             .filter_map(|text| Self::parse(&String::from_utf8_lossy(&text)))
             .collect()
+    }
+
+    /// The environment of another user's process cannot be read.
+    fn has(&self, variable: &[u8]) -> bool {
+        let environment = fs::read(format!("/proc/{}/environ", self.id));
+        environment.is_ok_and(|all| all.split(|byte| *byte == 0).any(|it| it == variable))
     }
 
     /// Reads `ID (NAME) STATE PARENT GROUP SESSION …`. The name may contain anything.

@@ -45,13 +45,17 @@ pub(super) struct Job {
 impl Job {
     /// Starts the command.
     pub(super) fn start(command: &mut Command, grace: Duration) -> io::Result<Self> {
+        let mut variables = command.as_std().get_envs();
+        let key = variables.find_map(|(name, value)| value.filter(|_| name == "ETCD_LOCK_KEY"));
+        let key = key.expect("the command gets the key of its lock");
+        let variable = [b"ETCD_LOCK_KEY=", key.as_encoded_bytes()].concat();
         let child = command.process_group(0).spawn()?;
         let id = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
         let group = id.expect("nobody has waited for the process yet");
         Ok(Self {
             child,
             group,
-            groups: Groups::of(group),
+            groups: Groups::new(group, variable),
             grace,
             terminal: None,
         })
@@ -63,7 +67,7 @@ impl Job {
         watchdog: &mut Watchdog,
         stop_signals: &mut StopSignals,
     ) -> io::Result<ExitStatus> {
-        watchdog.watch(self.group, self.grace).await?;
+        watchdog.watch(&self.groups, self.grace).await?;
         // The handlers are installed after the start, so that the command inherits `nohup`.
         let listen = |signal: Signal| unix::signal(SignalKind::from_raw(signal.as_raw()));
         let listeners = FORWARDED.into_iter().map(listen);
@@ -95,6 +99,7 @@ impl Job {
 
     /// Ends the processes that the command has left behind, which would work without the lock.
     pub(super) async fn end_leftovers(&mut self) -> io::Result<()> {
+        self.groups.add_descendants();
         let reap = reaper(&mut self.child);
         if self.groups.ends_within(FINISHING_TIME, reap).await {
             return Ok(());

@@ -9,7 +9,6 @@ use std::{
     time::Duration,
 };
 
-use rustix::process::Pid;
 use tokio::{
     io::AsyncWriteExt,
     process::{Child, Command},
@@ -39,8 +38,8 @@ impl Watchdog {
     }
 
     /// Names the group to end, and its time between SIGTERM and SIGKILL.
-    pub(super) async fn watch(&mut self, group: Pid, grace: Duration) -> io::Result<()> {
-        let order = serde_json::to_vec(&(group.as_raw_pid(), grace))?;
+    pub(super) async fn watch(&mut self, groups: &Groups, grace: Duration) -> io::Result<()> {
+        let order = serde_json::to_vec(&(groups, grace))?;
         let pipe = self.0.stdin.as_mut().expect("its input is a pipe");
         pipe.write_all(&order).await
     }
@@ -54,10 +53,8 @@ impl Watchdog {
 /// Runs the watchdog in this process. It fails without effect if no command was started.
 pub(crate) fn run() -> Result<ExitCode, CliError> {
     let order = io::read_to_string(io::stdin())?;
-    let (id, grace): (i32, Duration) = serde_json::from_str(&order).map_err(io::Error::from)?;
-    // For the system, the group 1 means all processes.
-    let group = Some(id).filter(|id| *id > 1).and_then(Pid::from_raw);
-    let group = group.ok_or_else(|| CliError::bad_args(format!("{id} is no process group")))?;
-    runtime()?.block_on(Groups::of(group).end(grace, |_| {}));
+    let (mut groups, grace): (Groups, Duration) =
+        serde_json::from_str(&order).map_err(io::Error::from)?;
+    runtime()?.block_on(groups.end(grace, |_| {}));
     Ok(ExitCode::SUCCESS)
 }

@@ -72,17 +72,19 @@ pub(crate) fn range(
     }
 }
 
-/// Checks the end of a range. A flag whose `--` an editor has made a dash would end it after all
-/// ASCII keys.
+/// Checks the end of a range. A pasted flag may begin with a long dash or an invisible character, and
+/// would end it after all ASCII keys.
 ///
 /// # Errors
 /// It is such a flag: exit code 128.
 pub(crate) fn range_end(end: Bytes) -> Result<Bytes, CliError> {
     let text = String::from_utf8_lossy(&end);
-    let name = text.trim_start_matches(['–', '—', '−', '‐', '‑', '-']);
-    let is_flag = name.starts_with(|c: char| c.is_ascii_alphabetic());
+    let is_invisible = |c: char| c.is_whitespace() || matches!(c, '\u{200b}' | '\u{feff}');
+    let word = text.trim_start_matches(is_invisible);
+    let name = word.trim_start_matches(['–', '—', '−', '‐', '‑', '-']);
+    let is_flag = name != word && name.starts_with(|c: char| c.is_ascii_alphabetic());
     if is_flag && !text.starts_with(|c: char| c.is_ascii()) {
-        let problem = format!("{text} begins with a dash, so it would be the end of a range");
+        let problem = format!("{text:?} is no flag, so it would be the end of a range");
         return Err(CliError::bad_args(problem).hint(format!("For the flag, type --{name}.")));
     }
     Ok(end)

@@ -73,7 +73,10 @@ pub enum Export {
 /// If the source is damaged or in use, or `data_dir` lies in it, is not empty or lacks space. etcd
 /// does not start on the directory of an interrupted export.
 pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<bool, OfflineError> {
-    if let Export::Member(paths) = from {
+    // A source that is no data directory gets its own error below.
+    if let Export::Member(paths) = from
+        && paths.data_dir.join("member").is_dir()
+    {
         refuse_inside(paths, data_dir)?;
     }
     let part = begin(data_dir)?;

@@ -65,21 +65,21 @@ struct UnsyncedWrite {
 }
 
 impl RaftStorage {
-    /// # Panics
+    /// # Errors
     /// If the entries after `applied` cannot be read.
     pub(crate) fn new(
         log: Arc<dyn LogStore>,
         state: &LogState,
         applied: AppliedState,
         window_bytes_max: usize,
-    ) -> Self {
+    ) -> Result<Self, LogFault> {
         let mut hard_state = RaftHardState::default();
         hard_state.term = state.hard_state.term;
         hard_state.vote = state.hard_state.vote;
         hard_state.commit = state.hard_state.commit;
         let configuration = convert::conf_state(&applied.configuration);
-        let terms = Terms::read(&*log, state, &applied).unwrap_or_else(|fault| panic!("{fault}"));
-        Self {
+        let terms = Terms::read(&*log, state, &applied)?;
+        Ok(Self {
             log,
             start: state.start,
             last: state.last,
@@ -93,7 +93,7 @@ impl RaftStorage {
             durable_state: applied,
             sendable: Cell::new(SENT_PER_TURN),
             is_sending_postponed: Cell::default(),
-        }
+        })
     }
 
     /// Ends a turn. In the next one, more entries may be read for followers.

@@ -88,7 +88,7 @@ async fn empty_cluster_never_costs_the_backup_of_the_lost_one() {
             .run("remove", &["--timeline", &lost])
             .await
             .unwrap_err()
-            .contains("Give --yes")
+            .contains("confirm that with --yes")
     );
     assert!(
         remove("abc")
@@ -538,7 +538,7 @@ async fn dead_end_is_deleted_by_the_command_that_its_warning_names() {
     let mut flags: Vec<_> = advice.expect(&printed).split(' ').collect();
     let count = objects(&backup.url, "").len();
     let error = backup.run("remove", &flags).await.unwrap_err();
-    assert!(error.contains("Give --yes"), "{error}");
+    assert!(error.contains("confirm that with --yes"), "{error}");
     assert_eq!(objects(&backup.url, "").len(), count);
 
     flags.push("--yes");

@@ -29,6 +29,7 @@ async fn pasted_dash_is_no_end_of_a_range() {
     let cluster = cluster_after("quorate put /a/b 1; quorate put z 1; quorate role add r").await;
     for line in [
         "quorate del /a/ –prefix",
+        "quorate del /a/ \u{a0}--prefix",
         "quorate role grant-permission r read /a/ —prefix",
         r"printf '\ndel /a/ –prefix\n\n\n' | quorate txn",
     ] {

@@ -43,6 +43,11 @@ async fn further_process_groups_end_with_the_command() {
     stdout(&mut quorate(&cluster.endpoints(), &["del", &key])).await;
     let (printed, code) = holder.finish().await;
     assert_eq!(code, Some(1), "{printed:?}");
+
+    let orphan = "timeout 600 sh -c 'echo started; touch ready; exec sleep 600' &
+                  until [ -e ready ]; do sleep 0.05; done";
+    let printed = run(&cluster, &format!("quorate lock a -- sh -c \"{orphan}\"")).await;
+    assert!(printed.contains("has left behind"), "{printed}");
 }
 
 /// The next renewal is far away, so only the watch of the key can notice that.

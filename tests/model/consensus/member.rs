@@ -219,7 +219,8 @@ impl FullMember {
             id,
             starts,
             bug,
-            node: Node::new(options, log.clone(), &state, flushed.clone()),
+            node: Node::new(options, log.clone(), &state, flushed.clone())
+                .expect("the log is in memory"),
             log,
             unsynced: Vec::new(),
             applied: flushed.clone(),

@@ -56,6 +56,7 @@ fn a_forged_term_or_index_leaves_no_trace() {
             &state,
             AppliedState::default(),
         )
+        .unwrap()
     };
     let mut node = start();
     settle(&mut node, &log);
@@ -153,7 +154,8 @@ fn a_follower_ignores_a_request_to_transfer_leadership() {
         log,
         &state,
         AppliedState::default(),
-    );
+    )
+    .unwrap();
     let r#type = MessageType::MsgTransferLeader as i32;
     node.step(wire::Message {
         r#type,
@@ -226,7 +228,7 @@ fn member_with(id: u64, entries: u64) -> (Node, Arc<MemoryLog>) {
     log.write(&[write]).unwrap();
     let state = recover(&*log, &AppliedState::default()).unwrap();
     let options = NodeOptions::for_tests(id);
-    let mut node = Node::new(options, log.clone(), &state, AppliedState::default());
+    let mut node = Node::new(options, log.clone(), &state, AppliedState::default()).unwrap();
     settle(&mut node, &log);
     (node, log)
 }

@@ -219,7 +219,8 @@ mod tests {
             Arc::clone(&log) as _,
             &state,
             AppliedState::default(),
-        );
+        )
+        .unwrap();
         settle(&mut node, &log);
         node.raw.raft.become_candidate();
         node.raw.raft.become_leader();

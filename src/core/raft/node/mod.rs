@@ -72,10 +72,11 @@ use self::{
     slow_disk::DiskLag, stalls::Stalls, succession::Succession,
 };
 use crate::{
-    AppliedState, Committed, HardState, Leadership, LogPoint, LogState, LogStore, LogWrite,
-    MembershipChange, Status, convert, deferred_messages::DeferredMessages, effects::Effects,
-    election_timeouts::ElectionTimeouts, last_contact::LastContact, log_growth::LogGrowth, logging,
-    raft_storage::RaftStorage, removed_member::RemovalNotice, request_numbers::RequestNumbers,
+    AppliedState, Committed, HardState, Leadership, LogFault, LogPoint, LogState, LogStore,
+    LogWrite, MembershipChange, Status, convert, deferred_messages::DeferredMessages,
+    effects::Effects, election_timeouts::ElectionTimeouts, last_contact::LastContact,
+    log_growth::LogGrowth, logging, raft_storage::RaftStorage, removed_member::RemovalNotice,
+    request_numbers::RequestNumbers,
 };
 
 /// The leader sends a follower at most this many appends that are not acknowledged yet. Source:
@@ -186,6 +187,9 @@ impl Node {
     /// Starts a node on a log that [`super::recover()`] has prepared. `applied` is from the
     /// backend.
     ///
+    /// # Errors
+    /// If the entries after `applied` cannot be read.
+    ///
     /// # Panics
     /// If the state is inconsistent.
     pub fn new(
@@ -193,7 +197,7 @@ impl Node {
         log: Arc<dyn LogStore>,
         state: &LogState,
         applied: AppliedState,
-    ) -> Self {
+    ) -> Result<Self, LogFault> {
         assert!(
             options.election_ticks >= 2,
             "a heartbeat must fit in an election timeout"
@@ -214,10 +218,10 @@ impl Node {
             max_committed_size_per_ready: COMMITTED_BYTES_MAX,
             ..Config::default()
         };
-        let storage = RaftStorage::new(log, state, applied, options.window_bytes_max);
+        let storage = RaftStorage::new(log, state, applied, options.window_bytes_max)?;
         let raw = RawNode::new(&config, storage, &logging::logger())
             .expect("options and recovered state are checked");
-        Self {
+        Ok(Self {
             raw,
             election_timeouts: ElectionTimeouts::new(options.election_seed),
             options,
@@ -261,7 +265,7 @@ impl Node {
             unread: applied_index + 1..state.last.index + 1,
             logged_changes: Vec::new(),
             applied: applied_index,
-        }
+        })
     }
 
     /// Advances the time by one tick, which is one heartbeat interval.

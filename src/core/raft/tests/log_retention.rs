@@ -22,7 +22,8 @@ fn leader() -> (Node, Arc<MemoryLog>) {
         Arc::clone(&log) as _,
         &state,
         AppliedState::default(),
-    );
+    )
+    .unwrap();
     settle(&mut node, &log);
     node.campaign();
     settle(&mut node, &log);

@@ -45,7 +45,8 @@ fn node_of(voters: std::ops::RangeInclusive<u64>) -> (Node, Arc<MemoryLog>) {
             Arc::clone(&log) as _,
             &state,
             AppliedState::default(),
-        ),
+        )
+        .unwrap(),
         log,
     )
 }

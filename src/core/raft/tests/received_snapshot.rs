@@ -19,6 +19,7 @@ fn lone_node(log: &Arc<MemoryLog>) -> Node {
         &state,
         AppliedState::default(),
     )
+    .unwrap()
 }
 
 /// The message that announces a snapshot.

@@ -107,7 +107,7 @@ impl Member {
             cut_entries_min: 1,
             ..NodeOptions::for_tests(id)
         };
-        let node = Node::new(options, Arc::clone(&log) as _, &state, flushed.clone());
+        let node = Node::new(options, Arc::clone(&log) as _, &state, flushed.clone()).unwrap();
         let applied = flushed.clone();
         let received = AppliedState::default();
         Self {

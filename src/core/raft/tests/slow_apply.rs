@@ -101,7 +101,7 @@ fn restarted(log: &Arc<MemoryLog>) -> Node {
     };
     let state = recover(&**log, &applied).unwrap();
     let options = NodeOptions::for_tests(2);
-    let mut node = Node::new(options, Arc::clone(log) as _, &state, applied);
+    let mut node = Node::new(options, Arc::clone(log) as _, &state, applied).unwrap();
     node.set_overloaded(true);
     node
 }

@@ -115,12 +115,7 @@ impl Cluster {
         let member = &mut self.members[at];
         let state = recover(&*member.log, &member.flushed.state).unwrap();
         let log: Arc<dyn LogStore> = Arc::clone(&member.log) as _;
-        member.node = Some(Node::new(
-            options,
-            log,
-            &state,
-            member.flushed.state.clone(),
-        ));
+        member.node = Some(Node::new(options, log, &state, member.flushed.state.clone()).unwrap());
         member.applied = member.flushed.clone();
     }
 

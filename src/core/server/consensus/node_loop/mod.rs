@@ -191,7 +191,7 @@ impl NodeLoop {
             published: Arc::clone(&published),
             leadership,
         };
-        let node = Node::new(options.node, Arc::clone(&log), &state, applied);
+        let node = Node::new(options.node, Arc::clone(&log), &state, applied)?;
         *published.history.lock() = node.history();
         let now = wiring.clock.now();
         let node_loop = Self {

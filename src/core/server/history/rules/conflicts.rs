@@ -77,13 +77,10 @@ pub fn judge(scene: &Scene<'_>) -> (Duty, Vec<Conflict>) {
     let mut conflicts = Vec::new();
     for (url, meeting, verdict) in scene.verdicts() {
         let other = &meeting.history;
+        let is_stranger = listed_at(scene.own, url, other).is_none();
         match verdict {
             // A copy of a member was forced into a cluster of its own, at another address.
-            Verdict::Diverged(_)
-                if other.was_removed && listed_at(scene.own, url, other).is_none() =>
-            {
-                continue;
-            }
+            Verdict::Diverged(_) if other.was_removed && is_stranger => continue,
             Verdict::Replaced if other.successor.is_empty() => {
                 let successor = format!(
                     "the recovered or restored cluster {:x} at {url}",
@@ -91,6 +88,8 @@ pub fn judge(scene: &Scene<'_>) -> (Duty, Vec<Conflict>) {
                 );
                 duty = duty.max(Duty::Replaced(successor));
             }
+            // A copy of a member has met a recovery that is practised at other addresses.
+            Verdict::Replaced if is_stranger => {}
             Verdict::Replaced => duty = duty.max(Duty::Replaced(other.successor.clone())),
             Verdict::Diverged(fork) => conflicts.push(of_fork(scene, url, other, fork)),
             Verdict::Foreign => conflicts.extend(of_foreigner(scene, url, meeting)),

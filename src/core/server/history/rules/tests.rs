@@ -173,6 +173,17 @@ fn larger_restore_does_not_stop_a_cluster_that_serves() {
 }
 
 #[test]
+fn only_a_process_at_the_address_of_a_member_can_report_a_successor() {
+    for (host, expected) in [(3, Duty::Replaced("8".into())), (4, Duty::Serve)] {
+        let informed = side(&[1, 2, 3], &[3], |it| {
+            (it.successor, it.peer_urls) = ("8".into(), vec![url(host)]);
+        });
+        let serving = side(&[1, 2, 3], &[1, 2], |_| {});
+        assert_eq!(duties([serving, informed], [0, 0])[0], expected);
+    }
+}
+
+#[test]
 fn thawed_leader_does_not_stop_the_members_that_it_believes_to_lead() {
     let thawed = side(&[1, 2, 3], &[3, 1, 2], |_| {})[..1].to_vec();
     let serving = side(&[1, 2, 3], &[1, 2], with_term(2));
