@@ -4,7 +4,8 @@
 //!
 //! Besides `RESTART`, a program may send two more requests:
 //!
-//! - `DROP` invalidates all tokens of the user, by a change of the password.
+//! - `DROP` invalidates all tokens of the user, by turning authentication off and on. A new password
+//!   would end the watches too.
 //! - `LOGINS` returns the number of logins so far. So the program knows whether the library has
 //!   kept its token or logged in again.
 
@@ -12,7 +13,7 @@ use std::{fs, path::PathBuf};
 
 use quorate_proto::{
     authpb::permission::Type,
-    etcdserverpb::{AuthUserChangePasswordRequest, LeaseGrantRequest, PutRequest},
+    etcdserverpb::{AuthDisableRequest, AuthEnableRequest, LeaseGrantRequest, PutRequest},
 };
 use tokio::process::Command;
 
@@ -152,16 +153,11 @@ impl Server {
     }
 
     async fn drop_tokens(&mut self) -> String {
-        let same = AuthUserChangePasswordRequest {
-            name: USER.into(),
-            password: PASSWORD.into(),
-            ..Default::default()
-        };
-        self.clients
-            .auth
-            .user_change_password(with_token(&self.root, same))
-            .await
-            .unwrap();
+        let auth = &mut self.clients.auth;
+        let disable = with_token(&self.root, AuthDisableRequest {});
+        auth.auth_disable(disable).await.unwrap();
+        auth.auth_enable(AuthEnableRequest {}).await.unwrap();
+        self.root = log_in(&mut self.clients, "root").await;
         String::new()
     }
 
