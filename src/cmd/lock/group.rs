@@ -1,13 +1,14 @@
 //! Signals the processes of a command, and ends them.
 //!
 //! The command has its own process group. Programs such as `timeout` make further groups, which are
-//! found through `/proc`: by their parent, or by the key of the lock in their environment. A process that has called `setsid` is left alone.
+//! found on Linux: by their parent, or by the key of the lock in their environment. A process that has called `setsid` is left alone.
 
-use std::{collections::BTreeSet, fs, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
+use quorate_platform::{SessionProcess, processes_of_session};
 use rustix::{
     io::Errno,
-    process::{Pid, Signal, getsid, kill_process_group, test_kill_process_group},
+    process::{Pid, Signal, kill_process_group, test_kill_process_group},
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
@@ -76,56 +77,16 @@ impl Groups {
 
     /// Adds the groups that the command has made since.
     pub(super) fn add_descendants(&mut self) {
-        let mut processes = Process::all();
-        let session = getsid(None).ok().map(Pid::as_raw_pid);
-        processes.retain(|it| Some(it.session) == session);
-        let heirs = processes.iter().filter(|it| it.has(&self.variable));
-        let groups: Vec<_> = heirs.map(|it| it.group).collect();
-        self.ids.extend(groups);
+        let processes = processes_of_session(&self.variable);
+        let heirs = processes.iter().filter(|it| it.has_variable);
+        self.ids.extend(heirs.map(|it| it.group));
 
-        let is_known = |groups: &Self, it: &Process| groups.ids.contains(&it.group);
+        let is_known = |groups: &Self, it: &SessionProcess| groups.ids.contains(&it.group);
         while let Some(child) = processes.iter().find(|child| {
             let parent = processes.iter().find(|it| it.id == child.parent);
             !is_known(self, child) && parent.is_some_and(|it| is_known(self, it))
         }) {
             self.ids.insert(child.group);
         }
-    }
-}
-
-struct Process {
-    id: i32,
-    parent: i32,
-    group: i32,
-    session: i32,
-}
-
-impl Process {
-    /// Returns none on a system without `/proc`. Processes that end meanwhile are left out.
-    fn all() -> Vec<Self> {
-        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-        let texts = entries.filter_map(|entry| fs::read(entry.path().join("stat")).ok());
-        texts
-            .filter_map(|text| Self::parse(&String::from_utf8_lossy(&text)))
-            .collect()
-    }
-
-    /// The environment of another user's process cannot be read.
-    fn has(&self, variable: &[u8]) -> bool {
-        let environment = fs::read(format!("/proc/{}/environ", self.id));
-        environment.is_ok_and(|all| all.split(|byte| *byte == 0).any(|it| it == variable))
-    }
-
-    /// Reads `ID (NAME) STATE PARENT GROUP SESSION …`. The name may contain anything.
-    fn parse(stat: &str) -> Option<Self> {
-        let (id, _) = stat.split_once(' ')?;
-        let (_, fields) = stat.rsplit_once(") ")?;
-        let mut numbers = fields.split(' ').skip(1).map(|field| field.parse().ok());
-        Some(Self {
-            id: id.parse().ok()?,
-            parent: numbers.next()??,
-            group: numbers.next()??,
-            session: numbers.next()??,
-        })
     }
 }

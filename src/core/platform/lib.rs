@@ -63,3 +63,13 @@ pub struct ProcessFacts {
     pub start_seconds: u64,
     pub open_files: u64,
 }
+
+/// A process in the session of this one.
+#[derive(Clone, Copy, Debug)]
+pub struct SessionProcess {
+    pub id: i32,
+    pub parent: i32,
+    pub group: i32,
+    /// Whether it was started with the variable in question. That of another user never counts.
+    pub has_variable: bool,
+}

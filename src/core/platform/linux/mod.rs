@@ -3,6 +3,7 @@
 mod memory;
 mod process;
 mod resident;
+mod session;
 mod timer;
 
 use std::{
@@ -24,6 +25,7 @@ pub use process::{
 };
 pub use resident::resident_memory;
 use rustix::fs::{Advice, FallocateFlags, MemfdFlags, fadvise, fallocate, memfd_create};
+pub use session::processes_of_session;
 pub use timer::Timer;
 
 /// Whether data survives a power failure after `fsync`, or after a write with `O_DSYNC`.

@@ -110,3 +110,8 @@ pub fn resident_memory(_pid: u32) -> Option<crate::ResidentMemory> {
 pub fn continue_writing(_file: &File) -> io::Result<()> {
     Ok(())
 }
+
+/// Returns no processes, because macOS does not list them as files.
+pub fn processes_of_session(_variable: &[u8]) -> Vec<crate::SessionProcess> {
+    Vec::new()
+}
