@@ -104,7 +104,7 @@ kubelet --config $K/kubelet.yaml --kubeconfig $K/kubelet.conf --node-ip $IP &>/v
 # The control plane runs as plain processes, with the flags that kubeadm wrote.
 flags() { sed -n 's/^    - --/--/p' $K/$1.yaml; }
 start() { $1 $(flags $1) "${@:2}" &>/var/log/$1 & }
-"$quorate" serve $(flags etcd) &>/var/log/store &
+"$quorate" serve --marker-file=none $(flags etcd) &>/var/log/store &
 await grep 'ready to serve' /var/log/store
 start kube-apiserver; await kubectl get --raw /readyz
 start kube-controller-manager --flex-volume-plugin-dir=/run/plugins --leader-elect=false
