@@ -2,13 +2,14 @@
 
 use std::{collections::BTreeSet, env, error::Error, fs, path::PathBuf};
 
-const FILES: [&str; 8] = [
+const FILES: [&str; 9] = [
     "etcd/kv.proto",
     "etcd/auth.proto",
     "etcd/membership.proto",
     "etcd/rpc.proto",
     "etcd/lock.proto",
     "etcd/election.proto",
+    "quorate/history.proto",
     "quorate/peer.proto",
     "quorate/storage.proto",
 ];

@@ -59,6 +59,11 @@ pub mod peer {
     tonic::include_proto!("quorate.peer");
 }
 
+/// The time, requester and cause of each revision, and the events of the cluster.
+pub mod history {
+    tonic::include_proto!("quorate.history");
+}
+
 pub use quorate::storage;
 
 /// The generated code finds etcd's messages two modules above its own.
@@ -71,6 +76,10 @@ mod quorate {
 
 /// gRPC metadata that etcd does not have.
 pub mod metadata {
+    /// In a write, the value [`UNDO`] says that it takes back an earlier change. etcd ignores it.
+    pub const CAUSE: &str = "quorate-cause";
+    /// A value of [`CAUSE`].
+    pub const UNDO: &str = "undo";
     /// In a `MemberList` request, this holds the name or the hexadecimal id of a member. In the
     /// response, it is `true` if that member was removed, else `false`. Both are UTF-8. etcd
     /// ignores it.
