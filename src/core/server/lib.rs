@@ -45,6 +45,7 @@ pub mod api_error;
 pub mod apply;
 mod assembly;
 mod blocking;
+mod cluster_clock;
 pub mod commit_check;
 pub mod consensus;
 pub mod corruption;

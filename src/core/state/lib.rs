@@ -23,6 +23,7 @@ pub mod auth;
 #[cfg(test)]
 mod damage_tests;
 pub mod etcd;
+pub mod history;
 pub mod key_range;
 pub mod lease;
 pub mod membership;

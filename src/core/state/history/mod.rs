@@ -1,0 +1,3 @@
+//! When each revision was made.
+
+pub mod time;
