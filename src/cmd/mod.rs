@@ -25,6 +25,7 @@
 )]
 
 mod alarm;
+mod apply;
 mod auth;
 mod backup;
 mod bench;

@@ -30,7 +30,7 @@ pub(super) fn text(server: &ServerConfig, urls: &[String]) -> Option<String> {
     } else if !DEFAULT_URLS.contains(&url.as_str()) {
         words.push(flag("endpoints", url));
     }
-    if !server.initial_users.is_empty() {
+    if server.initial_users.is_some() {
         words.push(flag("user", "root"));
     }
     Some(format!(

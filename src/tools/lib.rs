@@ -6,6 +6,7 @@
 //! | what clients do, and which leases and locks they hold | [`activity`] |
 //! | finding problems and their remedies | [`doctor`] |
 //! | adding, removing and replacing members | [`membership`] |
+//! | making a cluster match YAML files | [`apply`] |
 //! | draining, stopping and restarting members | [`maintenance`] |
 //! | the stable reasons of failures | [`reason`] |
 //! | checking that a revocation list is in force | [`revocation`] |
@@ -22,6 +23,7 @@
 )]
 
 pub mod activity;
+pub mod apply;
 pub mod cluster;
 pub mod doctor;
 pub mod keys;

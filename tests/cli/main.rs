@@ -28,6 +28,7 @@
 #![expect(clippy::disallowed_methods, reason = "tests have their own deadlines")]
 #![expect(unreachable_pub, reason = "a test program exports nothing")]
 
+mod apply;
 mod auth;
 mod backup;
 mod client;

@@ -6,10 +6,10 @@ use clap::{Parser, Subcommand};
 use futures_util::future::{LocalBoxFuture, ready};
 
 use crate::cmd::{
-    alarm, auth, backup, cas, check, compaction, completion, cp, defrag, del, diff, discovery,
-    doctor, downgrade, du, edit, elect, endpoint, export, find, get, import, lease, lock, log, ls,
-    make_mirror, member, migrate, move_leader, mv, options, put, quota, role, slow, snapshot,
-    status,
+    alarm, apply, auth, backup, cas, check, compaction, completion, cp, defrag, del, diff,
+    discovery, doctor, downgrade, du, edit, elect, endpoint, export, find, get, import, lease,
+    lock, log, ls, make_mirror, member, migrate, move_leader, mv, options, put, quota, role, slow,
+    snapshot, status,
     support::{args::global::Global, context::Context, error::CliError},
     top, tree, txn, ui, upgrade, user, version, wait, watch,
 };
@@ -59,6 +59,7 @@ pub(crate) enum Verb {
     Client(crate::cmd::client::Verb),
     #[command(subcommand)]
     Quota(quota::Verb),
+    Apply(apply::Args),
     #[command(subcommand)]
     Snapshot(snapshot::Verb),
     #[command(subcommand)]
@@ -143,6 +144,7 @@ pub(crate) fn dispatch(verb: Verb, context: &Context) -> LocalBoxFuture<'_, Resu
         Verb::Slow(args) => Box::pin(args.run(context)),
         Verb::Client(verb) => Box::pin(verb.run(context)),
         Verb::Quota(verb) => Box::pin(verb.run(context)),
+        Verb::Apply(args) => Box::pin(args.run(context)),
         Verb::Snapshot(verb) => Box::pin(verb.run(context)),
         Verb::Backup(verb) => Box::pin(verb.run(context)),
         Verb::Migrate(verb) => Box::pin(verb.run(context)),

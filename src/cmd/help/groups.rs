@@ -25,6 +25,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     (
         "Manage a cluster",
         &[
+            "apply",
             "member",
             "move-leader",
             "discovery",

@@ -10,7 +10,7 @@
 
 use std::{mem::discriminant, time::Duration};
 
-use quorate_client::{Error as RpcError, gotext::format_duration};
+use quorate_client::{Client, Error as RpcError, gotext::format_duration};
 use quorate_platform::StopSignals;
 use quorate_proto::{
     MemberKind,
@@ -37,7 +37,7 @@ use crate::cmd::support::{
     client::Patience,
     context::Context,
     error::{CliError, Kind, note},
-    output::{Cell, Format, Output, Reply, row, unsupported},
+    output::{Cell, Format, Mode, Output, OutputOptions, Reply, row, unsupported},
 };
 
 /// Pause between two status requests while waiting.
@@ -87,36 +87,33 @@ pub(crate) async fn run(
     if options.dry_run {
         return dry_run(&output, &first.view, &goal);
     }
-    let old_name = match goal {
-        Goal::Replace { old, .. } => first.view.get(old).map(|it| it.name.clone()),
-        _ => options.possibly_removed.clone(),
+    let mut guided = GuidedChange::new(output, collector, goal, options, deadline);
+    guided.complete(first).await
+}
+
+/// Reaches a goal as one step of a larger command, and reports only on stderr. Returns a client
+/// that also knows the other members, because the given one may lead to a removed member.
+pub(crate) async fn reach(
+    client: Client,
+    goal: Goal,
+    timeout: Duration,
+) -> Result<Client, CliError> {
+    let options = Options {
+        dry_run: false,
+        timeout,
+        peer_urls: goal
+            .new_member()
+            .map_or_default(|new| new.peer_urls.join(",")),
+        possibly_removed: None,
     };
-    let mut guided = GuidedChange {
-        output,
-        collector,
-        goal,
-        options,
-        deadline,
-        last_report: None,
-        leader_moves: 0,
-        settings_printed: false,
-        printed: false,
-        has_promoted: false,
-        refusal: None,
-    };
-    let after = tokio::select! {
-        result = guided.run_steps(first) => result?,
-        error = interruption() => return Err(error),
-    };
-    if let (Some(old), Some(new)) = (old_name, guided.goal.new_member())
-        && let Err(error) = prefer::pass_on(guided.collector.client(), &old, &new.name).await
-    {
-        note(format_args!(
-            "if {old} was a preferred leader, run `quorate member prefer` again: {error}"
-        ));
-    }
-    with_join::report_after(guided.collector.client(), &after, &guided.goal).await;
-    Ok(())
+    let deadline = Instant::now() + timeout;
+    let mut collector = StatusCollector::new(client);
+    let first = first_status(&mut collector, Some(timeout)).await?;
+    let output = Output::new(Mode::Etcdctl(Format::Simple), OutputOptions::default());
+    let mut guided = GuidedChange::new(output, collector, goal, options, deadline);
+    guided.prints_notes = true;
+    guided.complete(first).await?;
+    Ok(guided.collector.client().clone())
 }
 
 /// Fetches the first status of a command. It must be confirmed by a quorum, because nothing can be
@@ -189,6 +186,8 @@ const RUN_AGAIN: &str = "Finished steps stay; run the same command again to cont
 
 struct GuidedChange {
     output: Output,
+    /// Whether the changes go to stderr instead of stdout.
+    prints_notes: bool,
     collector: StatusCollector,
     goal: Goal,
     options: Options,
@@ -219,6 +218,60 @@ struct Refusal {
 }
 
 impl GuidedChange {
+    fn new(
+        output: Output,
+        collector: StatusCollector,
+        goal: Goal,
+        options: Options,
+        deadline: Instant,
+    ) -> Self {
+        Self {
+            output,
+            prints_notes: false,
+            collector,
+            goal,
+            options,
+            deadline,
+            last_report: None,
+            leader_moves: 0,
+            settings_printed: false,
+            printed: false,
+            has_promoted: false,
+            refusal: None,
+        }
+    }
+
+    /// Takes all steps, and then passes on the preference of a replaced leader.
+    async fn complete(&mut self, first: ClusterStatus) -> Result<(), CliError> {
+        let old_name = match self.goal {
+            Goal::Replace { old, .. } => first.view.get(old).map(|it| it.name.clone()),
+            _ => self.options.possibly_removed.clone(),
+        };
+        let after = tokio::select! {
+            result = self.run_steps(first) => result?,
+            error = interruption() => return Err(error),
+        };
+        if let (Some(old), Some(new)) = (old_name, self.goal.new_member())
+            && let Err(error) = prefer::pass_on(self.collector.client(), &old, &new.name).await
+        {
+            note(format_args!(
+                "if {old} was a preferred leader, run `quorate member prefer` again: {error}"
+            ));
+        }
+        with_join::report_after(self.collector.client(), &after, &self.goal).await;
+        Ok(())
+    }
+
+    fn print(&self, reply: Reply<'_>) -> Result<(), CliError> {
+        if !self.prints_notes {
+            return self.output.print(reply);
+        }
+        let mut text = Vec::new();
+        self.output.write(&mut text, reply)?;
+        note(String::from_utf8_lossy(&text).trim_end());
+        Ok(())
+    }
+
     /// Plans and takes one step at a time, until the goal is reached. Fails at the deadline or at
     /// an obstacle. After the first step, it waits for a lost quorum to return. Returns the cluster
     /// after the change.
@@ -318,7 +371,7 @@ impl GuidedChange {
             }
             Changed::Removed { id, reply } => Reply::MemberRemove { id: *id, reply },
         };
-        self.output.print(reply)
+        self.print(reply)
     }
 
     /// Decides whether to continue after a failed step. The next status shows whether it took
@@ -372,7 +425,7 @@ impl GuidedChange {
                     } else {
                         "is a learner of"
                     };
-                    self.output.print(Reply::MemberUnchanged {
+                    self.print(Reply::MemberUnchanged {
                         id: member.id,
                         text,
                         reply: &cluster.reply,
@@ -390,7 +443,7 @@ impl GuidedChange {
             Goal::Switch { .. } => print_roles(&self.output, &cluster.view)?,
             Goal::Remove { id, .. } => {
                 if !self.printed {
-                    self.output.print(Reply::MemberUnchanged {
+                    self.print(Reply::MemberUnchanged {
                         id: *id,
                         text: "is not in",
                         reply: &cluster.reply,
@@ -425,7 +478,7 @@ impl GuidedChange {
             member,
             members,
         };
-        self.output.print(Reply::MemberAwaitingStart {
+        self.print(Reply::MemberAwaitingStart {
             name: &name,
             peer_urls: &self.options.peer_urls,
             reply: &reply,

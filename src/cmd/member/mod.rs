@@ -23,7 +23,7 @@ mod switch;
 mod update;
 mod with_join;
 
-pub(crate) use guided::print_step;
+pub(crate) use guided::{print_step, reach};
 pub(crate) use id::id_of;
 use id::unknown_id;
 use quorate_proto::MemberKind;

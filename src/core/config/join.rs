@@ -1,7 +1,13 @@
 //! The settings of a member that manages its membership: `--join` and the flags around it.
 
-use std::{collections::BTreeSet, fmt, path::PathBuf, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    path::PathBuf,
+    time::Duration,
+};
 
+use quorate_proto::authpb::Permission;
 use quorate_state::membership::parse_url;
 
 /// How a member finds its cluster, and when it may stop.
@@ -35,16 +41,21 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// A user that is created before authentication is enabled. It gets a role of the same name.
+/// The users and roles that are created before authentication is enabled.
+#[derive(Clone, Debug, Default)]
+pub struct InitialUsers {
+    pub users: Vec<InitialUser>,
+    /// The permissions of each role.
+    pub roles: BTreeMap<String, Vec<Permission>>,
+}
+
+/// One of the [`InitialUsers`].
 #[derive(Clone, Debug)]
 pub struct InitialUser {
     pub name: String,
     /// Without a password, only a certificate can name the user.
     pub password: Option<Secret>,
-    /// The prefixes of the keys that it may read.
-    pub read: Vec<String>,
-    /// The prefixes of the keys that it may read and write.
-    pub write: Vec<String>,
+    pub roles: BTreeSet<String>,
 }
 
 impl JoinList {

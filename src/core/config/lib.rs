@@ -15,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-pub use join::{InitialUser, JoinConfig, JoinList, Secret};
+pub use join::{InitialUser, InitialUsers, JoinConfig, JoinList, Secret};
 pub use memory::{MemoryShares, Share, machine_memory_bytes, write_limit};
 use quorate_net::tls::{ClientTlsSettings, TlsSettings};
 pub use quorate_proto::MemberKind;
@@ -165,7 +165,7 @@ pub struct ServerConfig {
     /// If set, the members manage the membership. `initial_cluster` then lists only this member.
     pub join: Option<JoinConfig>,
     /// If there are any, the member serves clients only with authentication enabled.
-    pub initial_users: Vec<InitialUser>,
+    pub initial_users: Option<InitialUsers>,
     pub initial_cluster_token: String,
     /// `--initial-cluster-state` is `existing`, not `new`.
     pub join_existing: bool,
@@ -430,7 +430,7 @@ impl Default for ServerConfig {
             }],
             cluster_source: ClusterSource::Listed,
             join: None,
-            initial_users: Vec::new(),
+            initial_users: None,
             initial_cluster_token: "etcd-cluster".into(),
             join_existing: false,
             force_new_cluster: false,

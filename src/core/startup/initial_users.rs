@@ -6,10 +6,9 @@
 use std::time::Duration;
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use quorate_client::keys::range::prefix_range;
-use quorate_config::InitialUser;
+use quorate_config::{InitialUser, InitialUsers};
 use quorate_proto::{
-    authpb::{Permission, UserAddOptions, permission::Type},
+    authpb::UserAddOptions,
     etcdserverpb::{
         AuthEnableRequest, AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest,
         AuthUserGrantRoleRequest,
@@ -26,16 +25,29 @@ use quorate_state::{
 /// Pause before a command without a result is proposed again.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-/// Does nothing if there are no `users`, or authentication is enabled. Existing users keep their
+/// Does nothing if there are no `initial` users, or authentication is enabled. Existing users keep their
 /// passwords.
 ///
 /// # Errors
 /// The reason why the member must stop. It would otherwise serve without authentication.
-pub(super) async fn create(server: &ServerHandle, users: &[InitialUser]) -> Result<(), String> {
-    if users.is_empty() || server.state.auth.is_enabled() {
+pub(super) async fn create(
+    server: &ServerHandle,
+    initial: Option<&InitialUsers>,
+) -> Result<(), String> {
+    let Some(initial) = initial.filter(|_| !server.state.auth.is_enabled()) else {
         return Ok(());
+    };
+    for (role, permissions) in &initial.roles {
+        let name = || role.clone();
+        let request = AuthRoleAddRequest { name: name() };
+        propose(server, AuthCommand::RoleAdd(request)).await?;
+        for permission in permissions {
+            let perm = Some(permission.clone());
+            let request = AuthRoleGrantPermissionRequest { name: name(), perm };
+            propose(server, AuthCommand::RoleGrantPermission(request)).await?;
+        }
     }
-    for user in users {
+    for user in &initial.users {
         for command in commands_for(server, user).await? {
             propose(server, command).await?;
         }
@@ -55,34 +67,20 @@ async fn commands_for(
         None => Ok(Vec::new()),
     };
     let hash = hash.map_err(|error| format!("the password of {}: {error}", user.name))?;
-    let mut commands = vec![
-        AuthCommand::UserAdd(AuthUserAddRequest {
-            name: name(),
-            password: String::new(),
-            options: Some(UserAddOptions {
-                no_password: user.password.is_none(),
-            }),
-            hashed_password: BASE64_STANDARD.encode(hash),
+    let mut commands = vec![AuthCommand::UserAdd(AuthUserAddRequest {
+        name: name(),
+        password: String::new(),
+        options: Some(UserAddOptions {
+            no_password: user.password.is_none(),
         }),
-        AuthCommand::RoleAdd(AuthRoleAddRequest { name: name() }),
-        AuthCommand::UserGrantRole(AuthUserGrantRoleRequest {
-            user: name(),
-            role: name(),
-        }),
-    ];
-    // A later grant for the same prefix replaces the earlier one.
-    let only_read = user.read.iter().filter(|it| !user.write.contains(it));
-    let reads = only_read.map(|prefix| (Type::Read, prefix));
-    let writes = user.write.iter().map(|prefix| (Type::Readwrite, prefix));
-    for (kind, prefix) in reads.chain(writes) {
-        let (key, range_end) = prefix_range(prefix.clone().into());
-        let perm = Some(Permission {
-            perm_type: kind.into(),
-            key,
-            range_end,
-        });
-        let request = AuthRoleGrantPermissionRequest { name: name(), perm };
-        commands.push(AuthCommand::RoleGrantPermission(request));
+        hashed_password: BASE64_STANDARD.encode(hash),
+    })];
+    for role in &user.roles {
+        let (user, role) = (name(), role.clone());
+        commands.push(AuthCommand::UserGrantRole(AuthUserGrantRoleRequest {
+            user,
+            role,
+        }));
     }
     Ok(commands)
 }

@@ -41,7 +41,7 @@ pub(super) async fn become_ready(
     machine.guard.wait_until_clear().await;
     drop(comparing);
 
-    initial_users::create(server, &server.config.initial_users)
+    initial_users::create(server, server.config.initial_users.as_ref())
         .await
         .map_err(|error| format!("--initial-users-file: {error}"))?;
     let origin = agree_on_origin(server, outbox.directories().own_id()).await;

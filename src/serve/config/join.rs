@@ -1,18 +1,14 @@
-//! `--join` and the flags around it, and the file of initial users.
+//! `--join` and the flags around it.
 
-use std::{collections::BTreeMap, fmt, path::Path};
+use std::{fmt, path::Path};
 
-use quorate_core::config::{
-    InitialMember, InitialUser, JoinConfig, JoinList, MemberKind, Secret, ServerConfig,
-};
+use quorate_core::config::{InitialMember, JoinConfig, JoinList, MemberKind, Secret, ServerConfig};
 use quorate_net::text;
-use serde::Deserialize;
 
 use crate::{
     error::ConfigError,
     flags::{self, Flag},
     settings::Settings,
-    sources::yaml,
 };
 
 /// A shorter secret could be guessed from one recorded query.
@@ -96,83 +92,6 @@ pub(super) fn kind(settings: &Settings) -> Result<MemberKind, ConfigError> {
     Ok(MemberKind::Full)
 }
 
-/// Reads `--initial-users-file`.
-pub(super) fn initial_users(settings: &Settings) -> Result<Vec<InitialUser>, ConfigError> {
-    #[derive(Default, Deserialize)]
-    #[serde(default, deny_unknown_fields)]
-    struct User {
-        password: Option<String>,
-        read: Vec<Option<String>>,
-        write: Vec<Option<String>>,
-        read_all: bool,
-        write_all: bool,
-    }
-
-    let Some(path) = settings.get(flags::INITIAL_USERS_FILE) else {
-        return Ok(Vec::new());
-    };
-    let unusable = |why: &dyn fmt::Display| unusable(flags::INITIAL_USERS_FILE, &path, why);
-    let text = text::read(&path).map_err(|error| unusable(&error))?;
-    // A malformed file gets its error below.
-    if let Ok(document) = yaml::parse(&text)
-        && let Some(key) = document.repeated_keys.first()
-    {
-        return Err(unusable(&format!("it has {key} twice; keep one")));
-    }
-    let users: BTreeMap<String, User> = yaml_serde::from_str(&text).map_err(|error| {
-        // The parser's message may quote a password.
-        let line = error.location().map_or(1, |at| at.line());
-        unusable(&format!(
-            "line {line} is not of the form NAME: {{password: TEXT, read: [..], write: [..]}}"
-        ))
-    })?;
-    if !users.contains_key("root") {
-        return Err(unusable(&"it must have the user root"));
-    }
-    let convert = |(name, user): (String, User)| {
-        if name.is_empty() {
-            return Err(unusable(&"the name of a user is empty"));
-        }
-        let prefixes = |list: &str, items, has_all| {
-            granted_prefixes(items, has_all).ok_or_else(|| {
-                unusable(&format!(
-                    "the list \"{list}\" of {name} has an empty item; to grant all keys, write \
-                     \"{list}_all: true\""
-                ))
-            })
-        };
-        let read = prefixes("read", user.read, user.read_all)?;
-        let write = prefixes("write", user.write, user.write_all)?;
-        let password = user.password.as_deref().map(text::without_line_end);
-        let can_log_in = match password {
-            Some(password) => !password.is_empty(),
-            None => settings.get(flags::CLIENT_CERT_AUTH),
-        };
-        if !can_log_in {
-            return Err(unusable(&format!(
-                "{name} needs a password, or none and --client-cert-auth"
-            )));
-        }
-        Ok(InitialUser {
-            name,
-            password: password.map(|password| Secret(password.to_owned())),
-            read,
-            write,
-        })
-    };
-    users.into_iter().map(convert).collect()
-}
-
-/// Returns `None` if an item is empty. It would grant all keys, which only `has_all` may do.
-fn granted_prefixes(items: Vec<Option<String>>, has_all: bool) -> Option<Vec<String>> {
-    items
-        .into_iter()
-        .map(|item| item.map(|prefix| text::without_line_end(&prefix).to_owned()))
-        .map(|item| item.filter(|prefix| !prefix.is_empty()))
-        .chain(has_all.then(|| Some(String::new())))
-        .collect()
-}
-
 fn secret(settings: &Settings, server: &ServerConfig) -> Result<Secret, ConfigError> {
     let Some(path) = settings.get(flags::JOIN_SECRET_FILE) else {
         let has_only_tls = server.listen_peer.iter().all(|url| url.tls);
@@ -195,7 +114,7 @@ fn secret(settings: &Settings, server: &ServerConfig) -> Result<Secret, ConfigEr
     Ok(Secret(text.trim().to_owned()))
 }
 
-fn unusable(flag: &Flag, path: &Path, why: &dyn fmt::Display) -> ConfigError {
+pub(super) fn unusable(flag: &Flag, path: &Path, why: &dyn fmt::Display) -> ConfigError {
     ConfigError::FlagFile {
         flag: flag.name,
         path: path.to_owned(),

@@ -6,6 +6,7 @@
 mod discovery;
 mod gates;
 mod ineffective;
+mod initial_users;
 mod join;
 mod logging;
 mod slips;
@@ -173,7 +174,7 @@ fn config_without_tls(
         initial_cluster_token: cluster_token(settings, &cluster_source),
         cluster_source,
         join: None,
-        initial_users: join::initial_users(settings)?,
+        initial_users: initial_users::read(settings)?,
         join_existing: settings.get(flags::INITIAL_CLUSTER_STATE) == "existing",
         force_new_cluster: settings.get(flags::FORCE_NEW_CLUSTER),
         keeps_forced_revision: false,

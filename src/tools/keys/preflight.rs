@@ -94,6 +94,11 @@ impl<'c> Preflight<'c> {
         })
     }
 
+    /// Leaves out a quota that the command replaces before its writes.
+    pub(crate) fn ignore_quota(&mut self, prefix: &Bytes) {
+        self.quotas.retain(|usage| usage.quota.prefix != prefix);
+    }
+
     /// Checks the next puts and deletes. They must not name a key twice.
     ///
     /// # Errors
@@ -260,7 +265,7 @@ async fn free_bytes(client: &Client) -> Result<Option<u64>, Error> {
 }
 
 /// Reads the present version of each key.
-pub(super) async fn read_keys(
+pub(crate) async fn read_keys(
     client: &Client,
     keys: &[Bytes],
 ) -> Result<Vec<Option<KeyValue>>, Error> {

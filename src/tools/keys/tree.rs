@@ -237,6 +237,13 @@ pub fn is_unsupported(error: &Error) -> bool {
     error.code() == Code::Unimplemented
 }
 
+/// Whether the cluster is etcd or in etcd mode, and so has none of Quorate's extensions.
+pub(crate) async fn is_like_etcd(client: &Client) -> Result<bool, Error> {
+    let any_path = Bytes::from_static(b"/a");
+    let tree = TreeEntries::of_keys(client, vec![any_path], 0).await?;
+    Ok(tree.is_unsupported)
+}
+
 /// Whether the cluster no longer has the directories and TTLs of a revision.
 pub fn is_forgotten(error: &Error) -> bool {
     error.to_string() == REQUIRED_COMPACTED

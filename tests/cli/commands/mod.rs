@@ -23,6 +23,7 @@ macro_rules! transcripts {
 
 transcripts!(
     alarm,
+    apply,
     auth,
     cas,
     compaction,

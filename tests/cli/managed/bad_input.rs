@@ -133,10 +133,7 @@ async fn unsafe_and_contradictory_flags_are_refused() {
             "--initial-restore-timeline=newest",
             "it needs --initial-restore",
         ),
-        (
-            "--initial-users-file=/dev/null",
-            "it must have the user root",
-        ),
+        ("--initial-users-file=/dev/null", "the file is empty"),
     ] {
         let mut group = Group::new(1, 1, &[]);
         group.at(0).add_flags(&[flag]);

@@ -2,6 +2,7 @@
 //! newest etcd.
 
 mod answers;
+mod apply;
 mod certificates;
 mod commands;
 mod differential;
