@@ -73,6 +73,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "tree",
             "user_rate",
             "prefix_quota",
+            "history",
             "apply",
             "etcd",
         ],

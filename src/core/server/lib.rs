@@ -88,7 +88,7 @@ pub use self::{
         memory::{Account, Charge, MemoryBudget, Phase, SMALL_BYTES},
         pinned_records::PinnedRecords,
         turns::{Turn, Work},
-        write_queue::{WriteAccount, Writer},
+        write_queue::{ClientIdentity, WriteAccount, Writer},
     },
     assembly::AssemblyError,
     consensus::measured_log::MeasuredLog,

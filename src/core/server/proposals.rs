@@ -16,7 +16,8 @@ use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, MemoryLimit, Proposal, Reply},
     auth::Author,
-    membership::{Member, MemberChange, Operation},
+    history::{Stamp, requester},
+    membership::{Feature, Member, MemberChange, Operation},
     refusal::Refusal,
 };
 use scopeguard::ScopeGuard;
@@ -131,7 +132,13 @@ impl ServerHandle {
             }
             _ => self.memory_limit(),
         };
-        let encode = Proposal::prepare(author, &command, memory_limit);
+        let (encode, extension_len) = {
+            let stamp = self.stamp(user, writer);
+            (
+                Proposal::prepare(author, &command, memory_limit, stamp.as_ref()),
+                Proposal::extension_len(memory_limit, stamp.as_ref()),
+            )
+        };
         // etcd 3.4 serves clients of the v2 API that have closed their sending side.
         let needs_client = !matches!(command, Command::Tree(_));
         drop(command);
@@ -148,7 +155,7 @@ impl ServerHandle {
         let enqueue = |id| {
             let data = encode(id);
             // A request may be as large as in etcd.
-            self.check_size(data.len() - memory_limit.encoded_len())?;
+            self.check_size(data.len() - extension_len)?;
             self.node.queue_proposal(id, data)
         };
         let mut outcome = self
@@ -165,6 +172,20 @@ impl ServerHandle {
             }
         }
         Ok(outcome)
+    }
+
+    /// Returns the stamp for an entry that is proposed now. `None` until the cluster records them.
+    pub(crate) fn stamp(&self, user: &str, writer: Writer<'_>) -> Option<Stamp> {
+        if !self.state.members.read().has(Feature::History) {
+            return None;
+        }
+        let client = writer.client;
+        let (certificate, host) = client.map_or(("", ""), |it| (&*it.certificate, &*it.host));
+        Some(Stamp {
+            millis: self.cluster_millis(),
+            requester: requester(user, certificate, host),
+            is_undo: writer.is_undo,
+        })
     }
 
     /// Writes a change to the audit log that this member has made without a client's request.
@@ -314,7 +335,7 @@ impl ServerHandle {
             return Ok(None);
         };
         // The size is checked with the longest possible id.
-        let encode = Proposal::prepare(Author::default(), command, MemoryLimit::NONE);
+        let encode = Proposal::prepare(Author::default(), command, MemoryLimit::NONE, None);
         self.check_size(encode(u64::MAX).len())?;
         self.linearizable().await?;
         Ok(self.state.auth.is_enabled().then_some(refusal))

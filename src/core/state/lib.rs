@@ -7,6 +7,7 @@
 //! |---|---|---|
 //! | [`apply`] | applies committed entries | [`apply::Applier`], [`apply::Command`], [`apply::Reply`], [`apply::SharedState`] |
 //! | [`mvcc`] | keys with their history | [`mvcc::MvccStore`], [`mvcc::View`], [`mvcc::WriteTxn`], [`mvcc::Flush`] |
+//! | [`history`] | when, by whom and why revisions were made | [`history::Stamp`], [`history::Origins`] |
 //! | [`lease`] | leases and their keys | [`lease::Lessor`] |
 //! | [`auth`] | users, roles, tokens and permissions | [`auth::AuthStore`], [`auth::AuthCommand`], [`auth::Author`] |
 //! | [`membership`] | members of the cluster | [`membership::Membership`], [`membership::MemberChange`] |

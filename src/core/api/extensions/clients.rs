@@ -126,7 +126,7 @@ fn describe_connection(usage: &ConnectionUsage) -> ClientConnection {
     ClientConnection {
         address: client.address.to_string(),
         user: cut_name(&usage.user()).to_owned(),
-        certificate: client.certificate.to_string(),
+        certificate: client.identity.certificate.to_string(),
         opened_millis: client.opened_millis,
         calls: client.calls(),
         unread_bytes: usage.unread_bytes() as u64,

@@ -16,6 +16,7 @@ use quorate_listener::{
     limits::connections::ConnectionUsage,
 };
 use quorate_net::tls::PeerCertificate;
+use quorate_proto::metadata::{CAUSE, UNDO};
 use quorate_runtime::background::spawn_task;
 use quorate_security::users::{Caller, Source};
 use quorate_server::{
@@ -54,6 +55,8 @@ pub struct RequestCredentials {
     timeout: Option<Duration>,
     /// See [`Self::moves_on`].
     moves_on: bool,
+    /// See [`Writer::is_undo`].
+    is_undo: bool,
     /// See [`Writer::client_gone`].
     client_gone: Option<CancellationToken>,
     /// See [`Self::without_client`].
@@ -104,6 +107,7 @@ impl RequestCredentials {
         Self {
             connection: Some(Arc::clone(&body.connection)),
             client_gone: body.connection.input_ended.clone(),
+            is_undo: is_undo(headers),
             metadata: (!ours.is_empty()).then(|| Arc::new(MetadataMap::from_headers(ours))),
             ..Self::read(headers, body.certificate())
         }
@@ -123,6 +127,7 @@ impl RequestCredentials {
         };
         Self {
             moves_on: moves_on(headers),
+            is_undo: is_undo(headers),
             client_gone: connection.as_ref().and_then(|it| it.input_ended.clone()),
             connection,
             ..credentials
@@ -395,6 +400,8 @@ impl RequestCredentials {
             timeout: self.timeout,
             refuse_after: self.refuse_after(),
             client_gone: self.client_gone.as_ref(),
+            client: self.usage().map(|usage| &usage.client.identity),
+            is_undo: self.is_undo,
         }
     }
 
@@ -488,6 +495,11 @@ pub(crate) fn check_version(headers: &HeaderMap) -> Result<(), ApiError> {
 /// Whether the client repeats a refused request at another member, as Go's and ours do.
 pub(super) fn moves_on(headers: &HeaderMap) -> bool {
     header(headers, VERSION_METADATA).is_some()
+}
+
+/// Whether the client says that its write takes back an earlier change.
+fn is_undo(headers: &HeaderMap) -> bool {
+    header(headers, CAUSE).is_some_and(|value| value == UNDO)
 }
 
 /// Whether the client requires the member to have a leader.

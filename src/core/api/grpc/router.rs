@@ -39,7 +39,7 @@ use crate::{
     auth::AuthService as Auth,
     cluster::ClusterService as Cluster,
     coordination::{LocalClient, election, lock},
-    extensions::{activity, clients, maintenance, members, quotas},
+    extensions::{activity, clients, maintenance, members, origins, quotas},
     health::HealthCheck,
     kv::{range::range, range_stream::range_stream, tree, txn::txn, writes},
     lease::LeaseService as Lease,
@@ -231,6 +231,10 @@ static METHODS: &[Method] = methods! {
         "ListPreferredLeaders" Voters Acts  call!(Lasting, server, members::preferred_leaders);
         "EndEtcdMode"          Voters Acts  call!(Lasting, server, members::end_etcd_mode);
         "FinishUpgrade"        Voters Acts  call!(Lasting, server, members::finish_upgrade);
+    }
+    "quorate.history.History" {
+        "ReadOrigins"          Standbys Reads call!(Lasting, server, origins::read);
+        "FindRevision"         Standbys Reads call!(Lasting, server, origins::find);
     }
     "grpc.health.v1.Health" {
         "Check"                Voters Acts  health;

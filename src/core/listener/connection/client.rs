@@ -10,16 +10,14 @@ use std::{
 
 use quorate_proto::storage::ClientSelection;
 use quorate_runtime::clock;
+use quorate_server::ClientIdentity;
 
 /// The client of a connection.
 #[derive(Default)]
 pub struct Client {
     /// Such as `10.0.0.7:41234`.
     pub address: Arc<str>,
-    /// The common name of its verified certificate; empty without one.
-    pub certificate: Arc<str>,
-    /// That name, or else its host. It names the client in reports while it has no user.
-    pub name: Arc<str>,
+    pub identity: ClientIdentity,
     /// When it connected, in milliseconds since 1970.
     pub opened_millis: u64,
     calls: AtomicU64,
@@ -28,15 +26,13 @@ pub struct Client {
 impl Client {
     /// Describes a client that has just connected.
     pub fn new(address: Arc<str>, certificate: Arc<str>) -> Self {
-        let name = match address.parse::<SocketAddr>() {
-            _ if !certificate.is_empty() => Arc::clone(&certificate),
+        let host = match address.parse::<SocketAddr>() {
             Ok(socket) => socket.ip().to_canonical().to_string().into(),
             Err(_) => Arc::clone(&address),
         };
         Self {
             address,
-            certificate,
-            name,
+            identity: ClientIdentity { certificate, host },
             opened_millis: clock::unix_millis(),
             ..Self::default()
         }
@@ -51,9 +47,19 @@ impl Client {
         self.calls.fetch_add(1, Ordering::Relaxed);
     }
 
+    /// Returns its name in reports while it has no user: that of its certificate, or else its host.
+    pub fn name(&self) -> &Arc<str> {
+        let ClientIdentity { certificate, host } = &self.identity;
+        if certificate.is_empty() {
+            host
+        } else {
+            certificate
+        }
+    }
+
     /// Returns its name in reports about a call of `user`, which may be empty.
     pub fn name_as<'a>(&'a self, user: &'a str) -> &'a str {
-        if user.is_empty() { &self.name } else { user }
+        if user.is_empty() { self.name() } else { user }
     }
 
     /// Whether it matches all fields of the selection that are not empty. `own_user` is the user of
@@ -62,10 +68,10 @@ impl Client {
         let ClientSelection { address, user } = selection;
         let has_address = address.is_empty() || **address == *self.address || self.is_on(address);
         let has_user = user.is_empty()
-            || **user == *self.certificate
+            || **user == *self.identity.certificate
             || cut_name(user) == cut_name(own_user)
             // Reports name a client by its host if it has neither a user nor a certificate.
-            || (own_user.is_empty() && **user == *self.name);
+            || (own_user.is_empty() && **user == **self.name());
         has_address && has_user
     }
 

@@ -283,7 +283,7 @@ impl ConnectionUsage {
     /// Returns the `user` of a call, or the [name](Client::name) of the client if that is empty.
     pub fn name_as(&self, user: &str) -> Arc<str> {
         if user.is_empty() {
-            Arc::clone(&self.client.name)
+            Arc::clone(self.client.name())
         } else {
             user.into()
         }

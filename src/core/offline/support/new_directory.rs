@@ -14,7 +14,8 @@ use quorate_raft::{
     AppliedState, Configuration, HardState, LogFault, LogPoint, LogStore, LogWrite,
 };
 use quorate_state::{
-    apply::encode_applied, etcd::add_empty_record, membership::Membership, mvcc::StoredRevisions,
+    apply::encode_applied, etcd::add_empty_record, history::Origins, membership::Membership,
+    mvcc::StoredRevisions,
 };
 use quorate_storage::{
     backend::{self, Durable, Lmdb, Table, table::meta},
@@ -135,6 +136,10 @@ impl NewDirectory<'_> {
             is_compacted,
             is_provisional,
         } = first.revision;
+        if is_compacted {
+            let store = Arc::clone(&first.data.state) as _;
+            Origins::edit(&store, |origins| origins.forget_before(main))?;
+        }
         let is_raised = main > first.data.revision()?;
         let revision = main.to_le_bytes();
         state.commit(&mut |batch| {

@@ -143,9 +143,11 @@ impl Applier {
         self.state.store.backend().exchange(copy);
     }
 
-    /// Writes the applied index and the current revision to the active generation, which is about
-    /// to be closed. They reach the disk in the same commit as the changes.
+    /// Writes the applied index, the current revision and the newest origins to the active
+    /// generation, which is about to be closed. They reach the disk in the same commit as the
+    /// changes.
     fn seal(&self) {
+        self.state.origins.save();
         let generation = self.state.generation();
         generation.put_small(Table::Meta, meta::APPLIED, &encode_applied(&self.applied));
         generation.put_small(
@@ -199,7 +201,8 @@ impl Applier {
         self.disk.close();
     }
 
-    /// Applies a proposal, and then updates the prefix quotas and TTLs of the keys that it changed.
+    /// Applies a proposal. Then it updates the prefix quotas and TTLs of the keys that it changed, and
+    /// records the origin of its revision.
     fn proposal(
         &mut self,
         proposal: &Proposal,
@@ -211,7 +214,10 @@ impl Applier {
             author,
             command,
             memory_limit,
+            origin,
         } = proposal;
+        let origins = Arc::clone(&self.state.origins);
+        let _changing = origins.begin_change();
         let before = self.state.store.current_revision();
         let mut done = self.command(command, author, *memory_limit, entry, reads)?;
         if done.outcome.is_err()
@@ -233,6 +239,10 @@ impl Applier {
             self.remove_ttls(command, changes)?;
         } else if !matches!(command, Command::RaiseRevision(_)) {
             assert_eq!(added, 0, "a command that changes no key adds no revision");
+        }
+        if let Some(stamp) = origin.as_ref().filter(|_| added > 0) {
+            let cause = command.cause(stamp.is_undo);
+            origins.add(before + added, stamp.millis, &stamp.requester, cause);
         }
 
         done.id = *id;
@@ -288,7 +298,7 @@ impl Applier {
             Command::Txn(request) => self.txn(request, limit, reads),
             Command::Tree(write) => self.tree(write, author, limit, reads),
             Command::TreeTxn(write) => self.tree_txn(write, limit, reads),
-            Command::Compact(request) => Ok(self.compact(request)),
+            Command::Compact(request) => self.compact(request),
             Command::LeaseGrant(request) => Ok(leases::grant(
                 &self.state,
                 self.etcd_settings,
@@ -550,6 +560,7 @@ impl Applier {
             return Ok(Applied::nothing());
         }
         let revision = raise.to;
+        self.state.origins.forget_before(revision)?;
         let effects = vec![
             Effect::RevisionRaised { revision },
             Effect::Compacted { revision, previous },
@@ -557,26 +568,23 @@ impl Applier {
         Ok(Applied::done(Reply::Done, effects))
     }
 
-    fn compact(&self, request: &CompactionRequest) -> Applied {
+    fn compact(&self, request: &CompactionRequest) -> Result<Applied, Fault> {
         let previous = self.state.store.compact_revision();
-        match self.state.store.compact(request.revision) {
-            Ok(()) => {
-                self.state
-                    .tree
-                    .records
-                    .write()
-                    .forget_before(request.revision, &self.state.generation());
-                let revision = self.state.store.current_revision();
-                Applied::done(
-                    Reply::Compacted { revision },
-                    vec![Effect::Compacted {
-                        revision: request.revision,
-                        previous,
-                    }],
-                )
-            }
-            Err(refusal) => Applied::refused(refusal.into()),
+        if let Err(refusal) = self.state.store.compact(request.revision) {
+            return Ok(Applied::refused(refusal.into()));
         }
+        self.state
+            .tree
+            .records
+            .write()
+            .forget_before(request.revision, &self.state.generation());
+        self.state.origins.forget_before(request.revision)?;
+        let revision = self.state.store.current_revision();
+        let effect = Effect::Compacted {
+            revision: request.revision,
+            previous,
+        };
+        Ok(Applied::done(Reply::Compacted { revision }, vec![effect]))
     }
 
     /// Applies a membership change. If it is refused, the configuration stays the same.

@@ -13,6 +13,7 @@ use quorate_proto::{
         LeaseGrantRequest, LeaseRevokeRequest, MemberUpdateRequest, PutRequest, TxnRequest,
         request_op::Request,
     },
+    history::Cause,
     membershippb::{
         ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest,
     },
@@ -23,7 +24,7 @@ use quorate_proto::{
 use super::super::{
     auth::AuthCommand,
     membership::{Feature, FormatChange},
-    tree::TreeWrite,
+    tree::{Action, TreeWrite},
 };
 use crate::{mvcc::RevisionRaise, prefix_quota::PrefixQuotaChange};
 
@@ -111,6 +112,18 @@ impl Command {
         match self {
             Self::RaiseRevision(_) => Some(Feature::RevisionRaise),
             _ => None,
+        }
+    }
+
+    /// Returns why it makes a revision, and the lease that it ends or else 0.
+    pub(super) fn cause(&self, is_undo: bool) -> (Cause, i64) {
+        match self {
+            Self::LeaseExpire(expiry) => (Cause::LeaseExpiry, expiry.id),
+            Self::LeaseRevoke(request) => (Cause::LeaseRevocation, request.id),
+            Self::Tree(write) if write.action() == Action::Expire => (Cause::NodeExpiry, 0),
+            _ if is_undo => (Cause::Undo, 0),
+            Self::Txn(_) | Self::TreeTxn(_) => (Cause::Transaction, 0),
+            _ => (Cause::Request, 0),
         }
     }
 
@@ -218,7 +231,7 @@ impl Command {
             20_010 => Self::EndEtcdMode,
             20_011 => Self::TreeTxn(Message::decode(body)?),
             20_012 => Self::PreferLeaders(Message::decode(body)?),
-            // 20,013 is the memory limit of a proposal.
+            // 20,013 and 20,014 are the memory limit and the stamp of a proposal.
             20_020 => Self::RaiseRevision(Message::decode(body)?),
             // A range, reads of users and roles, and an entry for etcd's tests.
             3 | 1013 | 1102 | 1106 | 1107 | 1202 | 9900 => Self::Nothing,

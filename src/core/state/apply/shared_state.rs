@@ -10,6 +10,7 @@ use super::{
     super::{
         alarm::Alarms,
         auth::{AuthStore, Author, SharedAuth},
+        history::Origins,
         lease::Lessor,
         membership::{EtcdMode, Membership},
         mvcc::MvccStore,
@@ -27,6 +28,7 @@ use crate::{
 #[derive(Clone)]
 pub struct SharedState {
     pub store: Arc<MvccStore>,
+    pub origins: Arc<Origins>,
     pub tree: Arc<Tree>,
     pub lessor: Arc<RwLock<Lessor>>,
     pub members: Arc<RwLock<Membership>>,
@@ -148,6 +150,7 @@ impl SharedState {
         let disk = backend.state().durable.read()?;
         let store = Arc::new(MvccStore::open(backend)?);
         Ok(Self {
+            origins: Arc::new(Origins::load(Arc::clone(store.backend()))?),
             tree: Arc::new(Tree::load(Arc::clone(&store))?),
             lessor: Arc::new(RwLock::new(Lessor::load(disk.as_ref())?)),
             members: Arc::new(RwLock::new(Membership::load(disk.as_ref())?)),
@@ -174,11 +177,13 @@ impl SharedState {
         // Users are replaced before keys. A read that was permitted by the old users and finds the
         // new keys notices it when it checks the revision of users again.
         self.auth.replace(auth);
+        let _changing = self.origins.begin_change();
         // Readers of the tree wait for this lock, and then find the new keys.
         let mut records = self.tree.records.write();
         self.store.replace(durable)?;
         *records = tree.records.into_inner();
         drop(records);
+        self.origins.reload()?;
         *self.lessor.write() = lessor;
         *self.members.write() = members;
         *self.alarms.write() = alarms;

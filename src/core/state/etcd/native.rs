@@ -10,7 +10,8 @@
 //! ```
 //!
 //! Numbers are big-endian. The rows of a table ascend, and `storage/backend/table.rs` describes
-//! them. All are of one commit. The index and the records are the last two tables.
+//! them. All are of one commit. The users come before the index, and the records are last. An empty
+//! table is left out, because an older release may not know its name.
 //!
 //! The checksum covers all bytes before it. A SHA-256 as in etcd's format would double the time on
 //! a processor without instructions for it.
@@ -81,9 +82,10 @@ impl<'a> NativeWriter<'a> {
         writer.out.write_all(&keys.to_be_bytes())?;
 
         for table in Table::ALL {
-            if table != Table::Record {
+            let mut rows = disk.scan(table, &[])?.peekable();
+            if table != Table::Record && rows.peek().is_some() {
                 writer.write_name(table)?;
-                for row in disk.scan(table, &[])? {
+                for row in rows {
                     writer.write_row(row?)?;
                 }
                 writer.out.write_all(&END_OF_TABLE)?;

@@ -1,3 +1,21 @@
-//! When each revision was made.
+//! When each revision was made, by whom and why.
+//!
+//! The state machine has no clock and knows no connection. So the member that proposes a command
+//! adds a [`Stamp`] to its entry, and each member turns that into the origin of the revision.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `stamp.rs` | what an entry says about its time and its client |
+//! | `origins.rs` | the origins of all revisions that are not compacted |
+//! | `block.rs` | their bytes |
+//! | [`time`] | times that never fall, although a clock was wrong |
+//!
+//! etcd's hashes and files contain none of this.
 
+mod block;
+mod origins;
+mod stamp;
 pub mod time;
+
+pub use origins::Origins;
+pub use stamp::{NAME_BYTES_MAX, Stamp, requester};

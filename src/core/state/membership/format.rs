@@ -26,6 +26,7 @@ pub enum Feature {
     RevisionRaise,
     Retirement,
     SiteSwitch,
+    History,
 }
 
 /// Each feature, the format that turns it on, and its description for operators, in ASCII.
@@ -40,6 +41,11 @@ const FEATURES: &[(Feature, u32, &str)] = &[
         Feature::Retirement,
         13,
         "removed members stay out of a cluster with --join",
+    ),
+    (
+        Feature::History,
+        13,
+        "the times and authors of revisions, and `quorate events`",
     ),
 ];
 

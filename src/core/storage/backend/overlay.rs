@@ -260,6 +260,12 @@ impl Generation {
         self.change_small(&mut self.small.lock(), table, key, None);
     }
 
+    /// Returns the change of a row of a small table, if there is one. `Some(None)` is a removed row.
+    /// It does not know the rows of [`Self::delete_attachments`].
+    pub fn small_row(&self, table: Table, key: &[u8]) -> Option<Option<Box<[u8]>>> {
+        self.small.lock().get(&(table, key.into())).cloned()
+    }
+
     /// Sets or removes a row, and counts its memory instead of that of an earlier change.
     fn change_small(&self, small: &mut SmallRows, table: Table, key: &[u8], value: Option<&[u8]>) {
         let bytes =

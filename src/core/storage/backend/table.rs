@@ -15,6 +15,8 @@
 //! | quota | prefix | `storage.Quota` | prefix quotas |
 //! | tree | `main(8) sub(4)` | a version of a record | directories and TTLs of the v2 API |
 //! | meta | name | see `meta` | |
+//! | origin | `kind(1) block(8)` | when, by whom and why revisions were made | see `state/history` |
+//! | event | see `state/history` | what has happened to the cluster | |
 //!
 //! On disk, each value is followed by a checksum: see `lmdb`.
 //!
@@ -22,7 +24,7 @@
 
 use crate::revision::Revision;
 
-/// A table of the backend.
+/// A table of the backend. The checksums of its rows cover its number, so new tables go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(usize)]
 pub enum Table {
@@ -39,11 +41,13 @@ pub enum Table {
     Quota,
     Tree,
     Node,
+    Origin,
+    Event,
 }
 
 impl Table {
     /// All tables. A snapshot has them in this order.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 15] = [
         Self::Record,
         Self::Lease,
         Self::Attach,
@@ -57,7 +61,19 @@ impl Table {
         Self::Quota,
         Self::Tree,
         Self::Node,
+        Self::Origin,
+        Self::Event,
     ];
+
+    /// The tables that 0.1.0 does not know. It refuses a file with them, so a file gets them only with
+    /// their first row.
+    pub(crate) const LATE: [Self; 2] = [Self::Origin, Self::Event];
+
+    /// The tables that every file has.
+    pub(crate) fn early() -> impl Iterator<Item = Self> {
+        let all = Self::ALL.into_iter();
+        all.filter(|table| !Self::LATE.contains(table))
+    }
 
     /// The name on disk and in snapshots.
     pub const fn name(self) -> &'static str {
@@ -75,6 +91,8 @@ impl Table {
             Self::Quota => "quota",
             Self::Tree => "tree",
             Self::Node => "node",
+            Self::Origin => "origin",
+            Self::Event => "event",
         }
     }
 

@@ -96,6 +96,19 @@ pub struct Writer<'a> {
     pub client_gone: Option<&'a CancellationToken>,
     /// The connection, unless the write continues without its client.
     pub confirmation: Option<&'a Confirmation>,
+    /// `None` for a write from inside this process.
+    pub client: Option<&'a ClientIdentity>,
+    /// Whether the client has said that the write takes back an earlier change.
+    pub is_undo: bool,
+}
+
+/// What the origin of a revision says about a connection.
+#[derive(Default)]
+pub struct ClientIdentity {
+    /// The common name of the client's verified certificate; empty without one.
+    pub certificate: Arc<str>,
+    /// Such as `10.0.0.7`.
+    pub host: Arc<str>,
 }
 
 impl Writer<'_> {

@@ -7,17 +7,19 @@ use prost::{
     DecodeError, Message,
     encoding::{
         DecodeContext, WireType, decode_key, decode_varint, encode_key, encode_varint,
-        encoded_len_varint, key_len, skip_field, uint32,
+        encoded_len_varint, key_len, message, skip_field, uint32,
     },
 };
 use quorate_proto::{etcdserverpb::RequestHeader, nested_txn::encode_txn};
 
 use super::{command::Command, memory_limit::MemoryLimit, v2_request::V2Request};
-use crate::auth::Author;
+use crate::{auth::Author, history::Stamp};
 
 const TAG_HEADER: u32 = 100;
 /// A field that etcd does not have. It is left out if there is no limit.
 const TAG_MEMORY_LIMIT: u32 = 20_013;
+/// Another such field. It is left out until the cluster has its feature.
+const TAG_STAMP: u32 = 20_014;
 /// The tags of the commands that grant, revoke and expire a lease.
 const TAGS_OF_LEASES: [u32; 3] = [8, 9, 20_002];
 /// The tags of the commands of etcd's Auth service.
@@ -34,22 +36,26 @@ pub struct Proposal {
     pub command: Command,
     /// The limit of the proposing member.
     pub memory_limit: MemoryLimit,
+    /// `None` until the cluster has [`Feature::History`](crate::membership::Feature::History).
+    pub origin: Option<Stamp>,
 }
 
 impl Proposal {
-    /// Creates a proposal without a user and without a limit.
+    /// Creates a proposal without a user, a limit and a stamp.
     pub fn new(id: u64, command: Command) -> Self {
         Self {
             id,
             author: Author::default(),
             command,
             memory_limit: MemoryLimit::NONE,
+            origin: None,
         }
     }
 
     /// Encodes a proposal for the log, in one allocation.
     pub fn encode(&self) -> Bytes {
-        Self::prepare(self.author.clone(), &self.command, self.memory_limit)(self.id)
+        let stamp = self.origin.as_ref();
+        Self::prepare(self.author.clone(), &self.command, self.memory_limit, stamp)(self.id)
     }
 
     /// Encodes a proposal whose id is not known yet. The result adds the id, without copying the
@@ -58,6 +64,7 @@ impl Proposal {
         author: Author,
         command: &Command,
         memory_limit: MemoryLimit,
+        stamp: Option<&Stamp>,
     ) -> impl FnOnce(u64) -> Bytes + use<> {
         let framed = |tag, len: usize| key_len(tag) + encoded_len_varint(len as u64) + len;
         let mut header = RequestHeader {
@@ -70,7 +77,7 @@ impl Proposal {
         let header_max = framed(TAG_HEADER, Message::encoded_len(&header));
         let body_len = command.body_len();
         let mut out = Vec::with_capacity(
-            header_max + framed(command.tag(), body_len) + memory_limit.encoded_len(),
+            header_max + framed(command.tag(), body_len) + Self::extension_len(memory_limit, stamp),
         );
         out.resize(header_max, 0);
         encode_key(command.tag(), WireType::LengthDelimited, &mut out);
@@ -82,15 +89,28 @@ impl Proposal {
         if memory_limit != MemoryLimit::NONE {
             uint32::encode(TAG_MEMORY_LIMIT, &memory_limit.mebibytes, &mut out);
         }
+        if let Some(stamp) = stamp {
+            message::encode(TAG_STAMP, stamp, &mut out);
+        }
         move |id| {
             header.id = id;
             let unused = header_max - framed(TAG_HEADER, Message::encoded_len(&header));
             let mut place = &mut out[unused..header_max];
-            prost::encoding::message::encode(TAG_HEADER, &header, &mut place);
+            message::encode(TAG_HEADER, &header, &mut place);
             let mut out = Bytes::from(out);
             out.advance(unused);
             out
         }
+    }
+
+    /// Returns the bytes of the fields that etcd does not have.
+    pub fn extension_len(memory_limit: MemoryLimit, stamp: Option<&Stamp>) -> usize {
+        let of_limit = if memory_limit == MemoryLimit::NONE {
+            0
+        } else {
+            uint32::encoded_len(TAG_MEMORY_LIMIT, &memory_limit.mebibytes)
+        };
+        of_limit + stamp.map_or(0, |stamp| message::encoded_len(TAG_STAMP, stamp))
     }
 
     /// Returns the id of an encoded proposal without decoding the rest. `None` if the bytes do not
@@ -134,6 +154,7 @@ impl Proposal {
         let mut header = RequestHeader::default();
         let mut command = None;
         let mut memory_limit = MemoryLimit::NONE;
+        let mut origin = None;
         while !bytes.is_empty() {
             let (tag, wire_type) = decode_key(&mut bytes).map_err(damaged)?;
             if tag == TAG_MEMORY_LIMIT {
@@ -154,6 +175,8 @@ impl Proposal {
             let body = bytes.split_to(len);
             if tag == TAG_HEADER {
                 header = RequestHeader::decode(body).map_err(damaged)?;
+            } else if tag == TAG_STAMP {
+                origin = Some(Stamp::decode(&body[..]).map_err(damaged)?);
             } else {
                 command = Command::decode_body(tag, body)
                     .map_err(damaged)?
@@ -172,18 +195,8 @@ impl Proposal {
             author: Author { user, revision },
             command,
             memory_limit,
+            origin,
         })
-    }
-}
-
-impl MemoryLimit {
-    /// Returns the bytes that it adds to an encoded proposal.
-    pub fn encoded_len(self) -> usize {
-        if self == Self::NONE {
-            0
-        } else {
-            uint32::encoded_len(TAG_MEMORY_LIMIT, &self.mebibytes)
-        }
     }
 }
 

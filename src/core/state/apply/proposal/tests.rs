@@ -10,6 +10,14 @@ use quorate_testing::mangle::never_panics;
 use super::*;
 use crate::auth::AuthCommand;
 
+fn stamp() -> Stamp {
+    Stamp {
+        millis: 1_800_000_000_000,
+        requester: crate::history::requester("u", "node-1", "10.0.0.7"),
+        is_undo: true,
+    }
+}
+
 #[test]
 fn the_encoding_is_that_of_the_internal_raft_request() {
     let put = PutRequest {
@@ -27,6 +35,7 @@ fn the_encoding_is_that_of_the_internal_raft_request() {
         author,
         command: Command::Put(put.clone()),
         memory_limit: MemoryLimit::NONE,
+        origin: Some(stamp()),
     };
     let bytes = proposal.encode();
     let theirs = InternalRaftRequest::decode(bytes.clone()).unwrap();
@@ -53,6 +62,7 @@ fn headers_of_any_length_leave_no_gap() {
                 author,
                 command: Command::LeaseRevoke(LeaseRevokeRequest { id: 5 }),
                 memory_limit: MemoryLimit::of_bytes(id as usize),
+                origin: None,
             };
             assert_eq!(Proposal::decode(proposal.encode()).unwrap(), proposal);
         }
@@ -117,6 +127,7 @@ fn mangled_entries_never_panic() {
             },
             command,
             memory_limit: MemoryLimit::of_bytes(1 << 30),
+            origin: Some(stamp()),
         }
         .encode()
         .to_vec()

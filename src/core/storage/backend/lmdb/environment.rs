@@ -16,6 +16,7 @@ use super::{
         BackendError, Dictionaries, NodeCache, Result, Table,
         pages::{self, LeafFinder, page_error},
     },
+    late_trees::{FirstRows, LateTrees},
     raw::{LmdbTree, RawValue, ReadTxn, page_bytes},
     removal::GradualRemoval,
     rows::checked,
@@ -37,20 +38,45 @@ pub(super) struct Environment {
 impl Environment {
     /// Runs a write transaction and commits it.
     pub(super) fn write<T>(&self, fill: impl FnOnce(&mut RwTxn<'_>) -> Result<T>) -> Result<T> {
+        self.write_with_first_rows(|txn| Ok((fill(txn)?, FirstRows::new())))
+    }
+
+    /// Like [`Self::write`]. `fill` also returns the rows for the trees that the file lacks.
+    pub(super) fn write_with_first_rows<T>(
+        &self,
+        fill: impl FnOnce(&mut RwTxn<'_>) -> Result<(T, FirstRows)>,
+    ) -> Result<T> {
         let _writing = self.writing.lock();
         let mut txn = self
             .env
             .write_txn()
             .map_err(fault(&self.file.place, "write"))?;
-        let result = fill(&mut txn)
-            .and_then(|result| {
-                commit(&self.env, txn)
-                    .map(|()| result)
+        let (result, created) = fill(&mut txn)
+            .and_then(|(result, first_rows)| {
+                commit(&self.env, txn, &first_rows)
+                    .map(|created| (result, created))
                     .map_err(fault(&self.file.place, "commit"))
             })
             .map_err(|error| self.explain_write_error(error))?;
-        self.readers.committed(allocated(&self.env));
+        self.readers.committed(allocated(&self.env), created);
         Ok(result)
+    }
+
+    /// Begins a read transaction. Returns it with its commit, or an earlier one with the same trees.
+    pub(super) fn read(&self) -> heed::Result<(Arc<Commit>, ReadTxn)> {
+        // This is loaded first, so the transaction may count as older than it is, but never newer.
+        let commit = self.readers.newest.load_full();
+        if let Some(idle) = self.readers.take_idle(&commit) {
+            return Ok((commit, idle));
+        }
+        let txn = ReadTxn::begin(&self.env)?;
+        let late_name = Table::LATE[0].name().as_bytes();
+        if commit.late.is_some() || self.file.tree_records.get(&txn, late_name)?.is_none() {
+            return Ok((commit, txn));
+        }
+        // The late trees have just been created. Their writer publishes them before it unlocks.
+        let _writing = self.writing.lock();
+        Ok((self.readers.newest.load_full(), ReadTxn::begin(&self.env)?))
     }
 
     /// Returns the size of the pages in use, which is measured once for each commit.
@@ -60,7 +86,7 @@ impl Environment {
             return Ok(*bytes);
         }
         let bytes = self
-            .bytes_of_trees()
+            .bytes_of_trees(commit.late)
             .map_err(fault(&self.file.place, "size"))?;
         // No check covers LMDB's counts of pages. A damaged one must not prevent the
         // defragmentation that replaces it.
@@ -69,10 +95,11 @@ impl Environment {
             .get_or_init(|| bytes.min(allocated(&self.env))))
     }
 
-    fn bytes_of_trees(&self) -> heed::Result<u64> {
+    fn bytes_of_trees(&self, late: Option<LateTrees>) -> heed::Result<u64> {
         let txn = self.env.read_txn()?;
         let file = &self.file;
-        let trees = file.trees.iter().chain(&file.further_records);
+        let late = late.iter().flat_map(|late| &late.0);
+        let trees = file.trees.iter().chain(&file.further_records).chain(late);
         let mut bytes = 0_u64;
         for tree in trees.chain([&file.etcd_size, &file.tree_records]) {
             bytes = bytes.saturating_add(tree.stat(&txn)?.non_free_page_size() as u64);
@@ -99,7 +126,7 @@ impl Environment {
 
 /// What all transactions of a file share.
 pub(super) struct OpenFile {
-    /// The tree of each table, in the order of [`Table::ALL`].
+    /// The tree of each table, in the order of [`Table::early`].
     pub trees: Vec<LmdbTree>,
     /// The other trees of [`Table::Record`].
     pub further_records: Vec<LmdbTree>,
@@ -120,6 +147,12 @@ pub(super) struct OpenFile {
 }
 
 impl OpenFile {
+    /// Returns the tree of a table, or the first one of the records. `None` if the file lacks it.
+    pub(super) fn tree(&self, table: Table, late: Option<LateTrees>) -> Option<LmdbTree> {
+        let early = self.trees.get(table as usize).copied();
+        early.or_else(|| late?.of(table))
+    }
+
     /// Verifies a row, and returns its value without the checksum.
     pub(super) fn checked_value<'a>(
         &self,
@@ -161,6 +194,7 @@ impl OpenFile {
 pub(super) struct Commit {
     /// The file size after it.
     allocated: u64,
+    pub late: Option<LateTrees>,
     /// The size of the pages in use after it.
     in_use: OnceLock<u64>,
     /// The cache, with LMDB's number of the commit that it is for.
@@ -193,10 +227,11 @@ type IdleTxn = (Weak<Commit>, ReadTxn);
 const IDLE_SLOTS: usize = 128;
 
 impl Readers {
-    pub(super) fn new(env: &Env<WithoutTls>) -> Self {
+    pub(super) fn new(env: &Env<WithoutTls>, late: Option<LateTrees>) -> Self {
         Self {
             newest: ArcSwap::from_pointee(Commit {
                 allocated: allocated(env),
+                late,
                 ..Commit::default()
             }),
             older: Mutex::default(),
@@ -205,10 +240,12 @@ impl Readers {
     }
 
     /// Makes later readers use the commit that has just ended with a file of this size.
-    fn committed(&self, allocated: u64) {
+    fn committed(&self, allocated: u64, created: Option<LateTrees>) {
+        let late = created.or(self.newest.load().late);
         let mut older = self.older.lock();
         older.push(self.newest.swap(Arc::new(Commit {
             allocated,
+            late,
             ..Commit::default()
         })));
         older.retain(|commit| Arc::strong_count(commit) > 1);
@@ -218,7 +255,7 @@ impl Readers {
     }
 
     /// Returns this thread's idle transaction if it reads `commit`.
-    pub(super) fn take_idle(&self, commit: &Arc<Commit>) -> Option<ReadTxn> {
+    fn take_idle(&self, commit: &Arc<Commit>) -> Option<ReadTxn> {
         let (of, txn) = self.idle[slot_of_thread()].lock().take()?;
         (of.as_ptr() == Arc::as_ptr(commit)).then_some(txn)
     }
@@ -258,14 +295,24 @@ fn slot_of_thread() -> usize {
 }
 
 /// Commits a write transaction. It is then durable, unless the file was opened without syncs.
+/// Returns the trees that it has created for `first_rows`.
 ///
 /// LMDB syncs the data pages fully on every system, but writes the meta page only with `O_DSYNC`.
-pub(super) fn commit(env: &Env<WithoutTls>, txn: RwTxn<'_>) -> heed::Result<()> {
-    txn.commit()?;
+pub(super) fn commit<'e>(
+    env: &'e Env<WithoutTls>,
+    txn: RwTxn<'e>,
+    first_rows: &FirstRows,
+) -> heed::Result<Option<LateTrees>> {
+    let created = if first_rows.is_empty() {
+        txn.commit()?;
+        None
+    } else {
+        Some(LateTrees::create_and_commit(env, txn, first_rows)?)
+    };
     if !FSYNC_IS_DURABLE && (env.get_flags()? & EnvFlags::NO_SYNC.bits()) == 0 {
         env.force_sync()?;
     }
-    Ok(())
+    Ok(created)
 }
 
 /// The file size according to LMDB.

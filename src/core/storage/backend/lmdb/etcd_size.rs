@@ -101,7 +101,7 @@ impl OpenFile {
     /// Returns `lease_bytes` for each lease, plus our pages of the other tables that etcd stores.
     fn size_besides_records(&self, txn: &RoTxn<'_>, lease_bytes: u64) -> Result<u64> {
         let mut bytes = 0;
-        for (table, tree) in Table::ALL.into_iter().zip(&self.trees) {
+        for (table, tree) in Table::early().zip(&self.trees) {
             let size = tree.stat(txn).map_err(fault(&self.place, "size"))?;
             bytes += match table {
                 // Except for the records, etcd has these in memory, or not at all.

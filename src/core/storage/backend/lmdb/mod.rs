@@ -13,6 +13,7 @@ mod environment;
 mod estimate;
 mod etcd_pages;
 mod etcd_size;
+mod late_trees;
 mod leaf_requests;
 mod lock_file;
 mod packing;
@@ -40,6 +41,7 @@ pub(crate) use self::removal::Removal;
 use self::{
     environment::{Environment, OpenFile, Readers, allocated, fault},
     etcd_pages::EtcdPages,
+    late_trees::FirstRows,
     lock_file::{LockFile, READERS_MAX},
     packing::Packing,
     packing_batch::PackingBatch,
@@ -139,7 +141,7 @@ impl Lmdb {
         let mut txn = env.write_txn().map_err(fault(&place, "open"))?;
         // This counts the records if their sum is missing or damaged.
         lmdb.environment.file.change_etcd_size(&mut txn, 0)?;
-        environment::commit(&env, txn).map_err(fault(&place, "open"))?;
+        environment::commit(&env, txn, &FirstRows::new()).map_err(fault(&place, "open"))?;
         Ok(lmdb)
     }
 
@@ -159,8 +161,7 @@ impl Lmdb {
             .into_iter()
             .map(|name| open_tree(Some(name)))
             .collect::<Result<_>>()?;
-        let trees = Table::ALL
-            .into_iter()
+        let trees = Table::early()
             .map(|table| open_tree(Some(table.name())))
             .collect::<Result<_>>()?;
         let handle = GradualRemoval::new(env.try_clone_inner_file().map_err(fault(place, "open"))?);
@@ -179,7 +180,7 @@ impl Lmdb {
             directory_lock: Default::default(),
         };
         let environment = Environment {
-            readers: Arc::new(Readers::new(&env)),
+            readers: Arc::new(Readers::new(&env, found.late())),
             file: Arc::new(file),
             writing: Mutex::default(),
             env,
@@ -341,8 +342,8 @@ impl Durable for Lmdb {
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
         let mut packing = self.packing.lock();
-        let deleted = self.environment.write(|txn| {
-            let mut batch = LmdbBatch::new(txn, &self.environment.file)?;
+        let deleted = self.environment.write_with_first_rows(|txn| {
+            let mut batch = LmdbBatch::new(txn, &self.environment)?;
             if packing.follows_sweep {
                 PackingBatch::fill(&mut batch, &self.environment, fill)?;
             } else {
@@ -350,8 +351,9 @@ impl Durable for Lmdb {
             }
             let deleted = batch.deleted_records;
             let etcd_bytes = batch.etcd_bytes;
+            let first_rows = batch.first_rows;
             self.environment.file.change_etcd_size(txn, etcd_bytes)?;
-            Ok(deleted)
+            Ok((deleted, first_rows))
         })?;
         packing.deleted += deleted;
         Ok(())
@@ -444,6 +446,40 @@ mod tests {
         std::fs::write(folder.join("copy"), "some text").unwrap();
         let error = Lmdb::open_unsynced(&folder.join("copy")).err().unwrap();
         assert!(error.to_string().contains("snap/copy "), "{error}");
+    }
+
+    /// 0.1.0 refuses a file with a tree that it does not know.
+    #[test]
+    fn late_trees_are_created_with_their_first_row() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("db");
+        let has_trees = |lmdb: &Lmdb| lmdb.environment.readers.newest.load().late.is_some();
+        let lmdb = Lmdb::open_unsynced(&path).unwrap();
+        lmdb.commit(&mut |batch| {
+            batch.put(Table::Event, b"k", b"v")?;
+            batch.delete(Table::Event, b"k")
+        })
+        .unwrap();
+        drop(lmdb);
+        assert!(!has_trees(&Lmdb::open_read_only(&path).unwrap()));
+
+        let lmdb = Lmdb::open_unsynced(&path).unwrap();
+        let before = lmdb.read().unwrap();
+        for value in [b"1", b"2"] {
+            lmdb.commit(&mut |batch| {
+                batch.put(Table::Origin, b"k", value)?;
+                assert_eq!(batch.get(Table::Origin, b"k")?, Some(&value[..]));
+                Ok(())
+            })
+            .unwrap();
+            let after = lmdb.read().unwrap();
+            assert_eq!(after.get(Table::Origin, b"k").unwrap(), Some(&value[..]));
+        }
+        assert_eq!(before.scan(Table::Origin, &[]).unwrap().count(), 0);
+        assert_eq!(before.last(Table::Origin).unwrap(), None);
+        drop((before, lmdb));
+        let disk = Lmdb::open_read_only(&path).unwrap().read().unwrap();
+        assert_eq!(disk.row_count(Table::Origin).unwrap(), Some(1));
     }
 
     #[test]

@@ -164,7 +164,7 @@ fn move_records(environment: &Environment, bytes_max: usize) -> Result<bool> {
     environment.write(|txn| {
         // Opened inside the write transaction, so that it has the same rows.
         let disk = LmdbRead::begin(environment)?;
-        let mut batch = LmdbBatch::new(txn, &environment.file)?;
+        let mut batch = LmdbBatch::new(txn, environment)?;
         let mut bytes = 0;
         for row in disk.scan(Table::Record, &batch.records.first_unmoved())? {
             let (key, value) = row?;

@@ -11,7 +11,7 @@ use quorate_platform::major_page_faults;
 use super::{
     super::{Dictionaries, DurableRead, NodeCache, Result, Row, Rows, Table},
     environment::{Commit, Environment, OpenFile, Readers, fault},
-    raw::{RawValue, ReadTxn},
+    raw::{LmdbTree, RawValue, ReadTxn},
     read_ahead::{
         AROUND_NODE_BYTES, AROUND_RECORD_BYTES, ListReadAhead, read_around, request_values,
     },
@@ -42,17 +42,9 @@ impl Drop for LmdbRead {
 }
 
 impl LmdbRead {
-    pub(super) fn begin(
-        Environment {
-            env, file, readers, ..
-        }: &Environment,
-    ) -> Result<Self> {
-        // This is loaded first, so the transaction may count as older than it is, but never newer.
-        let commit = readers.newest.load_full();
-        let txn = match readers.take_idle(&commit) {
-            Some(idle) => idle,
-            None => ReadTxn::begin(env).map_err(fault(&file.place, "read"))?,
-        };
+    pub(super) fn begin(environment: &Environment) -> Result<Self> {
+        let Environment { file, readers, .. } = environment;
+        let (commit, txn) = environment.read().map_err(fault(&file.place, "read"))?;
         Ok(Self {
             txn: Some(txn),
             file: Arc::clone(file),
@@ -64,6 +56,11 @@ impl LmdbRead {
 
     pub(super) fn txn(&self) -> &ReadTxn {
         self.txn.as_ref().expect("only dropping takes it")
+    }
+
+    fn trees_of(&self, table: Table) -> impl Iterator<Item = LmdbTree> {
+        let late = self.commit.late.and_then(|late| late.of(table));
+        self.file.trees_of(table).chain(late)
     }
 
     /// Requests the pages near a value, if they are likely to be needed.
@@ -122,7 +119,7 @@ impl LmdbRead {
 
 impl DurableRead for LmdbRead {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
-        for tree in self.file.trees_of(table) {
+        for tree in self.trees_of(table) {
             let found =
                 RawValue::get(self.txn(), tree, key).map_err(fault(&self.file.place, "read"))?;
             if let Some(value) = found {
@@ -134,7 +131,7 @@ impl DurableRead for LmdbRead {
     }
 
     fn request(&self, table: Table, key: &[u8]) -> Result<()> {
-        for tree in self.file.trees_of(table) {
+        for tree in self.trees_of(table) {
             let found =
                 RawValue::get(self.txn(), tree, key).map_err(fault(&self.file.place, "read"))?;
             if let Some(value) = found {
@@ -164,7 +161,9 @@ impl DurableRead for LmdbRead {
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
         let scan = |tree| TreeScan::new(&self.file, self.txn(), table, tree, from);
         if table != Table::Record {
-            let tree = self.file.trees[table as usize];
+            let Some(tree) = self.file.tree(table, self.commit.late) else {
+                return Ok(Box::new(std::iter::empty()));
+            };
             return Ok(Box::new(scan((table.name(), tree))?));
         }
         let trees = self.file.ordered_record_trees(self.txn())?;
@@ -187,7 +186,7 @@ impl DurableRead for LmdbRead {
 
     fn row_count(&self, table: Table) -> Result<Option<u64>> {
         let mut rows = 0;
-        for tree in self.file.trees_of(table) {
+        for tree in self.trees_of(table) {
             rows += tree
                 .len(self.txn())
                 .map_err(fault(&self.file.place, "read"))?;
@@ -207,9 +206,12 @@ impl DurableRead for LmdbRead {
         let tree = match table {
             Table::Record => {
                 let trees = self.file.ordered_record_trees(self.txn())?;
-                trees.last().expect("the records have trees").1
+                trees.last().map(|(_, tree)| *tree)
             }
-            _ => self.file.trees[table as usize],
+            _ => self.file.tree(table, self.commit.late),
+        };
+        let Some(tree) = tree else {
+            return Ok(None);
         };
         let last = self
             .txn()

@@ -75,13 +75,14 @@ impl RecordTrees {
 }
 
 impl OpenFile {
-    /// Returns the trees of a table, in the order of [`tree_names`].
+    /// Returns the trees of a table, in the order of [`tree_names`]. A late table has none here.
     pub(super) fn trees_of(&self, table: Table) -> impl Iterator<Item = LmdbTree> {
         let further = match table {
             Table::Record => &self.further_records[..],
             _ => &[],
         };
-        std::iter::once(self.trees[table as usize]).chain(further.iter().copied())
+        let first = self.trees.get(table as usize);
+        first.into_iter().chain(further).copied()
     }
 
     /// Returns the trees of the records with their names, in the order of their keys. Empty ones come

@@ -9,6 +9,7 @@ use super::{
         Table,
         table::{ETCD_SIZE_TREE, FURTHER_RECORD_TREES},
     },
+    late_trees::LateTrees,
     raw::LmdbTree,
 };
 
@@ -27,16 +28,28 @@ impl Trees<'static> {
         .map(CommitOrAbort::unwrap_commit)
     }
 
-    /// Opens the trees, and creates those that are missing. Nothing is written if none is.
+    /// Opens the trees, and creates those that are missing, except [`Table::LATE`]. Nothing is written
+    /// if none is.
     pub(super) fn open_or_create(env: &Env<WithoutTls>) -> heed::Result<Self> {
         env.create_databases_and_commit(env.write_txn()?, |opener, txn| {
-            Trees::find(|name| opener.create_database(txn, name).map(Some))
+            Trees::find(|name| {
+                if Table::LATE.iter().any(|table| name == Some(table.name())) {
+                    opener.open_database(txn, name)
+                } else {
+                    opener.create_database(txn, name).map(Some)
+                }
+            })
         })
         .map(CommitOrAbort::unwrap_commit)
     }
 
     pub(super) fn get(&self, name: TreeName) -> Option<LmdbTree> {
         self.0.get(&name).copied()
+    }
+
+    pub(super) fn late(&self) -> Option<LateTrees> {
+        let [first, second] = Table::LATE.map(|table| self.get(Some(table.name())));
+        Some(LateTrees([first?, second?]))
     }
 }
 

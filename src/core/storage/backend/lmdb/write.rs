@@ -11,8 +11,9 @@ use heed::{PutFlags, RwTxn};
 
 use super::{
     super::{Batch, Result, Table},
-    environment::{OpenFile, fault},
+    environment::{Environment, OpenFile, fault},
     etcd_size::{etcd_record_bytes, row_bytes},
+    late_trees::{FirstRows, LateTrees},
     raw::{LmdbTree, RawValue},
     records::RecordTrees,
     rows::checksum,
@@ -29,6 +30,8 @@ pub(crate) struct LmdbBatch<'a, 't> {
     txn: &'a mut RwTxn<'t>,
     file: &'a OpenFile,
     pub(super) records: RecordTrees,
+    late: Option<LateTrees>,
+    pub(super) first_rows: FirstRows,
     pub deleted_records: usize,
     /// By how much the batch changes the size of the records in etcd.
     pub etcd_bytes: i64,
@@ -39,8 +42,11 @@ pub(crate) struct LmdbBatch<'a, 't> {
 }
 
 impl<'a, 't> LmdbBatch<'a, 't> {
-    pub(crate) fn new(txn: &'a mut RwTxn<'t>, file: &'a OpenFile) -> Result<Self> {
+    pub(super) fn new(txn: &'a mut RwTxn<'t>, environment: &'a Environment) -> Result<Self> {
+        let file = &*environment.file;
         Ok(Self {
+            late: environment.readers.newest.load().late,
+            first_rows: FirstRows::new(),
             records: RecordTrees::new(file, txn)?,
             txn,
             file,
@@ -60,8 +66,11 @@ impl<'a, 't> LmdbBatch<'a, 't> {
     }
 
     fn remove(&mut self, table: Table, key: &[u8]) -> Result<()> {
-        self.tree(table, key)
-            .delete(self.txn, key)
+        let Some(tree) = self.tree(table, key) else {
+            self.first_rows.remove(&(table, key.to_vec()));
+            return Ok(());
+        };
+        tree.delete(self.txn, key)
             .map_err(fault(&self.file.place, "write"))?;
         self.count_change(0)
     }
@@ -81,7 +90,8 @@ impl<'a, 't> LmdbBatch<'a, 't> {
     fn subtract(&mut self, table: Table, key: &[u8]) -> Result<()> {
         if table == Table::Record {
             let row = self
-                .tree(table, key)
+                .records
+                .tree_of(key)
                 .get(self.txn, key)
                 .map_err(fault(&self.file.place, "read"))?;
             self.etcd_bytes -= row.map_or(0, |row| row_bytes(key, row).cast_signed());
@@ -89,21 +99,20 @@ impl<'a, 't> LmdbBatch<'a, 't> {
         Ok(())
     }
 
-    fn tree(&self, table: Table, key: &[u8]) -> LmdbTree {
+    /// Returns the tree of a row. `None` if the row belongs to `first_rows`.
+    fn tree(&self, table: Table, key: &[u8]) -> Option<LmdbTree> {
         match table {
-            Table::Record => self.records.tree_of(key),
-            _ => self.file.trees[table as usize],
+            Table::Record => Some(self.records.tree_of(key)),
+            _ => self.file.tree(table, self.late),
         }
     }
 
-    fn write(
-        &mut self,
-        tree: LmdbTree,
-        table: Table,
-        key: &[u8],
-        value: &[u8],
-        flags: PutFlags,
-    ) -> Result<()> {
+    fn write(&mut self, table: Table, key: &[u8], value: &[u8], flags: PutFlags) -> Result<()> {
+        let Some(tree) = self.tree(table, key) else {
+            self.first_rows
+                .insert((table, key.to_vec()), value.to_vec());
+            return Ok(());
+        };
         if table == Table::Record {
             self.etcd_bytes += etcd_record_bytes(key, value).cast_signed();
         }
@@ -130,8 +139,11 @@ impl<'a, 't> LmdbBatch<'a, 't> {
 
 impl Batch for LmdbBatch<'_, '_> {
     fn get(&mut self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
-        let stored = RawValue::get(self.txn, self.tree(table, key), key)
-            .map_err(fault(&self.file.place, "read"))?;
+        let Some(tree) = self.tree(table, key) else {
+            let row = self.first_rows.get(&(table, key.to_vec()));
+            return Ok(row.map(Vec::as_slice));
+        };
+        let stored = RawValue::get(self.txn, tree, key).map_err(fault(&self.file.place, "read"))?;
         stored
             .map(|value| self.file.checked_value(table, key, value))
             .transpose()
@@ -139,11 +151,11 @@ impl Batch for LmdbBatch<'_, '_> {
 
     fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
         self.subtract(table, key)?;
-        self.write(self.tree(table, key), table, key, value, PutFlags::empty())
+        self.write(table, key, value, PutFlags::empty())
     }
 
     fn append(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
-        self.write(self.tree(table, key), table, key, value, PutFlags::APPEND)
+        self.write(table, key, value, PutFlags::APPEND)
     }
 
     fn delete(&mut self, table: Table, key: &[u8]) -> Result<()> {
