@@ -56,6 +56,7 @@ mod member_commands;
 mod monitoring;
 mod networks;
 mod old_layouts;
+mod origins;
 mod promises;
 mod recover;
 mod regressions;

@@ -10,7 +10,7 @@ use std::{fs::File, path::Path, sync::Arc};
 use quorate_raft::LogPoint;
 use quorate_state::{
     alarm::{AlarmKind, Alarms},
-    etcd::{Extensions, NativeBackup, Raise, begin_etcd_mode, import},
+    etcd::{Extensions, NativeBackup, Raise, begin_etcd_mode, import, import_history},
     membership::Membership,
 };
 use quorate_storage::backend::{
@@ -129,6 +129,7 @@ pub(crate) fn fill_from_records(
     if !etcd.entries.is_empty() {
         apply_log(etcd, state)?;
     }
+    import_history(&etcd.database, &(state.clone() as _)).map_err(at(&etcd.path))?;
     descend_by_restore(state.as_ref(), extensions.origin)?;
     // The extensions are added last, so that they refuse no entry that etcd has accepted.
     Ok(extensions.add_to(&(state.clone() as _))?)

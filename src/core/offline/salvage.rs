@@ -17,16 +17,17 @@ use quorate_raft::recovered_state;
 use quorate_server::corruption::DIFFERS_FROM_PEERS;
 use quorate_state::{
     apply::read_applied,
-    etcd::{add_empty_record, export},
+    etcd::{HISTORY_TABLES, add_empty_record, export, export_history},
+    history::Origins,
     mvcc::StoredRevisions,
 };
 use quorate_storage::{
     backend::{
-        self, Backend, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version,
+        self, Backend, BackendError, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version,
         index::{self, AllVersions, VersionList},
         table, unpack_record,
     },
-    bbolt::{digest::DigestWriter, measure, write},
+    bbolt::{Buckets, digest::DigestWriter, measure, write},
     data_dir::{DataDirError, notes, unchanged::DamagedDir},
     revision::Revision,
     wal::LogScan,
@@ -38,6 +39,7 @@ use super::{
         data_paths::DataPaths,
         disk_space,
         files::{create_file, folder_of},
+        new_directory::clear,
         own_files::{check_origin, scan_log},
         replay::Replay,
         survivor::refuse_inside,
@@ -106,11 +108,15 @@ pub fn salvage(from: &DataPaths, path: &Path, may_be_open: bool) -> Result<Salva
 
     let disk = state.read()?;
     let part = scratch.path().join("backup");
-    let bytes = measure(|file| export(disk.as_ref(), file)).map_err(at(&from.data_dir))?;
+    let export_all = |file: &mut dyn Buckets| {
+        export(disk.as_ref(), file)?;
+        export_history(disk.as_ref(), file)
+    };
+    let bytes = measure(export_all).map_err(at(&from.data_dir))?;
     disk_space::check_file(folder, bytes)?;
     create_file(&part, |file| {
         let mut file = DigestWriter::new(file);
-        write(&mut file, bytes, |file| export(disk.as_ref(), file))?;
+        write(&mut file, bytes, export_all)?;
         Ok(file.write_all(&file.digest())?)
     })?;
     fs::rename(&part, path).map_err(io_at(path))?;
@@ -168,6 +174,7 @@ impl Base {
                 .push("state: some of its pages are from an earlier commit".into());
         }
         base.may_replay = base.losses.is_empty();
+        base.drop_damaged_history()?;
         if dir.is_guessed {
             base.losses.push(format!(
                 "state: its file is missing, so {} was read, which may be an incomplete copy",
@@ -175,6 +182,32 @@ impl Base {
             ));
         }
         Ok(base)
+    }
+
+    /// Empties the tables of origins and events if they are damaged. A time in a gap would lead to a
+    /// wrong revision.
+    fn drop_damaged_history(&mut self) -> backend::Result<()> {
+        let store = Arc::clone(&self.state) as Arc<dyn Durable>;
+        let checked = StoredRevisions::read(&*store.read()?)
+            .and_then(|revisions| Origins::edit(&store, |it| it.check(revisions.current)));
+        let has_wrong_origins = match checked {
+            Ok(()) => false,
+            Err(BackendError::Damaged { .. }) => true,
+            Err(error) => return Err(error),
+        };
+        for table in HISTORY_TABLES {
+            let counts = self.rows.incomplete.get(&table);
+            let lacks_rows =
+                counts.is_some_and(|(found, recorded)| found + recorded.unwrap_or(0) > 0);
+            if lacks_rows || (table == Table::Origin && has_wrong_origins) {
+                clear(&*store, table)?;
+                self.losses.push(format!(
+                    "table {}: it is damaged, so the backup lacks earlier times and authors",
+                    table.name()
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Whether this state is in doubt, and `log` leads at least as far from an empty one.
@@ -323,7 +356,7 @@ fn table_losses(rows: &RowLosses) -> Vec<String> {
     for (table, (found, recorded)) in rows
         .incomplete
         .iter()
-        .filter(|(table, _)| !HISTORY.contains(table))
+        .filter(|(table, _)| !HISTORY.contains(table) && !HISTORY_TABLES.contains(table))
     {
         let recorded = recorded.map_or("an unknown number of".into(), |rows| rows.to_string());
         let effect = match table {

@@ -23,11 +23,12 @@ use super::{
 
 /// The gRPC packages that are forwarded. Others are refused, because the proxy could not add the
 /// namespace to their keys.
-const PACKAGES: [&str; 7] = [
+const PACKAGES: [&str; 8] = [
     "/etcdserverpb.",
     "/v3lockpb.",
     "/v3electionpb.",
     "/grpc.health.v1.Health/Check",
+    "/quorate.history.History/",
     "/quorate.storage.Storage/ReadTree",
     "/quorate.storage.Storage/ReadTreeChanges",
     "/quorate.storage.Storage/WriteTree",
@@ -171,10 +172,9 @@ async fn unary(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Stat
         "MemberList" if !proxy.config.advertise_client_url.is_empty() => {
             registry::member_list(proxy, call).await
         }
-        "Authenticate" | "Check" | "Leader" | "LeaseGrant" | "LeaseLeases" | "LeaseTimeToLive"
-        | "MemberList" | "ReadTree" | "ReadTreeChanges" | "Status" => {
-            proxy.upstream.unary(call, request).await
-        }
+        "Authenticate" | "Check" | "FindRevision" | "Leader" | "LeaseGrant" | "LeaseLeases"
+        | "LeaseTimeToLive" | "ListEvents" | "MemberList" | "ReadOrigins" | "ReadTree"
+        | "ReadTreeChanges" | "Status" => proxy.upstream.unary(call, request).await,
         _ => {
             // The other methods may change keys, history or permissions.
             scopeguard::defer!(proxy.cache.lock().clear());

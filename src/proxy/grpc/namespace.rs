@@ -9,6 +9,7 @@ use quorate_proto::{
         RangeRequest, RangeResponse, RangeStreamResponse, TxnRequest, TxnResponse,
         request_op::Request, response_op::Response,
     },
+    history::ReadOriginsRequest,
     mvccpb::KeyValue,
     storage::{
         ReadTreeRequest, ReadTreeResponse, TreeChangesRequest, TreeChangesResponse, TreeEntry,
@@ -68,6 +69,13 @@ impl Namespace {
                     self.add(&mut entry.key);
                 }
             }),
+            "ReadOrigins" => edit(&message, |read: &mut ReadOriginsRequest| {
+                self.add(&mut read.prefix);
+            }),
+            // Events name the prefixes of roles and quotas.
+            "ListEvents" => Err(Status::unimplemented(
+                "the proxy does not forward the events of the cluster to a namespace",
+            )),
             "Lock" => edit(&message, |lock: &mut LockRequest| self.add(&mut lock.name)),
             "Unlock" => edit(&message, |unlock: &mut UnlockRequest| {
                 self.add(&mut unlock.key);

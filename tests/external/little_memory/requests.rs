@@ -81,7 +81,10 @@ pub fn all() -> Vec<Large> {
         let forms = shapes.into_iter();
         all.extend(forms.map(|shape| in_all_forms(method, shape, &openapi)));
     }
-    all.extend(of_storage());
+    let storage = include_str!("../../../proto/proto/quorate/storage.proto");
+    let history = include_str!("../../../proto/proto/quorate/history.proto");
+    all.extend(of_extension("quorate.storage.Storage", storage));
+    all.extend(of_extension("quorate.history.History", history));
     all.extend(of_v2());
     all
 }
@@ -200,29 +203,32 @@ fn in_all_forms(method: &MethodDescriptor, shape: Shape, openapi: &Value) -> Lar
     Large { name, forms }
 }
 
-/// Returns requests for the service `Storage`, which has no public descriptors and no JSON. Its
-/// keys, lists and transactions are the first field of their requests.
-fn of_storage() -> Vec<Large> {
+/// Returns requests for a service of ours, which has no public descriptors and no JSON. Its keys,
+/// lists and transactions are the first field of their requests.
+fn of_extension(service: &str, definition: &str) -> Vec<Large> {
     let first_field = |content: Vec<u8>| {
         let mut encoded = Vec::new();
         encoding::bytes::encode(1, &content, &mut encoded);
         encoded
     };
     let list = first_field(Vec::new()).repeat(ELEMENTS[1]);
+    let mut revisions = Vec::new();
+    encoding::int64::encode_packed(1, &Vec::from_iter(1..=10_000), &mut revisions);
     let messages = [
+        revisions,
         first_field(vec![b'v'; LARGE_BYTES]),
         first_field(list.clone()),
         list,
         Vec::new(),
     ];
     let bodies = messages.map(|message| Bytes::from(framed(0, &message)));
-    let lines = include_str!("../../../proto/proto/quorate/storage.proto").lines();
+    let lines = definition.lines();
     let methods = lines.filter_map(|line| line.trim().strip_prefix("rpc ")?.split_once('('));
     let large = |(name, _): (&str, &str)| {
         let form = |body: &Bytes| Form {
             protocol: "gRPC",
             method: "POST",
-            path: format!("/quorate.storage.Storage/{name}"),
+            path: format!("/{service}/{name}"),
             body: body.clone(),
             may_wait: false,
         };

@@ -176,6 +176,7 @@ impl Cluster {
             return self.schedule_after(100 * MILLIS, Event::Ending(EndingEvent::AtRest(until)));
         }
         self.compare_lists(&current);
+        self.compare_origins(&current);
         self.check_quotas(&current);
         self.check_alarms(&current);
         self.check_etcd_mode(&current);
@@ -204,5 +205,24 @@ impl Cluster {
             }
         }
         self.finished = true;
+    }
+
+    /// Checks that these members have the same origins, and none of a compacted revision.
+    fn compare_origins(&mut self, current: &[usize]) {
+        let mut first = None;
+        for member in current.iter().map(|at| &self.members[*at]) {
+            let process = member.process.as_ref().expect("all current members run");
+            let state = &process.assembly.server.state;
+            let (oldest, _) = state.origins.oldest().unwrap_or((i64::MAX, 0));
+            let (newest, _) = state.origins.newest().unwrap_or_default();
+            let revisions = Vec::from_iter(oldest..=newest);
+            let origins = state.origins.read(&revisions).expect("memory can be read");
+            let is_equal = *first.get_or_insert_with(|| origins.clone()) == origins;
+            if !is_equal || oldest < state.store.compact_revision() {
+                let id = member.id;
+                self.findings
+                    .push(format!("member {id} has wrong origins of revisions"));
+            }
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! The origins of revisions: when they were made, by whom and why.
 
 use bytes::Bytes;
+use prost::Message;
 use quorate_proto::history::{
     FindRevisionRequest, FindRevisionResponse, Origin, ReadOriginsRequest, ReadOriginsResponse,
 };
@@ -8,7 +9,7 @@ use quorate_server::{Cost, ResponseSize, ServerHandle, api_error::read_fault};
 use quorate_state::{
     auth::Author,
     history::NAME_BYTES_MAX,
-    mvcc::{View, key_in},
+    mvcc::{MvccStore, key_in},
 };
 use quorate_storage::{backend::BackendError, revision::Revision};
 use tonic::Status;
@@ -16,6 +17,7 @@ use tonic::Status;
 use crate::grpc::{
     credentials::{RequestCredentials, check_auth_unchanged},
     response_body::InTurn,
+    unary::Call,
 };
 
 /// A request for more revisions is refused.
@@ -23,48 +25,48 @@ const REVISIONS_MAX: usize = 10_000;
 /// The most memory of an origin in a response: its three names are there decoded and encoded.
 const ORIGIN_BYTES_MAX: usize = size_of::<Origin>() + 6 * NAME_BYTES_MAX;
 
+/// A byte of the request may become a revision of 8 bytes, so 16 of them count as one operation.
+pub(crate) const READ: Call<ReadOriginsRequest> = Call::Nested {
+    count: |message| message.len() / 16,
+    decode: |message| ReadOriginsRequest::decode(message),
+};
+
 /// Serves `ReadOrigins`.
 pub(crate) async fn read(
-    server: &ServerHandle,
-    credentials: &RequestCredentials,
-    ReadOriginsRequest { revisions }: ReadOriginsRequest,
+    server: ServerHandle,
+    credentials: RequestCredentials,
+    request: ReadOriginsRequest,
 ) -> Result<InTurn<ReadOriginsResponse>, Status> {
-    refuse_in_etcd_mode(server)?;
+    refuse_in_etcd_mode(&server)?;
+    let revisions = &request.revisions;
     if revisions.len() > REVISIONS_MAX || !revisions.is_sorted() {
         return Err(Status::invalid_argument(format!(
             "quorate: ask for at most {REVISIONS_MAX} revisions, in ascending order"
         )));
     }
-    let is_root = |author: &Author| server.state.auth.read().check_root(author).is_ok();
-    let response = if is_root(&credentials.require_user(server).await?.author) {
-        ResponseSize::Bytes(revisions.len() * ORIGIN_BYTES_MAX)
-    } else {
-        // A single revision may have changed millions of keys.
-        ResponseSize::Scan
-    };
+    let author = credentials.require_user(&server).await?.author;
     if revisions.last().copied() > Some(server.state.store.current_revision()) {
         server.linearizable().await?;
     }
-    let mut permit = credentials
-        .admit(server, Cost::of_response(response))
-        .await?;
+    let response = if is_root(&server, &author) && request.prefix.is_empty() {
+        ResponseSize::Bytes(revisions.len() * ORIGIN_BYTES_MAX)
+    } else {
+        // The keys of the revisions are read, and one revision may have millions.
+        ResponseSize::Scan
+    };
+    let cost = Cost::of_response(response);
+    let mut permit = credentials.admit(&server, cost).await?;
 
     // The permissions may have changed during the waits.
-    let caller = credentials.require_user(server).await?;
-    let is_root = is_root(&caller.author);
+    let caller = credentials.require_user(&server).await?;
     let on_thread = server.clone();
     let author = caller.author.clone();
     let read = move || {
-        let origins = on_thread.state.origins.read(&revisions);
-        let visible = if is_root {
-            origins
-        } else {
-            origins.and_then(|origins| visible_part(&on_thread, &author, origins))
-        };
-        visible.map_err(|error| read_fault(&on_thread, error))
+        let origins = visible_origins(&on_thread, &author, &request);
+        origins.map_err(|error| read_fault(&on_thread, error))
     };
     let origins = permit.run(read).await?;
-    check_auth_unchanged(server, &caller)?;
+    check_auth_unchanged(&server, &caller)?;
     Ok(InTurn::new(ReadOriginsResponse { origins }, permit))
 }
 
@@ -109,18 +111,35 @@ pub(super) fn refuse_in_etcd_mode(server: &ServerHandle) -> Result<(), Status> {
     Ok(())
 }
 
-/// Keeps the origins of the revisions that have changed a key that `author` may read, without their
-/// requesters.
-fn visible_part(
+fn is_root(server: &ServerHandle, author: &Author) -> bool {
+    server.state.auth.read().check_root(author).is_ok()
+}
+
+/// Returns the origins of the revisions that have changed a key with the prefix, which `author` may
+/// read. Only root gets their requesters.
+fn visible_origins(
     server: &ServerHandle,
     author: &Author,
-    origins: Vec<Origin>,
+    ReadOriginsRequest { revisions, prefix }: &ReadOriginsRequest,
 ) -> Result<Vec<Origin>, BackendError> {
+    let origins = server.state.origins.read(revisions)?;
+    let is_root = is_root(server, author);
+    if is_root && prefix.is_empty() {
+        return Ok(origins);
+    }
+    let may_read = |key: &[u8]| {
+        let key = Bytes::copy_from_slice(key);
+        let auth = server.state.auth.read();
+        auth.check_range(author, &key, &Bytes::new()).is_ok()
+    };
+    // A revision that has changed nothing has a record without a key.
+    let is_visible = |key: &[u8]| !key.is_empty() && key.starts_with(prefix) && may_read(key);
     let mut visible = Vec::new();
     for origin in origins {
-        if has_readable_change(server, author, origin.revision)? {
+        if has_changed(&server.state.store, origin.revision, is_visible)? {
+            let requester = origin.requester.filter(|_| is_root);
             visible.push(Origin {
-                requester: None,
+                requester,
                 ..origin
             });
         }
@@ -128,25 +147,19 @@ fn visible_part(
     Ok(visible)
 }
 
-fn has_readable_change(
-    server: &ServerHandle,
-    author: &Author,
+/// Whether a revision has changed a wanted key. A revision that has just been compacted has not.
+fn has_changed(
+    store: &MvccStore,
     revision: i64,
+    is_wanted: impl Fn(&[u8]) -> bool,
 ) -> Result<bool, BackendError> {
-    let has_change = |view: &View| {
+    let found = store.read_at(revision, |view| {
         let mut is_found = false;
         view.records(Revision::new(revision, 0), |_, _, record| {
-            // A revision that has changed nothing has a record without a key.
-            if let Some(key) = key_in(record).filter(|key| !key.is_empty()) {
-                let key = Bytes::copy_from_slice(key);
-                let auth = server.state.auth.read();
-                is_found = auth.check_range(author, &key, &Bytes::new()).is_ok();
-            }
+            is_found = key_in(record).is_some_and(&is_wanted);
             Ok(!is_found)
         })?;
         Ok(is_found)
-    };
-    // It is refused if a compaction has just passed the revision.
-    let found = server.state.store.read_at(revision, has_change)?;
+    })?;
     Ok(found.is_ok_and(|(is_found, _)| is_found))
 }

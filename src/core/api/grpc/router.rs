@@ -233,7 +233,7 @@ static METHODS: &[Method] = methods! {
         "FinishUpgrade"        Voters Acts  call!(Lasting, server, members::finish_upgrade);
     }
     "quorate.history.History" {
-        "ReadOrigins"          Standbys Reads call!(Lasting, server, origins::read);
+        "ReadOrigins"          Standbys Reads keys!(origins::READ, origins::read);
         "FindRevision"         Standbys Reads call!(Lasting, server, origins::find);
     }
     "grpc.health.v1.Health" {

@@ -33,7 +33,7 @@ use super::{
     buckets::{
         ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, CLUSTER_VERSION,
         DOWNGRADE, Downgrade, FINISHED_COMPACTION, KEY, LEASE, LeaseRow, MEMBERS, MEMBERS_REMOVED,
-        META, ORIGIN, PREFIX_QUOTAS, SCHEDULED_COMPACTION, TREE,
+        META, ORIGIN, PREFIX_QUOTAS, SCHEDULED_COMPACTION, TREE, WHO_AND_WHEN,
     },
     error::Result,
 };
@@ -252,6 +252,10 @@ impl RecordExport {
 /// written.
 pub fn copy(from: &Database<impl ReadAt>, file: &mut dyn Buckets) -> Result<()> {
     for bucket in from.buckets()? {
+        // etcd would keep these names after the compaction of their revisions.
+        if bucket == WHO_AND_WHEN {
+            continue;
+        }
         file.bucket(&bucket)?;
         let mut rows = from.bucket(&bucket)?.expect("the file has this bucket");
         while let Some((key, value)) = rows.next()? {

@@ -15,6 +15,8 @@
 mod block;
 mod origins;
 mod stamp;
+#[cfg(test)]
+mod tests;
 pub mod time;
 
 pub use origins::Origins;

@@ -86,6 +86,26 @@ impl Origins {
         })
     }
 
+    /// Checks that origins from a file that may be damaged are complete, and end at or before the
+    /// `current` revision.
+    ///
+    /// # Errors
+    /// [`BackendError::Damaged`] if they are not, and if the state file cannot be read.
+    pub fn check(&self, current: i64) -> Result<()> {
+        let starts = self.blocks.read().starts.clone();
+        for start in starts {
+            let number = block_of(start.0);
+            let bytes = self.block(number)?;
+            let entries = decode(number, &bytes)?;
+            let is_valid = |it: &Entry<'_>| it.revision <= current && to_origin(*it).is_some();
+            let first = entries.first().map(|it| (it.revision, it.millis));
+            if first != Some(start) || !entries.iter().all(is_valid) {
+                return Err(damaged(number));
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the first revision with an origin, and its time.
     pub fn oldest(&self) -> Option<(i64, u64)> {
         self.blocks.read().starts.first().copied()

@@ -105,7 +105,7 @@ impl MvccStore {
     }
 
     /// Makes revisions up to `main` readable.
-    pub(super) fn publish(&self, main: i64) {
+    pub(crate) fn publish(&self, main: i64) {
         self.current.store(main, Ordering::SeqCst);
     }
 
