@@ -9,6 +9,7 @@ use quorate_proto::{
         lease_client::LeaseClient, maintenance_client::MaintenanceClient,
         watch_client::WatchClient,
     },
+    history::history_client::HistoryClient,
     storage::storage_client::StorageClient,
     unary::RequestBytes,
     v3electionpb::election_client::ElectionClient,
@@ -100,6 +101,8 @@ services! {
     maintenance: MaintenanceClient,
     /// Usage, prefix quotas and repair. Only Quorate has this service.
     storage: StorageClient,
+    /// The origins of revisions, and the events of the cluster. Only Quorate has this service.
+    history: HistoryClient,
     /// Users and roles.
     auth: AuthClient,
     /// Locks. The server waits until a lock is free.

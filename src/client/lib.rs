@@ -27,6 +27,7 @@
 //! | reading and writing | [`Client::get`], [`Client::put`], [`Client::delete`], [`Client::txn`] |
 //! | large ranges | [`keys`] |
 //! | following changes | [`Client::watch`] |
+//! | time, author and cause of a change | [`history`] |
 //! | leases, locks, elections | [`Client::lease`], [`Client::lock`], [`Client::campaign`], [`Client::observe`] |
 //! | passing on the calls of other clients | [`relay`] |
 //! | any other method | [`call!`], with the messages in [`proto`] |
@@ -50,6 +51,7 @@ mod connection;
 mod dialer;
 mod error;
 pub mod gotext;
+pub mod history;
 mod http_page;
 pub mod keys;
 mod lease;

@@ -6,6 +6,7 @@
 //! | reading scripts and other text | [`text_input`], [`stray_syntax`] |
 //! | running a command | [`context`], [`runtime`], [`error`], [`json_errors`] |
 //! | talking to a cluster | [`client`] |
+//! | a time in place of a revision | [`point`] |
 //! | reading saved data instead | [`source`] |
 //! | output and progress for many keys | [`keys`] |
 //! | backup files | [`backup`], [`backup_args`], [`snapshot_file`] |
@@ -25,6 +26,7 @@ pub(crate) mod key;
 pub(crate) mod keys;
 pub(crate) mod line_ends;
 pub(crate) mod output;
+pub(crate) mod point;
 pub(crate) mod proxy;
 pub(crate) mod rows;
 pub(crate) mod runtime;

@@ -8,12 +8,13 @@
 //! - [`extensions`] hides the flags that etcdctl does not have, when the binary runs as etcdctl.
 //! - [`ignored`] refuses input that a command would ignore, or warns of it.
 //! - [`operands`] knows which arguments are keys, members, leases, users or roles.
-//! - [`time`] reads the time of a restore point.
+//! - [`time`] reads a time, with the help of [`calendar`].
 //! - [`unused_args`] lets clap accept extra arguments, which etcdctl tolerates.
 //!
 //! Each command declares its flags in its own file. The table of server flags is
 //! `src/serve/flags/table.rs`.
 
+mod calendar;
 pub(crate) mod contexts;
 pub(crate) mod empty;
 pub(crate) mod extensions;

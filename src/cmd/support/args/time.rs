@@ -1,55 +1,111 @@
-//! Reads the time of a restore point.
+//! Reads a time, as all commands accept it.
+//!
+//! | form | examples | meaning |
+//! |---|---|---|
+//! | a duration | `5m`, `1h30m ago`, `2 days ago`, `now` | before the present; a day has 24 hours |
+//! | RFC 3339 | `2026-03-01T14:02:59Z`, `2026-03-01 14:02` | local, unless it has a zone |
+//! | as people write | `14:02`, `yesterday 2pm`, `1 Mar 14:02 UTC` | see [`super::calendar`] |
+
+use std::str::FromStr;
 
 use jiff::{Span, SpanRelativeTo, Timestamp, civil::DateTime, fmt::temporal::Pieces, tz::TimeZone};
-use quorate_backup::Millis;
+use quorate_backup::{Millis, now};
 
-/// Parses the value of a flag such as `--at`.
+use super::calendar::{self, ADD_OFFSET, EXPECTED};
+
+/// A time as the user has written it. Its meaning may depend on the present.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Time {
+    /// This long before the present.
+    Ago(Millis),
+    /// A date, a time of day or both.
+    Calendar(String),
+}
+
+/// Parses a time by the clock of this machine, for data that has no clock, such as a backup.
 pub(crate) fn parse_time(text: &str) -> Result<Millis, String> {
-    parse_time_at(text, Timestamp::now())
+    text.parse::<Time>()?.millis(now())
 }
 
-/// Parses a date and time, or a duration before `now` such as `1h30m ago` or `2 days ago`. A day has
-/// 24 hours.
-fn parse_time_at(text: &str, now: Timestamp) -> Result<Millis, String> {
-    let relative = || {
-        let span = text
-            .parse::<Span>()
-            .ok()
-            .filter(|span| span.is_negative())?;
-        let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
-        now.checked_add(duration).ok()
-    };
-    let time = match (text.parse::<Timestamp>(), text.parse::<DateTime>()) {
-        (Ok(time), _) => Some(time),
-        (_, Ok(local)) => Some(in_zone(local, text)?),
-        _ => None,
-    };
-    let time = time
-        .or_else(relative)
-        .map(Timestamp::as_millisecond)
-        .filter(|time| *time > 0);
-    time.ok_or_else(|| {
-        "expected a time after 1970, such as 2026-03-01T14:02:59Z, 2026-03-01T15:02:59+01:00 or \
-         \"20m ago\""
-            .into()
-    })
+impl FromStr for Time {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let text = text.trim();
+        let time = duration(text).map_or_else(|| Self::Calendar(text.to_owned()), Self::Ago);
+        time.millis(now())?;
+        Ok(time)
+    }
 }
 
-/// Converts a local time. Its `text` may name the zone in brackets (RFC 9557). Otherwise it is that
-/// of the system, or UTC if the system has no such setting.
-fn in_zone(local: DateTime, text: &str) -> Result<Timestamp, String> {
-    const REMEDY: &str = "add an offset, as in 2026-03-01T15:02:59+01:00";
+impl Time {
+    /// Returns the time that is meant in a cluster. A duration counts from the cluster's present.
+    /// `14:02` is today if it has passed by either clock, because the user may have read either.
+    pub(crate) fn millis_in_cluster(&self, cluster_now: Millis) -> Result<Millis, String> {
+        match self {
+            Self::Ago(_) => self.millis(cluster_now),
+            Self::Calendar(_) => self.millis(cluster_now.max(now())),
+        }
+    }
+
+    /// Returns the time that is meant when the present is `now`.
+    pub(crate) fn millis(&self, now: Millis) -> Result<Millis, String> {
+        let millis = match self {
+            Self::Ago(millis) => now.saturating_sub(*millis),
+            Self::Calendar(text) => {
+                let now = Timestamp::from_millisecond(now).map_err(|error| error.to_string())?;
+                timestamp(text, now)?.as_millisecond()
+            }
+        };
+        if millis <= 0 {
+            return Err("expected a time after 1970".into());
+        }
+        Ok(millis)
+    }
+}
+
+/// Parses a duration, with or without "ago". Months and years have no fixed length, and a plus sign
+/// would mean the future.
+fn duration(text: &str) -> Option<Millis> {
+    let text = match text.split_once(' ') {
+        None if text == "now" => return Some(0),
+        Some(("a" | "an", rest)) => format!("1 {rest}"),
+        _ if text.starts_with('+') => return None,
+        _ => text.to_owned(),
+    };
+    // The library would read `14:02:59` as 14 hours and more.
+    if text.contains(':') && !text.ends_with("ago") && !text.starts_with('-') {
+        return None;
+    }
+    let span = text.parse::<Span>().ok()?.abs();
+    let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
+    duration.as_millis().try_into().ok()
+}
+
+fn timestamp(text: &str, now: Timestamp) -> Result<Timestamp, String> {
+    if let Ok(time) = text.parse::<Timestamp>() {
+        return Ok(time);
+    }
+    if let Some(seconds) = text.strip_prefix('@') {
+        return Timestamp::strptime("%s%.f", seconds).map_err(|_| EXPECTED.to_owned());
+    }
+    let Ok(local) = text.parse::<DateTime>() else {
+        return calendar::read(text, now, local_zone);
+    };
+    // RFC 9557 allows the name of a zone in brackets.
     let named = Pieces::parse(text)
         .and_then(|pieces| pieces.to_time_zone())
-        .map_err(|_| format!("the time zone in brackets is unknown; {REMEDY}"))?;
-    let zone = match named.map_or_else(TimeZone::try_system, Ok) {
-        Ok(zone) => zone,
-        Err(_) if std::env::var_os("TZ").is_none() => TimeZone::UTC,
-        Err(_) => return Err(format!("the time zone in TZ is unknown; {REMEDY}")),
-    };
-    zone.to_ambiguous_timestamp(local)
-        .unambiguous()
-        .map_err(|_| format!("a change of the clocks repeats or skips this time; {REMEDY}"))
+        .map_err(|_| format!("the time zone in brackets is unknown; {ADD_OFFSET}"))?;
+    calendar::unambiguous(local, &named.map_or_else(local_zone, Ok)?)
+}
+
+/// Returns the zone of the system, or UTC if the system has no such setting.
+fn local_zone() -> Result<TimeZone, String> {
+    match TimeZone::try_system() {
+        Ok(zone) => Ok(zone),
+        Err(_) if std::env::var_os("TZ").is_none() => Ok(TimeZone::UTC),
+        Err(_) => Err(format!("the time zone in TZ is unknown; {ADD_OFFSET}")),
+    }
 }
 
 #[cfg(test)]
@@ -59,18 +115,40 @@ mod tests {
     #[test]
     fn relative_times_lie_in_the_past() {
         let now: Timestamp = "2026-03-01T12:00:00Z".parse().unwrap();
-        let minutes_before = |text| {
-            let time = parse_time_at(text, now).ok()?;
-            Some((now.as_millisecond() - time) / 60_000)
+        let minutes_before = |text: &str| {
+            let time = text.parse::<Time>().ok()?;
+            Some((now.as_millisecond() - time.millis(now.as_millisecond()).ok()?) / 60_000)
         };
-        assert_eq!(minutes_before("20m ago"), Some(20));
-        assert_eq!(minutes_before("1h30m ago"), Some(90));
-        assert_eq!(minutes_before("2 days ago"), Some(2880));
-        assert_eq!(minutes_before("-5m"), Some(5));
-        assert_eq!(minutes_before("2026-03-01T11:00:00Z"), Some(60));
-        // Without "ago", it could mean the future. Months have no fixed length.
-        for text in ["20m", "1 month ago", "30000 days ago", "ago"] {
+        for (text, minutes) in [
+            ("now", 0),
+            ("20m", 20),
+            ("20m ago", 20),
+            ("1h30m ago", 90),
+            ("an hour ago", 60),
+            ("2 days ago", 2880),
+            ("-5m", 5),
+            ("2026-03-01T11:00:00Z", 60),
+            ("@1772362800", 60),
+            ("11:00:00Z", 60),
+        ] {
+            assert_eq!(minutes_before(text), Some(minutes), "{text}");
+        }
+        let refused = [
+            "+20m",
+            "in 5m",
+            "1 month ago",
+            "30000 days ago",
+            "ago",
+            "",
+            "1402",
+        ];
+        for text in refused {
             assert_eq!(minutes_before(text), None, "{text}");
         }
+    }
+
+    #[test]
+    fn time_of_day_with_seconds_is_no_duration() {
+        assert_eq!("14:02:59".parse(), Ok(Time::Calendar("14:02:59".into())));
     }
 }

@@ -8,6 +8,7 @@ pub(crate) mod findings;
 pub(crate) mod keys;
 pub(crate) mod leases;
 pub(crate) mod members;
+pub(crate) mod origin;
 pub(crate) mod slow;
 mod summary;
 mod time;
