@@ -8,6 +8,8 @@
 use std::{collections::VecDeque, time::Duration};
 
 use bytes::Bytes;
+use futures_util::FutureExt;
+use prost::Message;
 use quorate_proto::{
     etcdserverpb::{
         RangeRequest, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest,
@@ -33,10 +35,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(25);
 const RETRY_PAUSE_MAX: Duration = Duration::from_millis(500);
 /// Time without a connection after which the user is notified.
 const WARN_AFTER: Duration = Duration::from_secs(1);
-/// Old versions of etcd report progress before they have sent the history, if they are asked at once.
-const PROGRESS_PAUSE: Duration = Duration::from_millis(500);
-/// A member in this process keeps the order, but ignores the request while it reads the history.
-const LOCAL_PROGRESS_PAUSE: Duration = Duration::from_millis(5);
+/// A batch of replies ends after this many bytes. The others wait for the next one.
+const BATCH_BYTES_MAX: usize = 256 << 10;
 /// Capacity of the stream's channel, in addition to one creation for each watch. Further requests
 /// wait in [`Watcher::unsent`].
 const REQUESTS_MAX: usize = 16;
@@ -185,15 +185,6 @@ impl Watcher {
         id
     }
 
-    /// Returns the time without a reply after which [`Self::ask_progress`] finds the end of the
-    /// history.
-    pub fn progress_pause(&self) -> Duration {
-        match self.client.options().dialer {
-            Some(_) => LOCAL_PROGRESS_PAUSE,
-            None => PROGRESS_PAUSE,
-        }
-    }
-
     /// Requests a progress notification. It arrives as a reply without events.
     pub fn ask_progress(&mut self) {
         let request = progress_request();
@@ -227,6 +218,21 @@ impl Watcher {
                 return Ok(reply.events);
             }
         }
+    }
+
+    /// Returns the next reply, and those that have arrived with it. So a caller that makes a request
+    /// for each batch keeps up with busy keys. Cancel-safe.
+    pub async fn next_batch(&mut self) -> Vec<WatchResponse> {
+        let (_, first) = self.next().await;
+        let mut bytes = first.encoded_len();
+        let mut batch = vec![first];
+        while bytes < BATCH_BYTES_MAX
+            && let Some((_, reply)) = self.next().now_or_never()
+        {
+            bytes += reply.encoded_len();
+            batch.push(reply);
+        }
+        batch
     }
 
     /// Returns the next reply and its watch. Waits without a time limit, and for ever if there are

@@ -9,7 +9,7 @@ use quorate_proto::etcdserverpb::{
 };
 use quorate_tools::keys::write::set_value_if;
 
-use super::support::{context::Session, error::CliError, key, output::row};
+use super::support::{context::Session, error::CliError, key, output::row, point::Point};
 
 /// Write a key only if it has the expected value or revision
 ///
@@ -38,9 +38,9 @@ pub(crate) struct Args {
     #[arg(long, value_name = "TEXT", group = "condition")]
     if_value: Option<OsString>,
 
-    /// Require that the key was last changed at this revision
+    /// Require that the key was last changed at this revision, or is unchanged since this time
     #[arg(long, value_name = "REVISION", group = "condition")]
-    if_mod_rev: Option<i64>,
+    if_mod_rev: Option<Point>,
 
     /// Require that the key does not exist
     #[arg(long, group = "condition")]
@@ -58,9 +58,13 @@ impl Args {
             Some(path) => fs::read(path).map_err(CliError::of_file(path))?.into(),
             None => key::bytes(self.value.unwrap_or_default()),
         };
+        let mod_revision = match &self.if_mod_rev {
+            Some(point) => Some(point.mod_revision(client, &key).await?),
+            None => None,
+        };
         let compare = match self.if_value {
             // A key that is absent has the revision 0.
-            None => requests::modified_at(&key, self.if_mod_rev.unwrap_or(0)),
+            None => requests::modified_at(&key, mod_revision.unwrap_or(0)),
             Some(expected) => Compare {
                 key: key.clone(),
                 target: CompareTarget::Value.into(),
@@ -68,7 +72,7 @@ impl Args {
                 ..Default::default()
             },
         };
-        let exists = !self.if_absent && self.if_mod_rev != Some(0);
+        let exists = !self.if_absent && mod_revision != Some(0);
         let reply = if self.dry_run {
             requests::run_if(client, vec![compare], Vec::new()).await?
         } else {

@@ -19,6 +19,7 @@ use super::support::{
     key,
     keys::deletion,
     output::{Cell, Reply, row},
+    point::Point,
 };
 
 const NEEDS: &str = "del command needs one argument as key and an optional argument as range_end";
@@ -60,9 +61,9 @@ pub(crate) struct Args {
     #[arg(long, help_heading = extensions::HEADING)]
     yes: bool,
 
-    /// Delete one key only if it was last changed at this revision; otherwise the exit code is 7
+    /// Delete one key only if it was last changed at this revision, or is unchanged since this time; otherwise the exit code is 7
     #[arg(long, help_heading = extensions::HEADING, value_name = "REVISION")]
-    if_mod_rev: Option<i64>,
+    if_mod_rev: Option<Point>,
 
     /// List the keys, and delete nothing
     #[arg(long, help_heading = extensions::HEADING)]
@@ -77,7 +78,8 @@ impl Args {
         let dry_run = std::mem::take(&mut self.dry_run);
         let request = self.request()?;
         let session = context.session()?;
-        if let Some(revision) = condition {
+        if let Some(point) = condition {
+            let revision = point.mod_revision(&session.client, &request.key).await?;
             return delete_if(&session, request, revision, dry_run).await;
         }
         if dry_run {

@@ -18,13 +18,14 @@ use super::support::{
     error::{CliError, Kind},
     key,
     keys::{progress, text_diff},
+    point::Point,
     source::{
         flags::{Revisions, SourceFlags},
         opened::Source,
     },
 };
 
-/// Compare keys with a revision, another cluster or a backup
+/// Compare keys with a revision or time, another cluster or a backup
 ///
 /// The --from flags name the old side. The new side is the cluster of --endpoints, or --source. Names
 /// and values are compared, not revisions or leases.
@@ -34,14 +35,9 @@ pub(crate) struct Args {
     /// Compare only the keys that begin with this
     prefix: Option<OsString>,
 
-    /// Revision of the old side
-    #[arg(
-        long,
-        value_name = "REVISION",
-        group = "from",
-        value_parser = clap::value_parser!(i64).range(1..),
-    )]
-    from_rev: Option<i64>,
+    /// Revision or time of the old side
+    #[arg(long, value_name = "REVISION", group = "from", value_parser = Point::positive)]
+    from_rev: Option<Point>,
 
     /// Cluster of the old side; it gets the same user and certificates
     #[arg(long, value_name = "LIST", value_delimiter = ',', group = "from")]
@@ -57,7 +53,7 @@ pub(crate) struct Args {
     )]
     from_source: Option<PathBuf>,
 
-    /// Time of the old side, if that is a backup
+    /// Time of the old side
     #[arg(long, value_name = "TIME", value_parser = parse_time, requires = "from_source")]
     from_at: Option<Millis>,
 
@@ -73,9 +69,9 @@ pub(crate) struct Args {
     #[arg(long, value_name = "DIR", requires = "from_source")]
     from_wal_dir: Option<PathBuf>,
 
-    /// Revision of the new side, 0 for the newest
+    /// Revision or time of the new side, 0 for the newest
     #[arg(long, value_name = "REVISION", default_value = "0")]
-    to_rev: i64,
+    to_rev: Point,
 
     /// Omit the values
     #[arg(long)]
@@ -98,9 +94,11 @@ impl Args {
             (None, []) => client.clone(),
             (None, endpoints) => other_cluster(context, endpoints)?,
         };
-        let mut old_side =
-            Scan::start(&other, with_prefix(&prefix, self.from_rev.unwrap_or(0))).await?;
-        let mut new_side = Scan::start(client, with_prefix(&prefix, self.to_rev)).await?;
+        let from = self.from_rev.clone().unwrap_or_default();
+        let from = from.revision(&other).await?;
+        let to = self.to_rev.revision(client).await?;
+        let mut old_side = Scan::start(&other, with_prefix(&prefix, from)).await?;
+        let mut new_side = Scan::start(client, with_prefix(&prefix, to)).await?;
         let bar = progress::bar("Comparing", Some(new_side.count));
         let mut list = output.list();
         let mut differs = false;
@@ -152,7 +150,10 @@ impl Args {
                 .identity
                 .extend(SourceFlags::of_line(&context.line)?.identity);
         }
-        let revisions = self.from_rev.map_or(Revisions::Last, Revisions::One);
+        let revisions = self
+            .from_rev
+            .as_ref()
+            .map_or(Revisions::Last, Revisions::at);
         let source = Source::open(place, flags, revisions).await?;
         source.client(&context.global, revisions).await
     }

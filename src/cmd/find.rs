@@ -11,6 +11,7 @@ use super::support::{
     context::Session,
     error::{CliError, Kind, note},
     key,
+    point::Point,
     rows::keys::match_row,
 };
 
@@ -38,9 +39,9 @@ pub(crate) struct Args {
     /// End after this number of matches
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
-    /// Revision to read at, 0 for the newest
+    /// Revision or time to read at, 0 for the newest
     #[arg(long, value_name = "REVISION", default_value = "0")]
-    rev: i64,
+    rev: Point,
 }
 
 impl Args {
@@ -52,9 +53,10 @@ impl Args {
             ));
         }
         let pattern = Pattern::new(&text, self.ignore_case);
+        let revision = self.rev.revision(client).await?;
         let request = RangeRequest {
             keys_only: self.keys_only,
-            ..requests::with_prefix(&key::bytes(self.prefix.unwrap_or_default()), self.rev)
+            ..requests::with_prefix(&key::bytes(self.prefix.unwrap_or_default()), revision)
         };
         let mut scan = Scan::start(client, request).await?;
         let mut list = output.list();

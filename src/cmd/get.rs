@@ -22,6 +22,7 @@ use super::support::{
     error::{CliError, Kind},
     key,
     output::{Format, Reply, Row, key_row, row},
+    point::Point,
 };
 
 const NEEDS: &str = "get command needs one argument as key and an optional argument as range_end";
@@ -68,9 +69,9 @@ pub(crate) struct Args {
     #[arg(long)]
     from_key: bool,
 
-    /// Revision to read at, 0 for the newest
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
-    rev: i64,
+    /// Revision or time to read at, 0 for the newest
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = Point::of_go_flag)]
+    rev: Point,
 
     /// Get only the keys
     #[arg(long)]
@@ -84,21 +85,21 @@ pub(crate) struct Args {
     #[arg(long)]
     print_value_only: bool,
 
-    /// Smallest create revision
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
-    min_create_rev: i64,
+    /// Smallest create revision or time
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = Point::of_go_flag)]
+    min_create_rev: Point,
 
-    /// Largest create revision
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
-    max_create_rev: i64,
+    /// Largest create revision or time
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = Point::of_go_flag)]
+    max_create_rev: Point,
 
-    /// Smallest modification revision
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
-    min_mod_rev: i64,
+    /// Smallest modification revision or time
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = Point::of_go_flag)]
+    min_mod_rev: Point,
 
-    /// Largest modification revision
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
-    max_mod_rev: i64,
+    /// Largest modification revision or time
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = Point::of_go_flag)]
+    max_mod_rev: Point,
 
     /// Stream the response in chunks
     #[arg(long)]
@@ -110,8 +111,9 @@ impl Args {
         let count_only = self.count_only;
         let values_only = self.print_value_only;
         let stream = self.stream;
-        let request = self.request()?;
+        let request = self.request_without_revisions()?;
         let session = context.session()?;
+        let request = self.with_revisions(request, &session.client).await?;
         let output = &session.output;
         if context.global.output.is_some() && values_only {
             return Err(CliError::bad_args(
@@ -174,11 +176,39 @@ impl Args {
         })
     }
 
-    /// The request for the arguments.
+    /// The request for the arguments, as a part of a transaction.
     ///
     /// # Errors
     /// Wrong arguments: exit code 128. An unknown order, target or consistency: 4.
     pub(crate) fn request(self) -> Result<RangeRequest, CliError> {
+        let number = |point: &Point| point.number("a transaction").map(|it| it.max(0));
+        Ok(RangeRequest {
+            revision: number(&self.rev)?,
+            min_mod_revision: number(&self.min_mod_rev)?,
+            max_mod_revision: number(&self.max_mod_rev)?,
+            min_create_revision: number(&self.min_create_rev)?,
+            max_create_revision: number(&self.max_create_rev)?,
+            ..self.request_without_revisions()?
+        })
+    }
+
+    /// Adds the revisions to a request. The cluster converts times.
+    async fn with_revisions(
+        &self,
+        request: RangeRequest,
+        client: &Client,
+    ) -> Result<RangeRequest, CliError> {
+        Ok(RangeRequest {
+            revision: self.rev.revision(client).await?.max(0),
+            min_mod_revision: self.min_mod_rev.first_revision(client).await?.max(0),
+            max_mod_revision: self.max_mod_rev.revision(client).await?.max(0),
+            min_create_revision: self.min_create_rev.first_revision(client).await?.max(0),
+            max_create_revision: self.max_create_rev.revision(client).await?.max(0),
+            ..request
+        })
+    }
+
+    fn request_without_revisions(&self) -> Result<RangeRequest, CliError> {
         // etcdctl reports these mistakes first. `key::range` finds them below.
         let has_range_mistake = self.args.is_empty() || (self.prefix && self.from_key);
         if self.keys_only && self.count_only && !has_range_mistake {
@@ -186,8 +216,13 @@ impl Args {
                 "`--keys-only` and `--count-only` cannot be set at the same time, choose one";
             return Err(CliError::bad_args(text));
         }
-        let (key, range_end) =
-            key::range(self.args, usize::MAX, self.prefix, self.from_key, NEEDS)?;
+        let (key, range_end) = key::range(
+            self.args.clone(),
+            usize::MAX,
+            self.prefix,
+            self.from_key,
+            NEEDS,
+        )?;
         let order = sort_order(&self.order)?;
         let target = sort_target(&self.sort_by)?;
         let order = match (order, target) {
@@ -203,16 +238,12 @@ impl Args {
             key,
             range_end,
             limit: self.limit,
-            revision: self.rev.max(0),
             sort_order: order.into(),
             sort_target: target.into(),
             serializable: serializable(&self.consistency)?,
             keys_only: self.keys_only,
             count_only: self.count_only,
-            min_mod_revision: self.min_mod_rev.max(0),
-            max_mod_revision: self.max_mod_rev.max(0),
-            min_create_revision: self.min_create_rev.max(0),
-            max_create_revision: self.max_create_rev.max(0),
+            ..RangeRequest::default()
         })
     }
 }

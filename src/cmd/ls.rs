@@ -4,7 +4,9 @@ use std::ffi::OsString;
 
 use quorate_tools::keys::children::Children;
 
-use super::support::{context::Session, error::CliError, key, keys::children::child_row};
+use super::support::{
+    context::Session, error::CliError, key, keys::children::child_row, point::Point,
+};
 
 /// List the keys and directories below a prefix, with counts
 #[derive(Debug, clap::Args)]
@@ -12,9 +14,9 @@ pub(crate) struct Args {
     /// Directory to list; the final / is optional
     prefix: Option<OsString>,
 
-    /// Revision to read at, 0 for the newest
+    /// Revision or time to read at, 0 for the newest
     #[arg(long, value_name = "REVISION", default_value = "0")]
-    rev: i64,
+    rev: Point,
 }
 
 impl Args {
@@ -22,7 +24,7 @@ impl Args {
         let mut children = Children::of_directory(
             &session.client,
             &key::bytes(self.prefix.unwrap_or_default()),
-            self.rev,
+            self.rev.revision(&session.client).await?,
         )
         .await?;
         let mut list = session.output.list();

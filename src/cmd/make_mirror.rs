@@ -3,11 +3,13 @@
 use std::{ffi::OsString, num::NonZeroUsize, time::Duration};
 
 use clap::ArgAction;
-use quorate_client::gotext::{flag_int, parse_bool};
+use quorate_client::gotext::parse_bool;
 use quorate_command_line::Personality;
 use quorate_tools::mirror::{Mirror, MirrorOptions};
 
-use super::support::{args::global::Global, context::Context, error::CliError, key, output};
+use super::support::{
+    args::global::Global, context::Context, error::CliError, key, output, point::Point,
+};
 
 /// Time between two reports of the number of copied changes.
 /// Source: etcd 3.7, `etcdctl/ctlv3/command/make_mirror_command.go`.
@@ -33,9 +35,9 @@ pub(crate) struct Args {
     )]
     prefix: OsString,
 
-    /// Skip the first copy, and begin with the changes of this revision
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
-    rev: i64,
+    /// Skip the first copy, and begin with the changes of this revision or time
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = Point::of_go_flag)]
+    rev: Point,
 
     /// Most operations in a transaction at the destination; 0 for no limit
     #[arg(long, value_name = "COUNT", default_value = "128")]
@@ -138,9 +140,10 @@ impl Args {
                 client.connection_without_deadline().await;
             }
         }
+        let revision = self.rev.first_revision(&source).await?;
         let mirror = Mirror::new(source, destination, options);
         // Revision 1 is the empty store, so it asks for the first copy too.
-        let start_revision = (self.rev > 1).then_some(self.rev);
+        let start_revision = (revision > 1).then_some(revision);
         tokio::select! {
             Err(error) = Box::pin(mirror.run(start_revision)) => Err(error.into()),
             failure = report(&mirror) => failure,

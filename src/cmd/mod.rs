@@ -279,6 +279,7 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     if personality == Personality::Quorate && line.has("output") {
         json_errors::follow_line(&line);
     }
+    support::source::flags::read_times_as_revisions(&mut line);
     let cli: Cli = line.fill(&root)?;
     ignored::check(personality, &root, &given, &line)?;
     run_verb(

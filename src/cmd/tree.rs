@@ -11,6 +11,7 @@ use super::support::{
     key,
     keys::children::child_row,
     output::{self, row},
+    point::Point,
 };
 
 /// Draw the keys below a prefix as a tree, with counts
@@ -29,9 +30,9 @@ pub(crate) struct Args {
     )]
     depth: u8,
 
-    /// Revision to read at, 0 for the newest
+    /// Revision or time to read at, 0 for the newest
     #[arg(long, value_name = "REVISION", default_value = "0")]
-    rev: i64,
+    rev: Point,
 }
 
 impl Args {
@@ -39,7 +40,7 @@ impl Args {
         let root = Children::of_directory(
             client,
             &key::bytes(self.prefix.unwrap_or_default()),
-            self.rev,
+            self.rev.revision(client).await?,
         )
         .await?;
         let name = |name: &[u8]| {

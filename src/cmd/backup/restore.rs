@@ -17,6 +17,7 @@ use crate::cmd::{
         context::{Context, Session},
         error::CliError,
         key,
+        point::Point,
     },
 };
 
@@ -55,8 +56,8 @@ pub(crate) struct Args {
     at: Option<Millis>,
 
     /// Restore this revision
-    #[arg(long, value_name = "REVISION", value_parser = clap::value_parser!(i64).range(1..))]
-    rev: Option<i64>,
+    #[arg(long, value_name = "REVISION", value_parser = Point::positive)]
+    rev: Option<Point>,
 
     #[command(flatten)]
     target: RestoreTarget,
@@ -130,7 +131,7 @@ impl Args {
                 None
             }
         };
-        let point = self.named_point().unwrap_or(RestorePoint::Newest);
+        let point = self.named_point()?.unwrap_or(RestorePoint::Newest);
         let rebuilt = self
             .source
             .read(async |backup| Ok(backup.rebuild(point).await?))
@@ -157,7 +158,7 @@ impl Args {
             Selection::Prefix(_) => None,
         };
         let rebuild = async |mut backup: Backup<'_>| {
-            let point = match (self.named_point(), &selection) {
+            let point = match (self.named_point()?, &selection) {
                 (Some(point), _) => point,
                 (None, Selection::Namespace(namespace)) => {
                     namespace
@@ -183,10 +184,9 @@ impl Args {
         dialogue.run(session, &undo, rebuilt).await
     }
 
-    fn named_point(&self) -> Option<RestorePoint> {
-        self.at
-            .map(RestorePoint::Time)
-            .or(self.rev.map(RestorePoint::Revision))
+    fn named_point(&self) -> Result<Option<RestorePoint>, CliError> {
+        let other = self.rev.as_ref().map(Point::restore_point).transpose()?;
+        Ok(self.at.map(RestorePoint::Time).or(other))
     }
 
     /// The keys to write back into the cluster, if that is the target.

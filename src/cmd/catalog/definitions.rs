@@ -151,7 +151,7 @@ fn commands(personality: Personality) -> Command {
         .contains(&name)
             || KeyVerb::has_subcommand(name)
     });
-    let root = root
+    let root = extensions::without_times(root)
         .mut_args(|arg| global::for_program(personality, arg))
         .mut_subcommand("del", extensions::hide_flags);
     root.mut_subcommand("member", |command| {

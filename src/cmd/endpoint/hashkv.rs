@@ -1,6 +1,6 @@
 //! `endpoint hashkv`.
 
-use quorate_client::{call, gotext::flag_int};
+use quorate_client::call;
 use quorate_proto::etcdserverpb::HashKvRequest;
 
 use crate::cmd::support::{
@@ -9,15 +9,16 @@ use crate::cmd::support::{
     context::Context,
     error::{CliError, note},
     output::Reply,
+    point::Point,
 };
 
 /// Print the hash of the history at each endpoint
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate endpoint hashkv [options]")]
 pub(crate) struct Args {
-    /// Newest revision to hash, 0 for the current revision
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
-    rev: i64,
+    /// Newest revision or time to hash, 0 for the current revision
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = Point::of_go_flag)]
+    rev: Point,
 
     #[command(flatten)]
     unused: UnusedArgs,
@@ -28,8 +29,14 @@ impl Args {
         let output = context.output()?;
         let mut list = Vec::new();
         let mut failure = None;
-        for (endpoint, client) in endpoints(context, cluster).await? {
-            let request = HashKvRequest { revision: self.rev };
+        let endpoints = endpoints(context, cluster).await?;
+        // All members must hash the same revision.
+        let revision = match endpoints.first() {
+            Some((_, client)) => self.rev.revision(client).await?,
+            None => 0,
+        };
+        for (endpoint, client) in endpoints {
+            let request = HashKvRequest { revision };
             match call!(client, Idempotent, maintenance.hash_kv(request)).await {
                 Ok(reply) => list.push((endpoint, reply)),
                 Err(error) => {

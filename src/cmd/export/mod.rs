@@ -32,6 +32,7 @@ use quorate_tools::{keys::tree::TreeEntries, values::key_files::marks::Marker};
 use resume::{Checkpoint, open_partial};
 
 use super::support::{
+    args::time::Time,
     backup::would_empty,
     context::Session,
     destination::Destination,
@@ -39,6 +40,7 @@ use super::support::{
     key,
     keys::progress::{self, RateLimit},
     output::{Decode, Layout, row},
+    point::Point,
 };
 
 /// Write keys and values as lines of JSON, for import
@@ -59,9 +61,9 @@ pub(crate) struct Args {
     #[arg(long, requires = "file")]
     resume: bool,
 
-    /// Revision to read at, 0 for the newest
+    /// Revision or time to read at, 0 for the newest
     #[arg(long, value_name = "REVISION", default_value = "0")]
-    rev: i64,
+    rev: Point,
 
     /// Limit of keys per second
     #[arg(long, value_name = "N")]
@@ -78,8 +80,13 @@ impl Args {
                 .hint("For others, use `quorate get --prefix --output`."));
         }
         let prefix = key::bytes(self.prefix.clone().unwrap_or_default());
+        let revision = match &self.rev {
+            // The present has moved on, and the interrupted export has its revision.
+            Point::Time(Time::Ago(_)) if self.resume => 0,
+            point => point.revision(client).await?,
+        };
         let Some(path) = &self.file else {
-            let mut scan = Scan::start(client, with_prefix(&prefix, self.rev)).await?;
+            let mut scan = Scan::start(client, with_prefix(&prefix, revision)).await?;
             let tree = TreeEntries::of_prefix(client, &prefix, scan.revision()).await?;
             let mut marker = Marker { has_begun: false };
             print(&marker.add(&directory_lines(&tree, &prefix)))?;
@@ -88,7 +95,8 @@ impl Args {
             return print(&marker.end());
         };
         let path = &Destination::regular_file(path)?;
-        let written = progress::until_signal(Box::pin(self.write_file(client, &prefix, path)));
+        let written =
+            progress::until_signal(Box::pin(self.write_file(client, &prefix, revision, path)));
         let Checkpoint { keys, revision, .. } = written
             .await
             .map_err(|error| with_resume_hint(error, path))?;
@@ -101,9 +109,10 @@ impl Args {
         &self,
         client: &Client,
         prefix: &Bytes,
+        revision: i64,
         path: &Path,
     ) -> Result<Checkpoint, CliError> {
-        let range = with_prefix(prefix, self.rev);
+        let range = with_prefix(prefix, revision);
         let partial = path.with_added_extension("partial");
         let resume = path.with_added_extension("resume");
         let mut state = if self.resume {
@@ -112,7 +121,7 @@ impl Args {
             Checkpoint {
                 prefix: range.key.to_vec(),
                 next_key: range.key.to_vec(),
-                revision: self.rev,
+                revision,
                 ..Default::default()
             }
         };
@@ -124,7 +133,7 @@ impl Args {
         let mut scan = Scan::start(client, rest).await?;
         let is_same_export = state.prefix == range.key
             && state.cluster_id == scan.cluster_id
-            && (self.rev == 0 || self.rev == state.revision);
+            && (revision == 0 || revision == state.revision);
         if self.resume && !is_same_export {
             return Err(CliError::bad_args(
                 "the interrupted export is of another cluster, prefix or revision",

@@ -245,6 +245,7 @@ impl Interpreter {
             line.flags.push(("once".into(), "true".into()));
         }
 
+        source::flags::read_times_as_revisions(&mut line);
         let verb = line.fill::<Cli>(&self.scope.commands)?.verb;
         let mut context = self.context(line.clone())?;
         ignored::check(
@@ -263,10 +264,10 @@ impl Interpreter {
         client::discover_endpoints(&mut context.global).await?;
         match verb {
             Verb::Watch(args) if context.line.before_dashes.is_none() => {
-                let mut watch = args.into_watch()?;
+                let client = context.session()?.client;
+                let mut watch = args.into_watch(&client).await?;
                 // The watch must see the next command, even if its stream opens later.
-                let (_, revision) =
-                    requests::get(&context.session()?.client, &watch.key, 0).await?;
+                let (_, revision) = requests::get(&client, &watch.key, 0).await?;
                 if watch.start_revision == 0 {
                     watch.start_revision = revision + 1;
                 }

@@ -30,6 +30,7 @@ use crate::cmd::{
         error::{CliError, Kind, note},
         output::{Cell, Output, Reply, Row, printable, row},
         runtime::runtime,
+        watch_origins::WatchOrigins,
     },
 };
 
@@ -182,22 +183,34 @@ impl Job {
                 .because(Reason::LeaseLost));
             }
         }
+        let mut origins = WatchOrigins::new(Some(session.client.clone()));
         loop {
-            let (_, reply) = watcher.next().await;
-            if reply.canceled {
-                return Err(watcher::cancellation(&reply).into());
+            let replies = watcher.next_batch().await;
+            origins.read(replies.iter()).await;
+            for reply in &replies {
+                if reply.canceled {
+                    return Err(watcher::cancellation(reply).into());
+                }
+                let text = events(number, &session.output, &origins, reply)?;
+                printer.lock()(text)?;
             }
-            let text = events(number, &session.output, &reply)?;
-            printer.lock()(text)?;
         }
     }
 }
 
 /// Formats the events of a response for the job with this number.
-fn events(number: u64, output: &Output, reply: &WatchResponse) -> Result<String, CliError> {
+fn events(
+    number: u64,
+    output: &Output,
+    origins: &WatchOrigins,
+    reply: &WatchResponse,
+) -> Result<String, CliError> {
     if output.has_layout() {
         let mut text = Vec::new();
-        output.write(&mut text, Reply::Watch(reply))?;
+        match output.format() {
+            Some(_) => output.write(&mut text, Reply::Watch(reply))?,
+            None => origins.write_rows(output, &mut text, reply)?,
+        }
         return Ok(String::from_utf8_lossy(&text).into_owned());
     }
     let mut text = String::new();
@@ -220,8 +233,11 @@ fn events(number: u64, output: &Output, reply: &WatchResponse) -> Result<String,
             .prev_kv
             .as_ref()
             .map_or_default(|kv| format!(", was {}", decode.display(&kv.value)));
+        let origin = origins
+            .text(event)
+            .map_or_default(|origin| format!(" {}", printable(origin.as_bytes())));
         text += &format!(
-            "[{number}] {change} (revision {}{previous})\n",
+            "[{number}] {change} (revision {}{previous}){origin}\n",
             kv.mod_revision
         );
     }

@@ -28,7 +28,10 @@ impl Verb {
         match self {
             Self::Save(args) => args.run(context).await,
             Self::Status(args) => args.run(&context.output()?).await,
-            Self::Hashkv(args) => args.run(&context.output()?).await,
+            Self::Hashkv(args) => {
+                let output = context.output()?;
+                args.with_revision(context).await?.run(&output).await
+            }
             Self::Restore(args) => args.run(&context.output()?, context.personality).await,
         }
     }

@@ -6,7 +6,7 @@
 //! | reading scripts and other text | [`text_input`], [`stray_syntax`] |
 //! | running a command | [`context`], [`runtime`], [`error`], [`json_errors`] |
 //! | talking to a cluster | [`client`] |
-//! | a time in place of a revision | [`point`] |
+//! | a time in place of a revision, and the origins of events | [`point`], [`watch_origins`] |
 //! | reading saved data instead | [`source`] |
 //! | output and progress for many keys | [`keys`] |
 //! | backup files | [`backup`], [`backup_args`], [`snapshot_file`] |
@@ -35,3 +35,4 @@ pub(crate) mod source;
 pub(crate) mod stray_syntax;
 pub(crate) mod terminal;
 pub(crate) mod text_input;
+pub(crate) mod watch_origins;

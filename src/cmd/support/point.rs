@@ -5,9 +5,10 @@
 
 use std::str::FromStr;
 
+use bytes::Bytes;
 use jiff::tz::TimeZone;
-use quorate_backup::Millis;
-use quorate_client::{Client, history::find_revision};
+use quorate_backup::{Millis, RestorePoint, now};
+use quorate_client::{Client, gotext::flag_int, history::find_revision, keys::requests};
 use quorate_proto::history::FindRevisionResponse;
 use quorate_tools::reason::Reason;
 
@@ -35,12 +36,72 @@ impl FromStr for Point {
     fn from_str(text: &str) -> Result<Self, String> {
         match text.parse() {
             Ok(revision) => Ok(Self::Revision(revision)),
-            Err(_) => text.parse().map(Self::Time),
+            Err(_) => text.parse().map(Self::Time).map_err(|why: String| {
+                why.replace(
+                    "expected a time, such",
+                    "expected a revision or a time, such",
+                )
+            }),
         }
     }
 }
 
+impl Default for Point {
+    fn default() -> Self {
+        Self::Revision(0)
+    }
+}
+
 impl Point {
+    /// Parses the value of a flag that etcdctl has too. Those also take numbers such as `0x1f`.
+    pub(crate) fn of_go_flag(text: &str) -> Result<Self, String> {
+        flag_int(text).map_or_else(|_| text.parse(), |revision| Ok(Self::Revision(revision)))
+    }
+
+    /// Parses the value of a flag for which 0 has no meaning.
+    pub(crate) fn positive(text: &str) -> Result<Self, String> {
+        match text.parse()? {
+            Self::Revision(..1) => Err("revisions begin at 1".into()),
+            point => Ok(point),
+        }
+    }
+
+    /// Returns the revision where no cluster can be asked.
+    ///
+    /// # Errors
+    /// It is a time. `place` names what cannot take one.
+    pub(crate) fn number(&self, place: &str) -> Result<i64, CliError> {
+        match self {
+            Self::Revision(revision) => Ok(*revision),
+            Self::Time(_) => Err(CliError::bad_args(format!(
+                "{place} needs a revision, not a time"
+            ))
+            .hint("`quorate log --until TIME --last 1` shows the revision of a time.")),
+        }
+    }
+
+    /// Returns the restore point of a backup, which has its own record of times.
+    pub(crate) fn restore_point(&self) -> Result<RestorePoint, CliError> {
+        Ok(match self {
+            Self::Revision(revision) => RestorePoint::Revision(*revision),
+            Self::Time(time) => RestorePoint::Time(time.millis(now()).map_err(CliError::bad_args)?),
+        })
+    }
+
+    /// Returns the revision at which a key must have been changed last. For a time, that is the
+    /// version that the key had then, or 0 if it had none.
+    ///
+    /// # Errors
+    /// As [`Self::revision`].
+    pub(crate) async fn mod_revision(&self, client: &Client, key: &Bytes) -> Result<i64, CliError> {
+        let revision = self.revision(client).await?;
+        if let Self::Revision(_) = self {
+            return Ok(revision);
+        }
+        let (found, _) = requests::get(client, key, revision).await?;
+        Ok(found.map_or(0, |kv| kv.mod_revision))
+    }
+
     /// Returns the revision that was current at this point. A revision needs no request.
     ///
     /// # Errors

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use jiff::tz::TimeZone;
 use quorate_proto::{
+    history::{Origin, Requester},
     mvccpb::KeyValue,
     storage::{
         ActivityRequest, CallCount, ClientActivity, ClientConnection, ClientWatcher, LeaseFacts,
@@ -273,6 +274,17 @@ fn pages() -> Vec<(&'static str, &'static str, Page)> {
         lease(3, "cron", true),
     ];
     let versions = [&new, &old].map(|kv| keys::Version::of(kv, DECODE));
+    let origin = Origin {
+        revision: new.mod_revision,
+        millis: 1_772_373_779_123,
+        requester: Some(Requester {
+            user: "ann".into(),
+            address: "10.0.0.7".into(),
+            ..Requester::default()
+        }),
+        ..Origin::default()
+    };
+    let origins = [(origin.revision, origin.clone())].into();
     let on_a = || "a".to_owned();
     vec![
         ("home", "1", home()),
@@ -281,8 +293,16 @@ fn pages() -> Vec<(&'static str, &'static str, Page)> {
             "2",
             browser(&["/registry/", "/service/", "compact_rev_key"]),
         ),
-        ("key", "2", keys::key_page(&new, DECODE)),
-        ("versions", "2", keys::versions_page(&new.key, &versions)),
+        (
+            "key",
+            "2",
+            keys::key_page(&new, Some(&origin), &TimeZone::UTC, DECODE),
+        ),
+        (
+            "versions",
+            "2",
+            keys::versions_page(&new.key, &versions, &origins, &TimeZone::UTC),
+        ),
         (
             "difference",
             "2",

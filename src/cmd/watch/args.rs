@@ -4,15 +4,13 @@
 use std::{ffi::OsString, os::unix::ffi::OsStrExt};
 
 use clap::Parser;
-use quorate_client::{
-    gotext::{flag_int, quote},
-    watcher::Watch,
-};
+use quorate_client::{Client, gotext::quote, watcher::Watch};
 use quorate_command_line as command_line;
 
 use crate::cmd::support::{
     error::CliError,
     key::{bytes, open_range},
+    point::Point,
 };
 
 const COUNT: &str = "bad number of arguments";
@@ -58,8 +56,18 @@ struct InteractiveLine {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct WatchCommand {
     pub watch: Watch,
+    /// [`Self::started`] makes this the start revision of the watch.
+    start: Point,
     /// The program and its arguments; empty for none.
     pub command: Vec<OsString>,
+}
+
+impl WatchCommand {
+    /// Sets the start revision, for which a time needs the cluster.
+    pub(crate) async fn started(mut self, client: &Client) -> Result<Self, CliError> {
+        self.watch.start_revision = self.start.first_revision(client).await?;
+        Ok(self)
+    }
 }
 
 /// The watch in the arguments of the command line. `before_dashes` is the number of arguments
@@ -140,11 +148,15 @@ fn watch(
     let watch = Watch {
         key,
         range_end,
-        start_revision: options.rev,
+        start_revision: 0,
         prev_kv: options.prev_kv,
         progress_notify: options.progress_notify,
     };
-    Ok(Ok(WatchCommand { watch, command }))
+    Ok(Ok(WatchCommand {
+        watch,
+        start: options.rev.clone(),
+        command,
+    }))
 }
 
 /// The flags that an interactive `watch` line takes, too.
@@ -154,9 +166,9 @@ pub(crate) struct Options {
     #[arg(long)]
     prefix: bool,
 
-    /// Revision to start at, 0 for now
-    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = flag_int)]
-    rev: i64,
+    /// Revision or time to start at, 0 for now
+    #[arg(long, value_name = "REVISION", default_value = "0", value_parser = Point::of_go_flag)]
+    rev: Point,
 
     /// Get the key-value pair as it was before the event, too
     #[arg(long)]
@@ -206,6 +218,7 @@ mod tests {
                 range_end,
                 ..Watch::default()
             },
+            start: Point::default(),
             command: list(command),
         })
     }
@@ -249,11 +262,14 @@ mod tests {
     #[test]
     fn interactive_line_has_flags() {
         let words = list("--rev=5 a/ --prefix -- echo x");
-        let WatchCommand { watch, command } =
-            from_line(&words, &Environment::default()).unwrap().unwrap();
+        let WatchCommand {
+            watch,
+            start,
+            command,
+        } = from_line(&words, &Environment::default()).unwrap().unwrap();
         assert_eq!(
-            (watch.start_revision, watch.range_end.as_ref()),
-            (5, b"a0".as_slice())
+            (start, watch.range_end.as_ref()),
+            (Point::Revision(5), b"a0".as_slice())
         );
         assert_eq!(command, list("echo x"));
         assert!(from_line(&list("a --nosuch"), &Environment::default()).is_err());

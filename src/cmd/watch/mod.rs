@@ -10,14 +10,21 @@ mod args;
 mod exec;
 mod read_ahead;
 
-use std::{env, ffi::OsString, os::unix::ffi::OsStrExt};
+use std::{
+    env,
+    ffi::OsString,
+    io::{self, Write},
+    os::unix::ffi::OsStrExt,
+};
 
 use args::Options;
+use console::style;
 use quorate_client::{
-    Error as RpcError,
+    Client, Error as RpcError,
     watcher::{Watch, reason},
 };
 use quorate_command_line::Personality;
+use quorate_proto::etcdserverpb::WatchResponse;
 use quorate_tools::reason::Reason;
 use read_ahead::{ReadAhead, Received, Request};
 use tokio::io::AsyncBufReadExt;
@@ -27,8 +34,9 @@ use super::support::{
     client::inherited::ChildEnvironment,
     context::{Context, Session},
     error::{CliError, Kind, note},
-    output::Reply,
+    output::{self, Output, Reply, printable},
     text_input::{self, StandardInput},
+    watch_origins::{WatchOrigins, revision_of},
 };
 
 const READER_RUNS: &str = "the reader runs while it can get requests";
@@ -58,14 +66,10 @@ pub(crate) struct Args {
 
 impl Args {
     /// The watch in the arguments, which have no command.
-    pub(crate) fn into_watch(self) -> Result<Watch, CliError> {
-        args::from_arguments(
-            self.args,
-            None,
-            &self.options,
-            &args::Environment::default(),
-        )
-        .map(|parsed| parsed.watch)
+    pub(crate) async fn into_watch(self, client: &Client) -> Result<Watch, CliError> {
+        let environment = args::Environment::default();
+        let parsed = args::from_arguments(self.args, None, &self.options, &environment)?;
+        Ok(parsed.started(client).await?.watch)
     }
 
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
@@ -87,15 +91,17 @@ impl Args {
         let session = context.session()?;
         session.client.check_reachable().await?;
         let inherited = ChildEnvironment::of(context, &session.client)?;
+        let watch = watch.started(&session.client).await?;
+        let mut origins = origins_for(&session);
         let (requests, mut replies) = ReadAhead::start(&session.client);
         requests.send(Request::Watch(watch)).expect(READER_RUNS);
         drop(requests);
         let mut cause = None;
-        while let Some(received) = replies.next().await {
-            if received.reply.canceled {
-                cause = Reason::in_text(reason(&received.reply));
+        while let Some(batch) = replies.next().await {
+            if let Some(last) = batch.iter().find(|received| received.reply.canceled) {
+                cause = Reason::in_text(reason(&last.reply));
             }
-            show(&inherited, &session, received).await?;
+            show_all(&inherited, &session, &mut origins, batch).await?;
         }
         let error = CliError::new(Kind::Interrupted, "watch is canceled by the server");
         Err(error.because(cause.unwrap_or(Reason::Interrupted)))
@@ -114,6 +120,7 @@ async fn interactive(
         check_login(session)?;
     }
     let inherited = ChildEnvironment::of(context, &session.client)?;
+    let mut origins = origins_for(session);
     let (requests, mut replies) = ReadAhead::start(&session.client);
     loop {
         tokio::select! {
@@ -123,11 +130,16 @@ async fn interactive(
                     let text = "error reading watch request line: EOF";
                     return Err(CliError::new(Kind::InvalidInput, text));
                 };
-                if let Some(request) = parse_line(&line, environment, context.personality)? {
-                    requests.send(request).expect(READER_RUNS);
-                }
+                let request = match parse_line(&line, environment, context.personality)? {
+                    Some(Request::Watch(watch)) => {
+                        Request::Watch(watch.started(&session.client).await?)
+                    }
+                    Some(request) => request,
+                    None => continue,
+                };
+                requests.send(request).expect(READER_RUNS);
             }
-            Some(received) = replies.next() => show(&inherited, session, received).await?,
+            Some(batch) = replies.next() => show_all(&inherited, session, &mut origins, batch).await?,
         }
     }
 }
@@ -166,10 +178,30 @@ fn parse_line(
     Ok(None)
 }
 
+/// The formats of etcdctl have no place for origins, except on a terminal.
+fn origins_for(Session { client, output }: &Session) -> WatchOrigins {
+    let shows_origins = output.is_for_person() || output.format().is_none();
+    WatchOrigins::new(shows_origins.then(|| client.clone()))
+}
+
+async fn show_all(
+    inherited: &ChildEnvironment,
+    session: &Session,
+    origins: &mut WatchOrigins,
+    batch: Vec<Received>,
+) -> Result<(), CliError> {
+    origins.read(batch.iter().map(|it| &it.reply)).await;
+    for received in batch {
+        show(inherited, session, origins, received).await?;
+    }
+    Ok(())
+}
+
 /// Prints one reply and runs the command for its events.
 async fn show(
     inherited: &ChildEnvironment,
     session: &Session,
+    origins: &WatchOrigins,
     received: Received,
 ) -> Result<(), CliError> {
     let Received { reply, command, .. } = &received;
@@ -185,9 +217,33 @@ async fn show(
             .output
             .remark(&format!("progress notify: {revision}"))?;
     }
-    session.output.print(Reply::Watch(reply))?;
+    print(&session.output, origins, reply)?;
     for event in &reply.events {
         exec::run(inherited, command, revision, event).await?;
+    }
+    Ok(())
+}
+
+/// Prints the events of a reply. On a terminal, a line with its origin precedes each revision.
+fn print(output: &Output, origins: &WatchOrigins, reply: &WatchResponse) -> Result<(), CliError> {
+    if output.format().is_none() {
+        let mut out = io::BufWriter::new(io::stdout().lock());
+        origins.write_rows(output, &mut out, reply)?;
+        return Ok(out.flush()?);
+    }
+    if !output.is_for_person() {
+        return output.print(Reply::Watch(reply));
+    }
+    let is_same_revision = |one: &_, next: &_| revision_of(one) == revision_of(next);
+    for events in reply.events.chunk_by(is_same_revision) {
+        if let Some(origin) = origins.text(&events[0]) {
+            let title = format!("revision {} {origin}", revision_of(&events[0]));
+            output::styled_line(&style(printable(title.as_bytes())).yellow().to_string())?;
+        }
+        output.print(Reply::Watch(&WatchResponse {
+            events: events.to_vec(),
+            ..WatchResponse::default()
+        }))?;
     }
     Ok(())
 }

@@ -17,6 +17,8 @@ use super::args::WatchCommand;
 
 /// Memory for the replies that wait. Beyond that, the server holds the events back.
 const WAITING_BYTES_MAX: u32 = 256 << 20;
+/// Replies whose origins are read together. The others wait for the next batch.
+const BATCH_REPLIES_MAX: usize = 10_000;
 /// The memory of a reply or an event without its keys and values, roughly.
 const OVERHEAD_BYTES: usize = 512;
 
@@ -55,10 +57,12 @@ impl ReadAhead {
         (sender, read_ahead)
     }
 
-    /// Returns the next reply. Returns `None` when the sender of requests is dropped, and the server
-    /// has cancelled all watches. Cancel-safe.
-    pub(super) async fn next(&mut self) -> Option<Received> {
-        self.replies.recv().await
+    /// Returns the replies that wait, at least one. Returns `None` when the sender of requests is
+    /// dropped, and the server has cancelled all watches. Cancel-safe.
+    pub(super) async fn next(&mut self) -> Option<Vec<Received>> {
+        let mut batch = Vec::new();
+        self.replies.recv_many(&mut batch, BATCH_REPLIES_MAX).await;
+        (!batch.is_empty()).then_some(batch)
     }
 }
 
@@ -72,7 +76,7 @@ async fn read(
     loop {
         tokio::select! {
             Some(request) = requests.recv() => match request {
-                Request::Watch(WatchCommand { watch, command }) => {
+                Request::Watch(WatchCommand { watch, command, .. }) => {
                     commands.insert(watcher.add(watch), Arc::from(command));
                 }
                 Request::Progress if watcher.is_watching() => watcher.ask_progress(),

@@ -7,6 +7,7 @@
 //! | [`write`](mod@write) | writes keys, directories and TTLs in transactions, for all commands |
 //! | [`preflight`] | checks all writes of a command before the first one |
 //! | [`children`] | lists one level of the tree of keys |
+//! | [`history`] | reads the changes of keys between two revisions |
 //! | [`search`] | finds a text in a key or its value |
 //! | [`copy`] | copies or renames keys |
 //! | [`import`] | writes the keys of an export |
@@ -15,6 +16,7 @@
 pub mod children;
 pub mod copy;
 mod copy_tree;
+pub mod history;
 pub mod import;
 pub mod parts;
 pub mod preflight;

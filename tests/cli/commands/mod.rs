@@ -5,6 +5,7 @@
 //! than 0 after `? `. With `QUORATE_TEST_RECORD=1` the files are rewritten; review the difference.
 
 mod interrupts;
+mod times;
 
 use std::{env, fs, path::Path};
 
@@ -74,10 +75,12 @@ async fn replay(name: &str) {
     let mut actual = String::new();
     let random =
         regex::Regex::new(r"\b[0-9a-f]{13,16}\b|/\S+/quorate-edit-\w+|127.0.0.1:\d{5}").unwrap();
+    let time = regex::Regex::new(r"(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d\.\d{3}Z?").unwrap();
     for line in expected.lines().filter_map(|line| line.strip_prefix("$ ")) {
         // The marks of an export are white space, which editors would remove from a transcript.
         let output = run(&cluster, line).await;
         let output = output.replace(marks::END, "").replace(marks::BEGIN, "");
+        let output = time.replace_all(&output, "<time>");
         actual += &format!("$ {line}\n{}", random.replace_all(&output, "<random>"));
     }
     if env::var_os("QUORATE_TEST_RECORD").is_some() {

@@ -7,7 +7,7 @@ use crate::common::{
     Cluster,
     command::{etcdctl, output, quorate, stdout},
     doctor::{assert_has, examine},
-    put, range_all, wait_until,
+    put, range_all, shell, wait_until,
 };
 
 #[tokio::test]
@@ -44,6 +44,30 @@ async fn real_etcd_validates_a_downgrade() {
         run(&["3.4", "-w", "fields"]).await,
         (4, "Error: fields not supported as output format\n".into())
     );
+}
+
+#[tokio::test]
+async fn log_of_etcd_has_unknown_origins_and_refuses_to_filter_by_them() {
+    let cluster = real_etcd().await;
+    let run = async |line: &str| shell::run(&cluster, line).await;
+    run("quorate put /a/k 1; quorate del /a/k; quorate put other 1").await;
+    assert_eq!(
+        run("quorate log --prefix /a/ -n 1").await,
+        "3\tDELETE\t/a/k\t0\tunknown\t\tunknown\tunknown\n"
+    );
+    assert_eq!(run("quorate log /a/k --until 2 | cut -f5").await, "1\n");
+    for line in [
+        "log --since 5m",
+        "log --author ann",
+        "get k --at 5m",
+        "compaction 0s",
+    ] {
+        let refusal = run(&format!("quorate {line}")).await;
+        assert!(
+            refusal.contains("are unknown") && refusal.ends_with("? 4\n"),
+            "{refusal}"
+        );
+    }
 }
 
 async fn raise_alarm(cluster: &Cluster) {

@@ -24,8 +24,8 @@ DEADLINE_SECONDS = 90
 PROMPT = re.compile(r"<exit (\d+)>")
 # Lines that are erased again, such as progress bars; colours; carriage returns.
 INVISIBLE = re.compile(r"(?m)^.*\x1b\[2K|\x1b\[[0-9;?]*[a-zA-Z]|\r")
-# Ids of leases and processes.
-VARYING = re.compile(r"\b[0-9a-f]{16}\b|(?<=pid )\d+")
+# Ids of leases and processes, and the times of revisions.
+VARYING = re.compile(r"\b[0-9a-f]{16}\b|(?<=pid )\d+|([\d-]{10} )?\d\d:\d\d:\d\d\.\d{3}")
 
 
 class Terminal:

@@ -87,7 +87,8 @@ async fn watch_prints_above_a_half_typed_line() {
     terminal.press("sto").await;
     terminal.expect("sto").await;
     run(&cluster, "quorate put k v").await;
-    terminal.expect("[1] PUT k = v (revision 2)\n").await;
+    terminal.expect("[1] PUT k = v (revision 2) at ").await;
+    terminal.expect(" by 127.0.0.1 (request)\n").await;
     terminal.expect("quorate> sto").await;
     assert_eq!(enter(terminal, "p 1").await, "");
     assert_eq!(enter(terminal, "jobs").await, "");

@@ -25,6 +25,7 @@ const ARGUMENTS: &[(&str, RangeFrom<usize>)] = &[
     ("export", 0..),
     ("find", 0..),
     ("get", 0..),
+    ("log", 0..),
     ("ls", 0..),
     ("top", 0..),
     ("tree", 0..),

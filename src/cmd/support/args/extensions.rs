@@ -1,7 +1,12 @@
 //! Flags that etcdctl does not have. They have a separate heading, by which they are hidden
 //! when the binary follows etcdctl's conventions.
 
-use clap::{Arg, Command};
+use std::any::TypeId;
+
+use clap::{Arg, Command, builder::StyledStr};
+use quorate_client::gotext::flag_int;
+
+use crate::cmd::support::point::Point;
 
 /// The help heading of these flags.
 pub(crate) const HEADING: &str = "Beyond etcdctl";
@@ -40,4 +45,26 @@ pub(crate) fn hide_flags(command: Command) -> Command {
     command
         .after_long_help(None)
         .mut_args(|arg| if is_beyond(&arg) { arg.hide(true) } else { arg })
+}
+
+/// The command and those below it with flags that take only revisions, with etcdctl's errors.
+pub(crate) fn without_times(command: Command) -> Command {
+    let plain = |text: &StyledStr| text.to_string().replace(" or time", "");
+    let about = command.get_about().map(plain);
+    let command = command.mut_args(|arg| {
+        let arg = match arg.get_help().map(plain) {
+            Some(help) if arg.get_value_names().is_some_and(|it| it == ["REVISION"]) => {
+                arg.help(help)
+            }
+            _ => arg,
+        };
+        if arg.get_value_parser().type_id() == TypeId::of::<Point>() {
+            return arg.value_parser(|text: &str| flag_int(text).map(Point::Revision));
+        }
+        arg
+    });
+    match about {
+        Some(about) if command.get_name() == "compaction" => command.about(about),
+        _ => command.mut_subcommands(without_times),
+    }
 }

@@ -31,7 +31,7 @@ pub(crate) use etcdctl::{AuthReply, Format, Health, Reply, unsupported, write_ra
 pub(crate) use layout::Layout;
 pub(crate) use quorate_tools::values::lossless::lossless;
 use quorate_tools::values::{kubernetes, lossless};
-pub(crate) use reply_rows::{event_cell, health_cell, key_row};
+pub(crate) use reply_rows::{event_cell, event_row, health_cell, key_row};
 pub(crate) use stdout::{
     FirstRow, List, Mode, Output, OutputOptions, clear_screen, line, styled_line,
 };

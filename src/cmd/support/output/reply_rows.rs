@@ -34,7 +34,7 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
             &reply.prev_kvs,
         ),
         Reply::Txn(reply) => transaction(reply),
-        Reply::Watch(reply) => each(&reply.events, event),
+        Reply::Watch(reply) => each(&reply.events, event_row),
         Reply::LeaseGrant(reply) => vec![row!["id" => Cell::lease(reply.id), "ttl" => reply.ttl]],
         Reply::LeaseKeepAlive(reply) => {
             vec![row!["id" => Cell::lease(reply.id), "ttl" => reply.ttl]]
@@ -187,7 +187,8 @@ fn with_keys(result: Row<'static>, previous: &[KeyValue]) -> Vec<Row<'static>> {
     previous.iter().map(row).collect()
 }
 
-fn event(event: &Event) -> Row<'static> {
+/// An event of a watch.
+pub(crate) fn event_row(event: &Event) -> Row<'static> {
     let kv = event.kv.clone().unwrap_or_default();
     row![
         "revision" => kv.mod_revision,

@@ -111,13 +111,13 @@ impl Output {
             return escape_if(escapes, out, |out| printer.print(out, reply));
         }
 
-        let rows = reply_rows::rows(reply);
-        let is_progress_notification = rows.is_empty() && matches!(reply, Reply::Watch(_));
-        if !is_progress_notification {
-            self.write_page(out, &rows)?;
-            self.end_list(out)?;
-        }
-        Ok(())
+        self.write_rows(out, &reply_rows::rows(reply))
+    }
+
+    /// Writes a complete list to `out`.
+    pub(crate) fn write_rows(&self, out: &mut dyn Write, rows: &[Row<'_>]) -> Result<(), CliError> {
+        self.write_page(out, rows)?;
+        Ok(self.end_list(out)?)
     }
 
     /// Whether a format was requested, by `--output` or `--write-out`.
@@ -157,8 +157,7 @@ impl Output {
     /// Prints a complete list.
     pub(crate) fn rows(&self, rows: &[Row<'_>]) -> Result<(), CliError> {
         let mut out = io::BufWriter::new(io::stdout().lock());
-        self.write_page(&mut out, rows)?;
-        self.end_list(&mut out)?;
+        self.write_rows(&mut out, rows)?;
         Ok(out.flush()?)
     }
 

@@ -4,10 +4,86 @@ use jiff::{Timestamp, tz::TimeZone};
 use quorate_client::gotext::Hex16;
 use quorate_proto::history::{Cause, Origin, Requester};
 
-use crate::cmd::support::output::{Cell, Row, row};
+use crate::cmd::support::output::{Cell, Layout, Output, Row, row};
 
 /// Stands for a fact that the cluster has not recorded.
 pub(crate) const UNKNOWN: &str = "unknown";
+
+/// For whom an origin is shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Form {
+    /// A table, which has little space.
+    Table,
+    /// A pipe without a requested format.
+    Plain,
+    /// A format for programs, in which an unknown fact is null.
+    Data,
+}
+
+impl Form {
+    pub(crate) fn of(output: &Output) -> Self {
+        match output.layout() {
+            Layout::Table => Self::Table,
+            _ if output.has_layout() => Self::Data,
+            _ => Self::Plain,
+        }
+    }
+
+    fn unknown(self) -> Cell {
+        match self {
+            Self::Data => Cell::NULL,
+            Self::Table | Self::Plain => UNKNOWN.into(),
+        }
+    }
+}
+
+/// Returns the time of an origin.
+pub(crate) fn time_in(form: Form, origin: Option<&Origin>, zone: &TimeZone) -> Cell {
+    match origin {
+        None => form.unknown(),
+        Some(origin) if form == Form::Table => short_time_text(origin.millis, zone).into(),
+        Some(origin) => time_cell(origin.millis),
+    }
+}
+
+/// Returns the cells `author` and `cause`.
+pub(crate) fn author_cells(form: Form, origin: Option<&Origin>) -> Row<'static> {
+    let Some(origin) = origin else {
+        return row!["author" => form.unknown(), "cause" => form.unknown()];
+    };
+    let author = match &origin.requester {
+        None if form == Form::Data => Cell::NULL,
+        requester => requester_text(requester.as_ref()).into(),
+    };
+    row!["author" => author, "cause" => cause_name(origin)]
+}
+
+/// Returns the further cells for programs: the parts of the author, and the lease of the cause.
+pub(crate) fn detail_cells(origin: Option<&Origin>) -> Row<'static> {
+    let mut row = requester_cells(origin.and_then(|it| it.requester.as_ref()));
+    row.push(("ended_lease", Cell::lease(origin.map_or(0, |it| it.lease))));
+    row
+}
+
+/// Describes an origin in a phrase, such as `at 14:02:59.123 by alice@10.0.0.7 (request)`.
+pub(crate) fn origin_text(origin: &Origin, zone: &TimeZone) -> String {
+    let time = short_time_text(origin.millis, zone);
+    let cause = cause_text(origin);
+    match &origin.requester {
+        None => format!("at {time} ({cause})"),
+        requester => format!(
+            "at {time} by {} ({cause})",
+            requester_text(requester.as_ref())
+        ),
+    }
+}
+
+/// Like [`time_text`], without the date of today.
+fn short_time_text(millis: u64, zone: &TimeZone) -> String {
+    let text = time_text(millis, zone);
+    let today = format!("{} ", zone.to_datetime(Timestamp::now()).date());
+    text.strip_prefix(&today).unwrap_or(&text).to_owned()
+}
 
 /// Formats a time for a reader. Commands accept this text, and it names the same millisecond.
 pub(crate) fn time_text(millis: u64, zone: &TimeZone) -> String {

@@ -4,10 +4,11 @@ use std::path::PathBuf;
 
 use clap::{Arg, Args, Command};
 use quorate_backup::{Millis, RestorePoint, TimelineChoice};
-use quorate_client::gotext::flag_int;
 use quorate_command_line::Line;
 
-use crate::cmd::support::{args::time::parse_time, backup_args::parse_timeline, error::CliError};
+use crate::cmd::support::{
+    args::time::parse_time, backup_args::parse_timeline, error::CliError, point::Point,
+};
 
 /// The commands that can read a source. Others would write, or act on members or other programs.
 const READERS: &[&str] = &[
@@ -37,13 +38,13 @@ const NAMES: [&str; 5] = ["at", "at-rev", "timeline", "identity", "wal-dir"];
 #[derive(Debug, Default, Args)]
 #[command(next_help_heading = "With --source (see `quorate help sources`)")]
 pub(crate) struct SourceFlags {
-    /// Read a backup as of this time, such as 2026-03-01T14:02:59Z or "20m ago"
+    /// Read as of this time, such as 14:02 or 20m; for keys, also without --source
     #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "at_rev")]
     pub at: Option<Millis>,
 
     /// Read a backup as of this revision
-    #[arg(long, value_name = "REVISION", value_parser = clap::value_parser!(i64).range(1..))]
-    pub at_rev: Option<i64>,
+    #[arg(long, value_name = "REVISION", value_parser = Point::positive)]
+    pub at_rev: Option<Point>,
 
     /// Read this timeline of `backup list`, or "newest"
     #[arg(long, value_name = "ID", value_parser = parse_timeline)]
@@ -73,9 +74,9 @@ impl SourceFlags {
     }
 
     /// Returns the restore point that the flags name.
-    pub(super) fn point(&self) -> Option<RestorePoint> {
-        let revision = self.at_rev.map(RestorePoint::Revision);
-        self.at.map(RestorePoint::Time).or(revision)
+    pub(super) fn point(&self) -> Result<Option<RestorePoint>, CliError> {
+        let other = self.at_rev.as_ref().map(Point::restore_point).transpose()?;
+        Ok(self.at.map(RestorePoint::Time).or(other))
     }
 }
 
@@ -88,6 +89,45 @@ pub(crate) enum Revisions {
     All,
     /// Also those before a gap, and in other timelines.
     Retained,
+}
+
+impl Revisions {
+    /// Returns those that a read at a point needs. Only the history tells the revision of a time.
+    pub(crate) fn at(point: &Point) -> Self {
+        match point {
+            Point::Revision(..1) => Self::Last,
+            Point::Revision(revision) => Self::One(*revision),
+            Point::Time(_) => Self::All,
+        }
+    }
+}
+
+/// Renames `--at` and `--from-at` to the command's flags for a revision, unless they choose the
+/// restore point of a source. A number is left to be refused, because `1402` may be meant as a time.
+pub(crate) fn read_times_as_revisions(line: &mut Line) {
+    let renamings: &[_] = match line.path.join(" ").as_str() {
+        "get" | "ls" | "tree" | "find" | "export" => &[("at", "source", "rev")],
+        "log" => &[("at", "source", "until")],
+        "diff" => &[
+            ("at", "source", "to-rev"),
+            ("from-at", "from-source", "from-rev"),
+        ],
+        _ => &[],
+    };
+    for (old, source, new) in renamings {
+        if line.has(source) || line.has(new) {
+            continue;
+        }
+        for (name, value) in &mut line.flags {
+            let is_number = matches!(
+                Point::of_go_flag(&value.to_string_lossy()),
+                Ok(Point::Revision(_))
+            );
+            if name == old && !is_number {
+                *name = (*new).to_owned();
+            }
+        }
+    }
 }
 
 /// Returns the revisions that the command of a line reads through its own client.
@@ -103,9 +143,8 @@ pub(super) fn revisions_of(line: &Line) -> Revisions {
     let mut flags = line.flags.iter();
     flags
         .rfind(|(name, _)| name == "rev" || name == "to-rev")
-        .and_then(|(_, value)| flag_int(&value.to_string_lossy()).ok())
-        .filter(|revision| *revision > 0)
-        .map_or(Revisions::Last, Revisions::One)
+        .and_then(|(_, value)| Point::of_go_flag(&value.to_string_lossy()).ok())
+        .map_or(Revisions::Last, |point| Revisions::at(&point))
 }
 
 /// Adds [`SourceFlags`] to the commands below `root` that can read a source.

@@ -68,16 +68,16 @@ impl Source {
             ));
         }
         if is_backup(&place).await? {
-            let point = flags.point();
+            let point = flags.point()?;
             let url = place.to_string_lossy().into_owned();
             let args = BackupArgs::new(url, flags.identity, flags.timeline);
             return Box::pin(Self::of_backup(args, point, revisions)).await;
         }
         let name = place.to_string_lossy();
-        if flags.point().is_some() || flags.timeline.is_some() {
+        if flags.point()?.is_some() || flags.timeline.is_some() {
             let text = format!("{name} is no continuous backup, so it has no restore points");
             return Err(CliError::bad_args(text)
-                .hint("To read an earlier revision that it still has, give --rev."));
+                .hint("To read an earlier revision or time that it still has, give --rev."));
         }
         let open = |path: PathBuf| {
             let dialer = serve(&name, &path, flags.wal_dir.as_deref())?;

@@ -3,18 +3,22 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use jiff::tz::TimeZone;
 use quorate_client::{
     Client, Error, Watch, Watcher, call,
     gotext::{Hex16, human_bytes},
+    history::{Origins, read_origins},
     keys::{requests, scan::Scan},
     rpc_error::REQUIRED_COMPACTED,
 };
 use quorate_proto::{
+    history::Origin,
     mvccpb::KeyValue,
     storage::{UsageRequest, UsageResponse},
 };
 use quorate_tools::keys::{
     children::{Child, Children},
+    history::History,
     search::{Match, Pattern},
 };
 use ratatui::style::Color;
@@ -27,8 +31,11 @@ use super::display::Display;
 use crate::cmd::{
     support::{
         keys::text_diff,
-        output::{Cell, Decode, row},
-        rows::keys::{match_row, usage_row},
+        output::{Cell, Decode, Row, row},
+        rows::{
+            keys::{match_row, usage_row},
+            origin::{Form, author_cells, origin_text, time_in},
+        },
     },
     ui::{
         change::Change,
@@ -97,8 +104,22 @@ pub(super) async fn follow_key(
     let client = source.client();
     let (found, revision) = requests::get(&client, &key, 0).await?;
     let page = match found {
-        Some(kv) => key_page(&kv, source.decode),
-        None => Page::default().note("This key does not exist now."),
+        Some(kv) => {
+            let origins = read_origins(&client, [kv.mod_revision]).await?;
+            let origin = origins.as_ref().and_then(|it| it.get(&kv.mod_revision));
+            key_page(&kv, origin, &TimeZone::system(), source.decode)
+        }
+        None => {
+            let page = Page::default().note("This key does not exist now.");
+            match last_deletion(&client, &key).await? {
+                Some(origin) => page.note(&format!(
+                    "Revision {} deleted it {}.",
+                    origin.revision,
+                    origin_text(&origin, &TimeZone::system())
+                )),
+                None => page,
+            }
+        }
     };
     display.show(page).await;
     changed(source, &client, Watch::key(key), revision).await
@@ -119,7 +140,10 @@ pub(super) async fn follow_versions(
         }
         versions.push(Version::of(&kv, source.decode));
     }
-    display.show(versions_page(&key, &versions)).await;
+    let revisions: Vec<i64> = versions.iter().map(|version| version.revision).collect();
+    let origins = read_origins(&client, revisions).await?.unwrap_or_default();
+    let page = versions_page(&key, &versions, &origins, &TimeZone::system());
+    display.show(page).await;
     changed(source, &client, Watch::key(key), revision).await
 }
 
@@ -217,7 +241,12 @@ pub(in crate::cmd::ui) fn children_page(
         .table(decode, items)
 }
 
-pub(in crate::cmd::ui) fn key_page(kv: &KeyValue, decode: Decode) -> Page {
+pub(in crate::cmd::ui) fn key_page(
+    kv: &KeyValue,
+    origin: Option<&Origin>,
+    zone: &TimeZone,
+    decode: Decode,
+) -> Page {
     let lease = if kv.lease == 0 {
         String::new()
     } else {
@@ -230,15 +259,17 @@ pub(in crate::cmd::ui) fn key_page(kv: &KeyValue, decode: Decode) -> Page {
         kv.create_revision,
         kv.mod_revision,
     );
+    let mut page = Page::default().note(&facts);
+    if let Some(origin) = origin {
+        page = page.note(&format!("Written {}.", origin_text(origin, zone)));
+    }
     Page {
         target: Some(Place::Versions(kv.key.clone())),
         change: Some(Change::Delete {
             key: kv.key.clone(),
             mod_revision: kv.mod_revision,
         }),
-        ..Page::default()
-            .note(&facts)
-            .text(&decode.display(&kv.value), |_| Color::Reset)
+        ..page.text(&decode.display(&kv.value), |_| Color::Reset)
     }
 }
 
@@ -266,9 +297,25 @@ impl Version {
                 .to_owned(),
         }
     }
+
+    fn row(&self, origin: Option<&Origin>, zone: &TimeZone) -> Row<'static> {
+        let mut row =
+            row!["revision" => self.revision, "time" => time_in(Form::Table, origin, zone)];
+        row.extend(author_cells(Form::Table, origin));
+        row.extend(row![
+            "size" => Cell::Size(self.bytes.cast_signed() as i64),
+            "value" => self.first_line.as_str(),
+        ]);
+        row
+    }
 }
 
-pub(in crate::cmd::ui) fn versions_page(key: &Bytes, versions: &[Version]) -> Page {
+pub(in crate::cmd::ui) fn versions_page(
+    key: &Bytes,
+    versions: &[Version],
+    origins: &Origins,
+    zone: &TimeZone,
+) -> Page {
     let note = match versions.last() {
         None => "This key does not exist now. The command lists its history.",
         Some(oldest) if oldest.number == 1 => "Enter shows what a version has changed.",
@@ -277,12 +324,7 @@ pub(in crate::cmd::ui) fn versions_page(key: &Bytes, versions: &[Version]) -> Pa
     };
     let items = versions.iter().enumerate().map(|(at, version)| Item {
         id: version.revision.to_string(),
-        row: row![
-            "revision" => version.revision,
-            "version" => version.number,
-            "size" => Cell::Size(version.bytes.cast_signed() as i64),
-            "value" => version.first_line.as_str(),
-        ],
+        row: version.row(origins.get(&version.revision), zone),
         target: Some(Place::Difference {
             key: key.clone(),
             revision: version.revision,
@@ -369,6 +411,18 @@ pub(in crate::cmd::ui) fn space_page(
     } else {
         page
     }
+}
+
+/// Returns the origin of the revision that has deleted a key, if it is known.
+async fn last_deletion(client: &Client, key: &Bytes) -> Result<Option<Origin>, Error> {
+    let mut history = History::of(client, Watch::key(key.clone())).await?;
+    if !history.has_origins || history.keep_last(1, |_| Ok::<_, Error>(true)).await? == 0 {
+        return Ok(None);
+    }
+    let batch = history.read().next().await?;
+    let last = batch.and_then(|mut batch| batch.revisions.pop());
+    let deletion = last.filter(|revision| revision.changes[0].version == 0);
+    Ok(deletion.and_then(|revision| revision.origin))
 }
 
 /// Returns `None` for the first version, and if the one before has been compacted.
