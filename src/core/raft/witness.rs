@@ -44,7 +44,8 @@ pub struct Witness {
     /// 0 unless the leader of the term was heard within an election timeout.
     leader: u64,
     ticks_since_leader: usize,
-    /// The time in milliseconds since 1970, set by the caller. See [`super::term_max`] for its use.
+    /// The time in milliseconds since 1970, set by the caller. Responses report it, and
+    /// [`super::term_max`] uses it.
     pub unix_millis: u64,
 }
 
@@ -229,6 +230,7 @@ impl Witness {
             from: self.id,
             to: request.from,
             term: self.state.term,
+            clock_millis: self.unix_millis,
             ..wire::Message::default()
         }
     }

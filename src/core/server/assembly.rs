@@ -27,6 +27,7 @@ use super::{
         apply_loop::{ApplyLoop, InstallReceived},
         apply_progress::ApplyProgress,
     },
+    cluster_clock::ClusterClock,
     commit_check::announce_overdue,
     consensus::{
         freezes::Freezes,
@@ -133,6 +134,7 @@ impl Assembly {
             clock.now(),
         ));
         let overdue_index = Arc::<AtomicU64>::default();
+        let cluster_clock = Arc::new(ClusterClock::new(clock.clone(), state.clone()));
         let pending_requests = Arc::new(PendingRequests::new(
             first_proposal_id(identity.member_id, clock.unix_millis()),
             config.request_timeout(),
@@ -166,6 +168,7 @@ impl Assembly {
                 Arc::clone(&leases),
                 Arc::clone(&overdue_index),
                 Arc::clone(&progress),
+                Arc::clone(&cluster_clock),
             ),
             start_writer,
             clock: clock.clone(),
@@ -195,6 +198,7 @@ impl Assembly {
             leases: Arc::clone(&leases),
             metrics: Arc::clone(&metrics),
             clock: clock.clone(),
+            cluster_clock,
             transport: Arc::clone(&transport),
             auth: Arc::clone(&auth),
             admission: AdmissionParts::new(shares.clone(), Arc::clone(&pending_requests), freezes),
@@ -297,14 +301,16 @@ fn send_tasks(
     })
 }
 
-/// Returns a function that attaches the overdue index to heartbeats, and notes
+/// Returns a function that attaches times and the overdue index to messages, and notes
 /// committed changes of leases.
 fn on_effects(
     leases: Arc<LeaseClock>,
     overdue_index: Arc<AtomicU64>,
     progress: Arc<ApplyProgress>,
+    cluster_clock: Arc<ClusterClock>,
 ) -> OnEffects {
     Box::new(move |effects| {
+        cluster_clock.send(effects);
         announce_overdue(&mut effects.send, &overdue_index, progress.index());
         if !effects.committed.is_empty() {
             leases.committed(&effects.committed, progress.index());

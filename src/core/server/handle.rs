@@ -30,6 +30,7 @@ use quorate_state::{apply::SharedState, membership::Member};
 use super::{
     admission::parts::AdmissionParts,
     apply::apply_progress::ApplyProgress,
+    cluster_clock::ClusterClock,
     consensus::{node_handle::NodeHandle, shared_reads::SharedReads},
     disk::parts::DiskParts,
     history::rules::conflicts::Conflict,
@@ -51,6 +52,7 @@ pub struct ServerParts {
     pub config: ServerConfig,
     /// The clock for everything that waits on behalf of a request.
     pub clock: Clock,
+    pub(crate) cluster_clock: Arc<ClusterClock>,
     pub metrics: Arc<Metrics>,
     /// Stops this member, with the reason for the log.
     pub on_fault: Arc<dyn Fn(String) + Send + Sync>,
@@ -129,6 +131,16 @@ impl ServerHandle {
             Some(describing) => describing.await,
             None => JoinStatus::default(),
         }
+    }
+
+    /// Returns the time of the cluster in milliseconds since 1970. It is 0 while this member has
+    /// not heard of a leader since its start.
+    pub fn cluster_millis(&self) -> u64 {
+        if self.node.status().is_alone {
+            // Without heartbeats, the announced time would not follow a correction of the clock.
+            return self.clock.unix_millis();
+        }
+        self.cluster_clock.millis().unwrap_or(0)
     }
 
     /// The ids of all voters, including a witness.

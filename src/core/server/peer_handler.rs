@@ -50,6 +50,7 @@ impl Inbound for PeerHandler {
         messages.retain(|message| !members.is_removed(message.from));
         drop(members);
         note_overdue(&self.server, &messages);
+        self.server.cluster_clock.receive(&messages);
         for batch in messages.chunk_by(|a, b| a.from == b.from) {
             let bytes = batch.iter().map(Message::encoded_len).sum();
             self.link_event(batch[0].from, LinkEvent::Received { bytes });

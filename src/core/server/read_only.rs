@@ -21,6 +21,7 @@ use quorate_storage::backend::{BackendError, Generation};
 use super::{
     admission::parts::AdmissionParts,
     apply::apply_progress::ApplyProgress,
+    cluster_clock::ClusterClock,
     consensus::node_handle::NodeHandle,
     disk::{flush_signal::FlushSignal, parts::DiskParts, sweep_progress::SweepProgress},
     handle::{Identity, QuorumParts, ServerHandle, ServerParts},
@@ -60,6 +61,7 @@ impl ServerHandle {
         leases.leadership(TERM, true);
         leases.applied(TERM, &[], clock.now());
         Ok(Self::new(ServerParts {
+            cluster_clock: Arc::new(ClusterClock::new(clock.clone(), state.clone())),
             identity,
             node: sole_leader(identity.member_id),
             progress: Arc::new(progress),

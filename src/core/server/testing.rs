@@ -20,6 +20,7 @@ use quorate_testing::MemoryStore;
 use super::{
     admission::{memory::MemoryBudget, parts::AdmissionParts},
     apply::apply_progress::ApplyProgress,
+    cluster_clock::ClusterClock,
     consensus::node_handle::NodeHandle,
     disk::{flush_signal::FlushSignal, parts::DiskParts, sweep_progress::SweepProgress},
     handle::{Identity, QuorumParts, ServerHandle, ServerParts},
@@ -102,6 +103,7 @@ pub fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
             timeout,
             clock.now(),
         )),
+        cluster_clock: Arc::new(ClusterClock::new(clock.clone(), state.clone())),
         state,
         node,
         progress: Arc::new(ApplyProgress::default()),
