@@ -38,15 +38,18 @@ pub(crate) fn ask_password(prompt: &str) -> io::Result<String> {
     Ok(line)
 }
 
-/// Shows `prompt` at the terminal, even if the output is redirected, and reads a password there.
+/// Shows `prompt` at the terminal, even if the output is redirected.
+fn show_at_terminal(prompt: &str) -> io::Result<()> {
+    match File::options().write(true).open("/dev/tty") {
+        Ok(mut terminal) => terminal.write_all(prompt.as_bytes()),
+        // A process has no controlling terminal after `setsid` or `su -c`.
+        Err(_) => io::stderr().write_all(prompt.as_bytes()),
+    }
+}
+
+/// Shows `prompt` at the terminal, and reads a password there.
 fn ask_at_terminal(prompt: &str) -> io::Result<String> {
-    let line = quorate_platform::read_hidden_line(|| {
-        match File::options().write(true).open("/dev/tty") {
-            Ok(mut terminal) => terminal.write_all(prompt.as_bytes()),
-            // A process has no controlling terminal after `setsid` or `su -c`.
-            Err(_) => io::stderr().write_all(prompt.as_bytes()),
-        }
-    })?;
+    let line = quorate_platform::read_hidden_line(|| show_at_terminal(prompt))?;
     String::from_utf8(line).map_err(|_| {
         let text = "the password is not UTF-8; set the terminal to that encoding";
         io::Error::new(io::ErrorKind::InvalidData, text)
@@ -66,10 +69,10 @@ pub(crate) fn line_from_input() -> io::Result<String> {
 
 /// Whether a person can see a question and answer it.
 pub(crate) fn can_ask() -> bool {
-    io::stdin().is_terminal() && io::stderr().is_terminal()
+    io::stdin().is_terminal()
 }
 
-/// Asks a question on standard error. A command calls this unless it has got `--yes`.
+/// Asks a question at the terminal. A command calls this unless it has got `--yes`.
 ///
 /// # Errors
 /// There is no terminal, or the answer is not yes: exit code 7.
@@ -80,7 +83,7 @@ pub(crate) fn confirm(question: &str) -> Result<(), CliError> {
             "{question} There is no terminal to ask at, so confirm that with --yes."
         )));
     }
-    write!(io::stderr(), "{} [y/N] ", escape_controls(question))?;
+    show_at_terminal(&format!("{} [y/N] ", escape_controls(question)))?;
     let answer = line_from_input()?.trim().to_lowercase();
     if ["y", "yes"].contains(&answer.as_str()) {
         Ok(())

@@ -145,7 +145,7 @@ async fn values_cannot_control_the_terminal_except_as_etcdctl() {
 async fn delete_of_many_keys_asks_a_person_but_no_script() {
     let cluster = Cluster::single().await;
     run(&cluster, &format!("{WRITE_INPUT}; quorate import in")).await;
-    let line = "quorate del k --prefix; echo code=$?; quorate del k1 --prefix; \
+    let line = "quorate del k --prefix 2>errors; echo code=$?; quorate del k1 --prefix; \
                 echo 'del k2 --prefix' >script; quorate shell script; \
                 quorate del k30 --prefix --yes; quorate etcdctl del k3 --prefix";
     let mut terminal = Terminal::start(&cluster, 80, line);
