@@ -11,6 +11,7 @@ use quorate_proto::mvccpb::{Event, event::EventType};
 use quorate_tools::reason::Reason;
 use tokio::process::Command;
 
+use super::termination;
 use crate::cmd::support::{
     client::inherited::ChildEnvironment,
     error::{CliError, Kind, note},
@@ -32,13 +33,11 @@ pub(crate) async fn run(
     };
     let mut child = Command::new(program);
     inherited.apply(&mut child);
-    let status = child
+    child
         .args(args)
         .envs(variables(revision, event))
-        .stdin(Stdio::null())
-        .status()
-        .await;
-    let problem = match status {
+        .stdin(Stdio::null());
+    let problem = match termination::run(&mut child).await {
         Ok(status) if status.success() => return Ok(()),
         Ok(status) => status.to_string(),
         Err(error) => error.to_string(),

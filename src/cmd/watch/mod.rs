@@ -4,11 +4,12 @@
 //!   lines.
 //! - [`Watcher`](quorate_client::watcher::Watcher) keeps the watches alive when connections are lost.
 //! - [`read_ahead`] takes the events while the output or the command is slow.
-//! - [`exec`] runs the command for an event.
+//! - [`exec`] runs the command for an event, and [`termination`] ends it with this process.
 
 mod args;
 mod exec;
 mod read_ahead;
+mod termination;
 
 use std::{
     env,

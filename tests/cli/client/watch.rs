@@ -1,5 +1,6 @@
 //! `watch`: reconnecting, running a command, interactive mode, exit codes.
 
+use rustix::process::Signal;
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     time::timeout,
@@ -78,6 +79,24 @@ async fn watch_runs_a_command_for_each_event() {
         lines.contains(&r#"3 "DELETE" "k" """#.to_owned()),
         "{lines:?}"
     );
+}
+
+/// Regression: the command continued without the watch.
+#[tokio::test]
+async fn sigterm_ends_the_command_and_its_processes() {
+    let cluster = Cluster::single().await;
+    let endpoints = cluster.endpoints();
+    stdout(&mut etcdctl(&endpoints, &["put", "k", "v"])).await;
+    let waiting = "sh -c 'echo started; exec sleep 100'; echo survived";
+    // With the second command, the watch gets the signal between two events or just before.
+    for script in [waiting, "echo started"] {
+        let args = ["watch", "k", "--rev=1", "--", "sh", "-c", script];
+        let mut watch = Running::start(&mut etcdctl(&endpoints, &args));
+        assert_eq!(watch.lines(4).await, ["PUT", "k", "v", "started"]);
+        watch.signal(Signal::TERM);
+        // The output ends when no process has it open.
+        assert_eq!(watch.finish().await, (Vec::new(), None));
+    }
 }
 
 #[tokio::test]
