@@ -50,7 +50,15 @@ impl Args {
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let authority = Authority::open(&self.dir)?;
         let certificates = self.select(&authority)?;
+        let is_first_list = !authority.has_list();
         let list = authority.revoke(&certificates)?;
+        if is_first_list {
+            note(format_args!(
+                "This list is new. If the members already use one, copy theirs over {}, and run \
+                 this command again.",
+                list.display()
+            ));
+        }
         for certificate in &certificates {
             output::line(&format!("Revoked {}", certificate.path.display()))?;
         }

@@ -6,6 +6,7 @@ use crate::common::{
     Cluster, ServerCommand,
     command::{Running, output, quorate},
     doctor::{assert_has, examine},
+    free_ports,
     issued::{self, cert},
     shell::run,
     wait_for, wait_until,
@@ -171,6 +172,47 @@ async fn revoked_client_is_refused_without_a_restart_and_gets_no_new_certificate
         ["root", "ann", "bob"].map(has_successor),
         [true, false, false]
     );
+}
+
+/// Regression: the next list lacked the earlier entries, so these certificates were valid again.
+#[tokio::test]
+async fn revocation_survives_the_loss_of_the_list() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    cert(
+        dir,
+        &["init", "a", "--client=ann", "--client=bob", "--client=root"],
+    )
+    .await;
+    let list = dir.join("revoked.crl");
+    let revoke = async |args: &[&str]| {
+        let mut revoke = quorate(&[], &["cert", "revoke", "--dir=."]);
+        let done = output(revoke.args(args).current_dir(dir)).await;
+        String::from_utf8(done.stderr).unwrap()
+    };
+    let is_listed = |name: &str| {
+        let pem = fs::read(dir.join(format!("client-{name}.pem"))).unwrap();
+        let (_, pem) = x509_parser::pem::parse_x509_pem(&pem).unwrap();
+        let certificate = pem.parse_x509().unwrap();
+        let serial = certificate.raw_serial();
+        let list = fs::read(&list).unwrap();
+        list.windows(serial.len()).any(|bytes| bytes == serial)
+    };
+    // Nothing listens on this port.
+    let nowhere = format!("--endpoints=127.0.0.1:{}", free_ports(1)[0]);
+
+    let first_report = revoke(&[]).await;
+    let empty = fs::read(&list).unwrap();
+    revoke(&["--client=ann", &nowhere]).await;
+    fs::remove_file(&list).unwrap();
+    let later_report = revoke(&["--client=bob", &nowhere]).await;
+    assert_eq!(["ann", "bob", "root"].map(is_listed), [true, true, false]);
+
+    fs::write(&list, empty).unwrap();
+    revoke(&[]).await;
+    assert_eq!(["ann", "bob"].map(is_listed), [true, true]);
+    let is_new = |report: String| report.contains("This list is new");
+    assert_eq!([first_report, later_report].map(is_new), [true, false]);
 }
 
 #[tokio::test]

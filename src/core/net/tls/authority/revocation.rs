@@ -2,6 +2,9 @@
 //!
 //! It is written in DER, the only form that etcd 3.6 and later read. It is valid for as long as the
 //! authority, so it needs no renewal.
+//!
+//! The folder has a second copy. So the next list keeps all entries, even if the first copy was
+//! moved to a member, deleted, or replaced by an older one.
 
 use std::{
     collections::BTreeMap,
@@ -18,6 +21,8 @@ use crate::tls::revoked::list_digest;
 
 /// The name of the list in the folder of its authority.
 pub const REVOCATION_LIST: &str = "revoked.crl";
+/// The name of its second copy.
+const SECOND_COPY: &str = "ca.revoked";
 
 /// When each serial number was revoked.
 pub(super) type Revocations = BTreeMap<Vec<u8>, OffsetDateTime>;
@@ -35,7 +40,7 @@ impl Authority {
         let lock = fs::File::open(&key).map_err(at(&key))?;
         lock.lock().map_err(at(&key))?;
 
-        let mut revocations = self.revocations()?.unwrap_or_default();
+        let mut revocations = self.revocations()?;
         for certificate in certificates {
             revocations
                 .entry(certificate.serial.clone())
@@ -56,9 +61,18 @@ impl Authority {
             revoked_certs: entries.collect(),
             key_identifier_method: KeyIdMethod::Sha256,
         };
-        let path = self.dir.join(REVOCATION_LIST);
-        replace(&path, list.signed_by(&self.issuer)?.der()).map_err(at(&path))?;
-        Ok(path)
+        let signed = list.signed_by(&self.issuer)?;
+        for name in [SECOND_COPY, REVOCATION_LIST] {
+            let path = self.dir.join(name);
+            replace(&path, signed.der()).map_err(at(&path))?;
+        }
+        Ok(self.dir.join(REVOCATION_LIST))
+    }
+
+    /// Whether its folder has a revocation list, or the second copy of one.
+    pub fn has_list(&self) -> bool {
+        let exists = |name| self.dir.join(name).exists();
+        exists(REVOCATION_LIST) || exists(SECOND_COPY)
     }
 
     /// Returns the digest by which a member reports that it uses the present revocation list.
@@ -66,14 +80,21 @@ impl Authority {
     /// # Errors
     /// If the list cannot be read, or is not of this authority.
     pub fn list_digest(&self) -> Result<String> {
-        Ok(list_digest(self.revocations()?.unwrap_or_default().keys()))
+        Ok(list_digest(self.revocations()?.keys()))
     }
 
-    /// Reads the revocation list. Returns `None` if there is none.
-    pub(super) fn revocations(&self) -> Result<Option<Revocations>> {
-        let path = self.dir.join(REVOCATION_LIST);
+    /// Returns the entries of both copies of the list.
+    pub(super) fn revocations(&self) -> Result<Revocations> {
+        let mut revocations = self.read_list(REVOCATION_LIST)?;
+        revocations.extend(self.read_list(SECOND_COPY)?);
+        Ok(revocations)
+    }
+
+    /// Reads a copy of the list. A missing one has no entries.
+    fn read_list(&self, name: &str) -> Result<Revocations> {
+        let path = self.dir.join(name);
         let bytes = match fs::read(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Revocations::new()),
             read => read.map_err(at(&path))?,
         };
         let foreign = || AuthorityError::ForeignList(path.clone());
@@ -91,7 +112,7 @@ impl Authority {
                 entry.revocation_date.to_datetime(),
             )
         });
-        Ok(Some(entries.collect()))
+        Ok(entries.collect())
     }
 }
 

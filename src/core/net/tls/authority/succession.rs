@@ -56,7 +56,7 @@ impl Authority {
 
     /// Returns the newest certificate of each subject by its title, unless it is revoked.
     fn current(&self) -> Result<BTreeMap<String, Issued>> {
-        let revoked = self.revocations()?.unwrap_or_default();
+        let revoked = self.revocations()?;
         let mut all = self.unexpired()?;
         all.sort_by_cached_key(Issued::title_and_number);
         let mut newest = BTreeMap::new();
