@@ -32,6 +32,8 @@ mod apply;
 mod auth;
 mod backup;
 mod client;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+mod clocks;
 mod commands;
 #[expect(dead_code, reason = "each suite uses only a part of the helpers")]
 mod common;

@@ -104,6 +104,8 @@ pub(crate) struct Plan {
     pub compact_permille: u32,
     /// The history that automatic compaction keeps.
     pub retention: Option<Nanos>,
+    /// Whether at most one wall clock is wrong at a time, and the recorded times are checked.
+    pub checks_times: bool,
     /// The space quota; negative for none.
     pub quota_bytes: i64,
     pub traffic: Traffic,
@@ -211,6 +213,7 @@ impl Plan {
             drift_ppm_max: random.pick(&[0, 500]),
             compact_permille: random.pick(&[0, 5, 30]),
             retention: None,
+            checks_times: false,
             quota_bytes: -1,
             traffic: random.pick(&[
                 Traffic::Mixed,
@@ -265,6 +268,10 @@ impl Plan {
             self.users = 0;
             self.retention = None;
             scenario.apply_to(self);
+        }
+        if self.checks_times {
+            self.members = [1, 2, 3, 5][options.seed as usize % 4];
+            self.has_witness = self.members == 2;
         }
         if self.operators == 0 || options.without.contains(&Kind::Members) {
             self.operators = 0;

@@ -91,10 +91,13 @@ pub enum Scenario {
     /// Not an etcd bug: two or four members have a witness. All faults happen, and in some runs the
     /// members change.
     Witness,
+    /// Not an etcd bug: one wall clock is hours or years off, while members restart more often than
+    /// the retention. The seed selects one member, two with a witness, three or five.
+    Clocks,
 }
 
 impl Scenario {
-    pub(crate) const ALL: [Self; 32] = [
+    pub(crate) const ALL: [Self; 33] = [
         Self::Issue13766,
         Self::Issue14370,
         Self::Issue14685,
@@ -127,6 +130,7 @@ impl Scenario {
         Self::Locks,
         Self::WatchCache,
         Self::Witness,
+        Self::Clocks,
     ];
 
     /// Returns the name on the command line.
@@ -164,6 +168,7 @@ impl Scenario {
             Self::Locks => "locks",
             Self::WatchCache => "watch-cache",
             Self::Witness => "witness",
+            Self::Clocks => "clocks",
         }
     }
 
@@ -202,6 +207,7 @@ impl Scenario {
             Self::Locks => &["won after giving up"],
             Self::WatchCache => &["get waited for progress"],
             Self::Witness => &["stale member campaigns"],
+            Self::Clocks => &["compacted by recorded times"],
         }
     }
 
@@ -524,6 +530,27 @@ impl Scenario {
                 plan.restart = MILLIS..3 * SECONDS;
                 plan.pause = 20 * MILLIS..3 * SECONDS;
                 plan.fault_time = plan.fault_time.max(12 * SECONDS);
+            }
+            Self::Clocks => {
+                plan.checks_times = true;
+                plan.retention = Some(12 * SECONDS);
+                plan.compact_permille = 0;
+                plan.traffic = Traffic::Writes;
+                plan.clients = 2;
+                plan.watchers = 0;
+                plan.strict_reconfig = false;
+                plan.weights = vec![
+                    (4, Kind::WallClock),
+                    (3, Kind::CrashAll),
+                    (1, Kind::Crash),
+                    (1, Kind::Transfer),
+                    (1, Kind::Suspend),
+                ];
+                plan.think_time = 50 * MILLIS..900 * MILLIS;
+                plan.fault_pause = 500 * MILLIS..3 * SECONDS;
+                plan.restart = MILLIS..SECONDS;
+                plan.pause = 20 * MILLIS..2 * SECONDS;
+                plan.fault_time = 25 * SECONDS;
             }
             Self::SplitVotes => {
                 plan.members = 3;

@@ -110,6 +110,12 @@ fn full_space_quota_is_freed_while_hashes_are_compared() {
     assert!((1..10).any(has_both_events));
 }
 
+/// Four seeds cover the four sizes of cluster.
+#[test]
+fn wrong_clock_spoils_no_times_and_hastens_no_compaction() {
+    assert_no_findings(seeds(0, 4), Some(Scenario::Clocks));
+}
+
 #[test]
 #[ignore = "a long search, which `.ci/run --full` runs"]
 fn more_random_runs_have_no_findings() {

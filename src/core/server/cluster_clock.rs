@@ -101,7 +101,9 @@ impl ClusterClock {
     fn median_of_voters(&self) -> Reading {
         let at = self.clock.now();
         let own = self.clock.unix_millis();
-        let known = self.millis().unwrap_or_else(|| 0); // RECORDED
+        let known = self
+            .millis()
+            .unwrap_or_else(|| self.state.origins.last_millis());
         let members = self.state.members.read();
         let mut reports = self.reports.lock();
         reports.retain(|id, _| members.get(*id).is_some());

@@ -390,10 +390,25 @@ fn clocks(members: &[Facts]) -> Verdict {
         .iter()
         .map(|(name, offset)| format!("{name} {:+.1} s", offset.least.midpoint(offset.most)))
         .collect();
+    // The clock of this machine has a vote too, which decides between two members.
+    let is_wrong = |own: ClockOffset| {
+        let differs = |other: &&ClockOffset| largest_skew(&[own, **other]) >= SKEW_WARNING;
+        clocks.iter().filter(differs).count() * 2 >= clocks.len()
+    };
+    let wrong = offsets.iter().filter(|(_, offset)| is_wrong(*offset));
+    let wrong: Vec<_> = wrong.map(|(name, _)| *name).collect();
+    let machines = if wrong.is_empty() {
+        "all members".to_owned()
+    } else {
+        wrong.join(", ")
+    };
     Verdict::ok(format!("compared with this machine: {}", each.join(", ")))
         .warning_if(
             between >= SKEW_WARNING,
-            "Synchronize the clocks with NTP: certificates and tokens depend on them.",
+            &format!(
+                "Synchronize the clock of {machines} with NTP: certificates, tokens and the times \
+                 of revisions depend on it."
+            ),
         )
         .note("The members agree with each other. Check the clock of this machine.")
 }

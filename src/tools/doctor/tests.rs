@@ -539,6 +539,21 @@ fn remedy_for_the_space_quota_names_the_cause() {
 }
 
 #[test]
+fn member_with_a_wrong_clock_is_named() {
+    for size in [2, 3, 5] {
+        let mut members = etcd(size);
+        members[1].clock_offset = Some(ClockOffset {
+            least: 3600.0,
+            most: 3600.1,
+        });
+        let findings = diagnose(&mut view(&members), &members);
+        let clocks = findings.into_iter().find(|it| it.check == "clocks");
+        let remedy = clocks.unwrap().verdict.remedy.unwrap();
+        assert!(remedy.contains("the clock of m2 with"), "{remedy}");
+    }
+}
+
+#[test]
 fn damaged_data_and_a_member_that_fails_during_the_run_are_reported() {
     assert_eq!(
         problems(|member| member.hash = Some(Err("code = DataLoss desc = damaged row".into()))),

@@ -70,6 +70,9 @@ impl Cluster {
                     .log(self.now, || "all faults are repaired".into());
                 self.phase = Phase::Healed;
                 self.repair_network();
+                if self.plan.checks_times {
+                    self.correct_wall_clocks();
+                }
                 for at in 0..self.members.len() {
                     self.disk_slowdown[at] = 1;
                     self.stalled_until[at] = 0;
@@ -179,6 +182,7 @@ impl Cluster {
         self.compare_origins(&current);
         self.check_quotas(&current);
         self.check_alarms(&current);
+        self.compare_times(&current);
         self.check_etcd_mode(&current);
         for at in current {
             let member = &self.members[at];

@@ -14,6 +14,7 @@
 //! | `operator` | membership changes |
 //! | `witness` | the witness and its faults; preferred leaders |
 //! | `nemesis`, `leader_isolation`, `lost_quorum`, `pauses`, `double_faults` | faults |
+//! | `times` | wrong wall clocks; the times of revisions, and automatic compaction |
 //! | `ending` | repair of all faults, and the final checks |
 
 mod clients;
@@ -33,6 +34,7 @@ mod quotas;
 mod repairs;
 mod space;
 mod steps;
+mod times;
 mod users;
 mod watchers;
 mod witness;
@@ -55,6 +57,7 @@ use self::{
 };
 use super::{
     applied_log::AppliedLog,
+    faults::Kind,
     member::{Member, MemberOptions, Process, UsersOptions},
     network::{Nanos, Network},
     plan::{MILLIS, Options, Plan, SECONDS},
@@ -135,6 +138,7 @@ pub(crate) struct Cluster {
     /// The single fault of a run that checks pauses.
     outage: Option<pauses::Outage>,
     pause_meter: double_faults::PauseMeter,
+    times: times::TrueTimes,
     /// Members that were told to stop.
     stopping: Vec<bool>,
     /// Members with an injected fault that stops them. Others must not stop.
@@ -239,6 +243,7 @@ impl Cluster {
             stalled_until: vec![0; machines],
             outage: None,
             pause_meter: double_faults::PauseMeter::default(),
+            times: times::TrueTimes::default(),
             stopping: vec![false; machines],
             expects_failure: vec![false; machines],
             members,
@@ -288,6 +293,10 @@ impl Cluster {
 
     /// Starts the members and schedules the first event of each client, operator and fault.
     fn begin(&mut self) {
+        if self.plan.checks_times {
+            let at = self.victim();
+            self.fault_happens(Kind::WallClock, |cluster| cluster.set_wall_clock(at));
+        }
         for member in 0..self.members.len() {
             self.start(member);
         }

@@ -246,13 +246,6 @@ impl Cluster {
         )
     }
 
-    fn set_wall_clock(&mut self, at: usize) -> String {
-        let most = self.fault_random.pick(&[10, 2_000, 100_000, 86_400_000]);
-        let jump = self.fault_random.within(0..2 * most).cast_signed() - most.cast_signed();
-        self.members[at].time.wall_ahead_millis += jump;
-        format!("the wall clock of member {} jumps by {jump} ms", at + 1)
-    }
-
     fn transfer_leadership(&mut self, at: usize) -> String {
         let to = self.fault_random.pick(&self.in_use());
         if let Some(process) = &self.members[at].process {

@@ -181,6 +181,7 @@ impl Cluster {
     /// Collects the output of a member after a step, checks its state and schedules its next steps.
     pub(super) fn settle(&mut self, at: usize) {
         self.recorder.check_member(&mut self.members[at], self.now);
+        self.check_new_times(at);
         let Some(process) = &mut self.members[at].process else {
             return;
         };

@@ -84,7 +84,8 @@ impl Cluster {
         let Some(witness) = self.witness.process.as_mut().filter(|_| is_addressed) else {
             return;
         };
-        witness.unix_millis = WALL_ORIGIN_MILLIS.cast_unsigned() + self.now / MILLIS;
+        let wall_origin = WALL_ORIGIN_MILLIS + self.members[at].time.wall_ahead_millis;
+        witness.unix_millis = wall_origin.cast_unsigned() + self.now / MILLIS;
         let stepped = witness.step(message);
         if witness.state() != self.witness.saved && self.stalled_until[at] > self.now {
             // It handles no further input until the sync ends.

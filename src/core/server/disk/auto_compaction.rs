@@ -1,10 +1,22 @@
 //! Automatic compaction on the leader, by time or by number of revisions.
+//!
+//! By time, no wall clock may make history seem older than it is:
+//!
+//! | the leader has run | the age of a revision comes from |
+//! |---|---|
+//! | for the whole retention | its own samples of the revision, by its monotonic clock |
+//! | for less | the recorded times without their jumps, if the cluster records times |
 
-use std::{collections::VecDeque, time::Duration};
+use std::{
+    collections::VecDeque,
+    time::{Duration, Instant},
+};
 
 use quorate_config::AutoCompaction;
 use quorate_proto::etcdserverpb::CompactionRequest;
-use quorate_state::{apply::Command, refusal::Refusal};
+use quorate_state::{
+    apply::Command, history::time::STEP_MILLIS_MAX, membership::Feature, refusal::Refusal,
+};
 
 use crate::{handle::ServerHandle, rounds::Rounds};
 
@@ -16,22 +28,24 @@ const REVISION_INTERVAL: Duration = Duration::from_secs(300);
 const SAMPLES_PER_INTERVAL: u32 = 10;
 /// Compactions by time are at most this far apart.
 const INTERVAL_MAX: Duration = Duration::from_secs(3600);
-/// Limits the memory of the samples. It is reached with a period of about 11 years.
-const SAMPLES_MAX: u128 = 1_000_000;
+/// After this time without an entry, the next round records the time. Rounds are at most as far
+/// apart, so the step stays below [`STEP_MILLIS_MAX`].
+const IDLE_MILLIS_MAX: u64 = STEP_MILLIS_MAX / 3;
 
-/// Returns the time between two samples of the revision. `None` without automatic compaction.
-pub fn sample_interval(server: &ServerHandle) -> Option<Duration> {
+/// Returns the time between two rounds. `None` without automatic compaction.
+pub fn round_interval(server: &ServerHandle) -> Option<Duration> {
     Some(match server.config.auto_compaction? {
-        AutoCompaction::Periodic(period) => sample_interval_for(period),
+        AutoCompaction::Periodic(period) => {
+            sample_interval(period).min(Duration::from_millis(IDLE_MILLIS_MAX))
+        }
         AutoCompaction::Revision(_) => REVISION_INTERVAL,
     })
 }
 
 /// Compacts as configured. Other members sample revisions too, but only the leader compacts.
 ///
-/// By time, as in etcd 3.7: the revision is sampled every `min(period, 1 h) / 10`. The first
-/// compaction happens after `period`, the next ones every `min(period, 1 h)`. Each compacts to the
-/// revision sampled `period` ago.
+/// By time, as in etcd 3.7, a compaction happens every `min(period, 1 h)`, to the revision that was
+/// current `period` ago.
 pub async fn compact_automatically(server: &ServerHandle, rounds: Rounds) {
     match server.config.auto_compaction {
         Some(AutoCompaction::Periodic(period)) => by_time(server, rounds, period).await,
@@ -40,30 +54,80 @@ pub async fn compact_automatically(server: &ServerHandle, rounds: Rounds) {
     }
 }
 
-fn sample_interval_for(period: Duration) -> Duration {
+fn sample_interval(period: Duration) -> Duration {
     (period.min(INTERVAL_MAX) / SAMPLES_PER_INTERVAL).max(Duration::from_millis(1))
 }
 
 /// Keeps the history of the last `period`.
 async fn by_time(server: &ServerHandle, rounds: Rounds, period: Duration) {
-    let samples_in_period = period.as_nanos() / sample_interval_for(period).as_nanos();
-    let samples_kept = samples_in_period.clamp(1, SAMPLES_MAX) as usize;
-    let mut samples = VecDeque::new();
-    let mut compacted = 0;
-    let mut samples_until_next = samples_kept;
+    let mut samples = Samples {
+        period,
+        taken: VecDeque::new(),
+    };
+    let mut next_compaction = server.clock.now();
     loop {
+        let current = server.state.store.current_revision();
+        let now = server.clock.now();
+        let sampled = samples.update(now, current);
+        let compacted = server.state.store.compact_revision();
+        if server.is_leader() && compacted < current {
+            if now >= next_compaction
+                && let Some(target) = sampled.or_else(|| recorded_before(server, period))
+                && target > compacted
+                && compact(server, target).await
+            {
+                next_compaction = now + period.min(INTERVAL_MAX);
+            }
+            record_idle_time(server).await;
+        }
         rounds.wait().await;
-        samples.push_back(server.state.store.current_revision());
-        if samples.len() > samples_kept {
-            samples.pop_front();
+    }
+}
+
+/// The revisions that this process has seen within the last `period`, and one before it. A year has
+/// 87,600 of them.
+struct Samples {
+    period: Duration,
+    taken: VecDeque<(Instant, i64)>,
+}
+
+impl Samples {
+    /// Takes a sample if one is due. Returns the newest revision that was sampled `period` ago.
+    fn update(&mut self, now: Instant, current: i64) -> Option<i64> {
+        let is_due = |(at, _): &(Instant, i64)| now - *at >= sample_interval(self.period);
+        if self.taken.back().is_none_or(is_due) {
+            self.taken.push_back((now, current));
         }
-        samples_until_next = samples_until_next.saturating_sub(1);
-        let target = samples[0];
-        let is_due = samples_until_next == 0 && server.is_leader();
-        if is_due && (target == compacted || compact(server, target).await) {
-            compacted = target;
-            samples_until_next = SAMPLES_PER_INTERVAL as usize;
-        }
+        let old = self
+            .taken
+            .partition_point(|(at, _)| now - *at >= self.period);
+        self.taken.drain(..old.checked_sub(1)?);
+        self.taken.front().map(|(_, revision)| *revision)
+    }
+}
+
+/// Returns the newest revision that is `period` old by the recorded times.
+fn recorded_before(server: &ServerHandle, period: Duration) -> Option<i64> {
+    let age_millis = u64::try_from(period.as_millis()).ok()?;
+    let origins = &server.state.origins;
+    let found = origins.find_by_age(age_millis, server.cluster_millis());
+    found.unwrap_or_else(|error| {
+        (server.on_fault)(error.to_string());
+        None
+    })
+}
+
+/// Proposes an empty entry if the cluster is idle. Otherwise the idle time would look like a jump of
+/// the clock, and would not count after a restart.
+async fn record_idle_time(server: &ServerHandle) {
+    let records_times = server.state.members.read().has(Feature::History);
+    let last_millis = server.state.origins.last_millis();
+    let is_idle = server.cluster_millis().abs_diff(last_millis) >= IDLE_MILLIS_MAX;
+    if records_times
+        && is_idle
+        && let Err(error) = server.propose_without_effect().await
+    {
+        tracing::debug!(%error, "cannot record the time");
     }
 }
 
@@ -80,8 +144,8 @@ async fn by_revision(server: &ServerHandle, rounds: Rounds, keep: i64) {
     }
 }
 
-/// Returns whether history below `revision` is compacted. A failed compaction is retried at the
-/// next sample.
+/// Returns whether history below `revision` is compacted. A failed compaction is retried in the
+/// next round.
 async fn compact(server: &ServerHandle, revision: i64) -> bool {
     let request = CompactionRequest {
         revision,
@@ -133,7 +197,7 @@ mod tests {
         let mut parts = isolated_parts(MINUTE, Clock::Custom(simulated.clone()));
         parts.config.auto_compaction = Some(mode);
         let server = ServerHandle::new(parts);
-        let rounds = Rounds::new(&server, Role::Member, Period::Setting("", sample_interval));
+        let rounds = Rounds::new(&server, Role::Member, Period::Setting("", round_interval));
         let mut running = Box::pin(compact_automatically(&server, rounds.unwrap()));
         let mut run = || assert!(running.as_mut().now_or_never().is_none(), "it never ends");
         run();
@@ -178,11 +242,11 @@ mod tests {
         );
     }
 
-    /// Samples are taken every 6 minutes, the first one at revision 7.
+    /// The cluster records no times, as in etcd mode.
     #[test]
     fn compaction_by_time_keeps_the_history_of_the_period() {
         let hours = |hours: u32| AutoCompaction::Periodic(60 * hours * MINUTE);
-        assert_eq!(compactions(hours(1), 120), [(60, 7), (120, 67)]);
-        assert_eq!(compactions(hours(10), 660), [(600, 7), (660, 67)]);
+        assert_eq!(compactions(hours(1), 120), [(60, 1), (120, 61)]);
+        assert_eq!(compactions(hours(10), 660), [(600, 1), (660, 61)]);
     }
 }

@@ -13,7 +13,7 @@ use quorate_server::{
     commit_check::check_commits,
     corruption::{compare_all_data, compare_changes, stop_if_excluded},
     disk::{
-        auto_compaction::{compact_automatically, sample_interval},
+        auto_compaction::{compact_automatically, round_interval},
         space::{disarm_nospace, warn_of_short_space},
     },
     follow_memory,
@@ -99,7 +99,7 @@ jobs! {
         "renews the tokens in use; the leader deletes expired ones";
 
     "compaction": Member, COMPACTION_PERIOD, compact_automatically(Server),
-        "samples the revision; the leader compacts";
+        "samples the revision; the leader compacts, and records idle time";
     "space warning": Serving, Second, warn_of_short_space(Server),
         "logs that the space quota or the disk is nearly full";
     "end of NOSPACE": Serving, Second, disarm_nospace(Server),
@@ -133,7 +133,7 @@ jobs! {
 const TOKEN_PERIOD: Period = Setting("1/4 of `--auth-token-ttl`", |server| {
     Some(server.auth.token_expiry.interval())
 });
-const COMPACTION_PERIOD: Period = Setting("1/10 of the retention, at most 6 min", sample_interval);
+const COMPACTION_PERIOD: Period = Setting("1/10 of the retention, at most 10 s", round_interval);
 /// The comparison runs twice per interval, so that a difference is found within one interval.
 const CHANGES_PERIOD: Period = Setting("1/2 of `--compact-hash-check-time`", |server| {
     Some(server.config.hash_check_interval? / 2)

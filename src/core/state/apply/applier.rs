@@ -27,6 +27,7 @@ use super::{
 };
 use crate::{
     auth::{AuthCommand, Author, has_keys},
+    history::time::Position,
     membership::{FormatChange, MemberChange, Membership, Operation},
     mvcc::{RevisionChanges, RevisionRaise, WriteTxn, WriterDisk},
     refusal::Refusal,
@@ -219,6 +220,13 @@ impl Applier {
         let origins = Arc::clone(&self.state.origins);
         let _changing = origins.begin_change();
         let before = self.state.store.current_revision();
+        let at = Position {
+            index: entry.index,
+            revision: before + 1,
+        };
+        let stamped = origin
+            .as_ref()
+            .map(|stamp| (stamp, origins.advance_time(stamp.millis, at)));
         let mut done = self.command(command, author, *memory_limit, entry, reads)?;
         if done.outcome.is_err()
             && let Some(writes) = self.state.writes_despite_refusal(command)
@@ -240,9 +248,9 @@ impl Applier {
         } else if !matches!(command, Command::RaiseRevision(_)) {
             assert_eq!(added, 0, "a command that changes no key adds no revision");
         }
-        if let Some(stamp) = origin.as_ref().filter(|_| added > 0) {
+        if let Some((stamp, millis)) = stamped.filter(|_| added > 0) {
             let cause = command.cause(stamp.is_undo);
-            origins.add(before + added, stamp.millis, &stamp.requester, cause);
+            origins.add(before + added, millis, &stamp.requester, cause);
         }
 
         done.id = *id;

@@ -10,7 +10,7 @@
 //! | `head` | the number of the requester in this block × 16, plus 8 if there is a gap, plus the cause |
 //! | `requester` | an encoded `history.Requester`, only in the first entry with its number |
 //! | `gap` | the revisions without an origin since the previous entry, or the start of the block |
-//! | `millis` | the time since the previous entry, or since 1970 |
+//! | `millis` | the time since the previous entry, or since 1970; it wraps around after a step back |
 //! | `lease` | only if the cause is the end of a lease |
 //!
 //! Numbers are varints, so most entries have two or three bytes. The bytes depend only on the
@@ -63,8 +63,8 @@ impl BlockWriter {
         let start = block_of(entry.revision) * REVISIONS_PER_BLOCK;
         let (previous, previous_millis) = self.last.unwrap_or((start - 1, 0));
         assert!(
-            (start - 1..entry.revision).contains(&previous) && previous_millis <= entry.millis,
-            "the revisions and the times of a block ascend"
+            (start - 1..entry.revision).contains(&previous),
+            "the revisions of a block ascend"
         );
         let gap = (entry.revision - previous - 1).cast_unsigned();
         let known = self.requesters.get(entry.requester).copied();
@@ -84,7 +84,7 @@ impl BlockWriter {
         if gap > 0 {
             encode_varint(gap, out);
         }
-        encode_varint(entry.millis - previous_millis, out);
+        encode_varint(entry.millis.wrapping_sub(previous_millis), out);
         if has_lease(entry.cause) {
             encode_varint(entry.lease.cast_unsigned(), out);
         }
@@ -113,7 +113,7 @@ pub(super) fn decode(number: i64, mut bytes: &[u8]) -> Option<Vec<Entry<'_>>> {
         if block_of(revision) != number {
             return None;
         }
-        millis = millis.checked_add(varint(&mut bytes)?)?;
+        millis = millis.wrapping_add(varint(&mut bytes)?);
         let cause = Cause::try_from((head & CAUSE_MASK) as i32).ok()?;
         let lease = if has_lease(cause) {
             varint(&mut bytes)?.cast_signed()

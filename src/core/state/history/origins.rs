@@ -7,6 +7,9 @@
 //! | `'b' number(8)` | its entries |
 //! | `'s' number(8)` | its *start*: `revision(8) millis(8)` of the first entry |
 //!
+//! The row `'c'` has the [`Chronology`]. Blocks and starts have the times as they were stored, and
+//! each reader gets them corrected.
+//!
 //! Memory has all starts, which lead from a time to its block, and the last block. That is *open*:
 //! it goes to the generation only when it is complete, or the generation is closed. So a revision
 //! costs a few appended bytes, and the rows do not depend on when a member has flushed.
@@ -21,10 +24,14 @@ use prost::Message;
 use quorate_proto::history::{Cause, Origin, Requester};
 use quorate_storage::backend::{Backend, BackendError, Durable, Generation, Result, Table};
 
-use super::block::{self, BlockWriter, Entry, block_of};
+use super::{
+    block::{self, BlockWriter, Entry, block_of},
+    time::{Chronology, Position},
+};
 
 const BLOCK: u8 = b'b';
 const START: u8 = b's';
+const CHRONOLOGY: &[u8] = b"c";
 
 /// The origins of revisions. Apply changes them, and requests read them.
 pub struct Origins {
@@ -37,7 +44,7 @@ pub struct Origins {
 /// What is known about the blocks without reading one.
 #[derive(Default)]
 struct Blocks {
-    /// The first revision of each block, with its time. Both ascend.
+    /// The first revision of each block, with its stored time.
     starts: Vec<(i64, u64)>,
     /// The block of the last start.
     open: BlockWriter,
@@ -45,6 +52,9 @@ struct Blocks {
     is_changed: bool,
     /// A buffer for the encoded requester of the next entry.
     requester: Vec<u8>,
+    chronology: Chronology,
+    /// Whether `chronology` differs from its row.
+    is_chronology_changed: bool,
 }
 
 impl Origins {
@@ -108,12 +118,24 @@ impl Origins {
 
     /// Returns the first revision with an origin, and its time.
     pub fn oldest(&self) -> Option<(i64, u64)> {
-        self.blocks.read().starts.first().copied()
+        let blocks = self.blocks.read();
+        blocks.starts.first().map(|first| blocks.corrected(*first))
     }
 
     /// Returns the last revision with an origin, and its time.
     pub fn newest(&self) -> Option<(i64, u64)> {
-        self.blocks.read().open.last
+        let blocks = self.blocks.read();
+        blocks.open.last.map(|last| blocks.corrected(last))
+    }
+
+    /// Returns the stored time of the last entry with a stamp, or 0.
+    pub fn last_millis(&self) -> u64 {
+        self.blocks.read().chronology.last_millis()
+    }
+
+    /// Returns a copy of the chronology. It covers all times that were read before.
+    pub fn chronology(&self) -> Chronology {
+        self.blocks.read().chronology.clone()
     }
 
     /// Returns the known origins of ascending revisions. It may wait for the entry that is being
@@ -135,6 +157,10 @@ impl Origins {
                 }
             }
         }
+        let chronology = self.chronology();
+        for origin in &mut origins {
+            origin.millis = chronology.time_of_revision(origin.revision, origin.millis);
+        }
         Ok(origins)
     }
 
@@ -144,9 +170,33 @@ impl Origins {
     /// # Errors
     /// If the state file cannot be read, or a block in it is damaged.
     pub fn find(&self, millis: u64) -> Result<Option<i64>> {
+        self.find_last(|times, revision, stored| times.time_of_revision(revision, stored) <= millis)
+    }
+
+    /// Returns the newest revision that has at least this [age](Chronology::age_millis). It may be
+    /// a compacted one, or one from before the first origin.
+    ///
+    /// # Errors
+    /// If the state file cannot be read, or a block in it is damaged.
+    pub fn find_by_age(&self, age_millis: u64, now_millis: u64) -> Result<Option<i64>> {
+        let is_old = |times: &Chronology, revision, stored| {
+            times.age_millis(revision, stored, now_millis) >= age_millis
+        };
+        let found =
+            self.find_last(|times, revision, stored| is_old(times, revision, Some(stored)))?;
+        let times = &self.blocks.read().chronology;
+        let earlier = times.revision_before_first_stamp();
+        Ok(found.or(earlier.filter(|revision| is_old(times, *revision, None))))
+    }
+
+    /// Returns the last revision that `is_early` with its stored time, as are all before it.
+    fn find_last(&self, is_early: impl Fn(&Chronology, i64, u64) -> bool) -> Result<Option<i64>> {
         let number = {
-            let starts = &self.blocks.read().starts;
-            let later = starts.partition_point(|(_, time)| *time <= millis);
+            let Blocks {
+                starts, chronology, ..
+            } = &*self.blocks.read();
+            let later =
+                starts.partition_point(|(revision, time)| is_early(chronology, *revision, *time));
             match starts[..later].last() {
                 Some((revision, _)) => block_of(*revision),
                 None => return Ok(None),
@@ -154,8 +204,9 @@ impl Origins {
         };
         let bytes = self.block(number)?;
         let entries = decode(number, &bytes)?;
-        let found = entries.iter().rfind(|entry| entry.millis <= millis);
-        Ok(found.map(|entry| entry.revision))
+        let chronology = &self.blocks.read().chronology;
+        let later = entries.partition_point(|it| is_early(chronology, it.revision, it.millis));
+        Ok(entries[..later].last().map(|entry| entry.revision))
     }
 
     /// Adds an origin that another cluster has recorded, unless it is not after the newest one.
@@ -165,7 +216,12 @@ impl Origins {
             let unknown = Requester::default();
             let requester = origin.requester.as_ref().unwrap_or(&unknown);
             let why = (origin.cause(), origin.lease);
-            self.add(origin.revision, origin.millis, requester, why);
+            let at = Position {
+                index: 0,
+                revision: origin.revision,
+            };
+            let millis = self.advance_time(origin.millis, at);
+            self.add(origin.revision, millis, requester, why);
         }
     }
 
@@ -174,7 +230,14 @@ impl Origins {
         self.applying.lock()
     }
 
-    /// Adds the origin of a new revision. A time before that of the previous one is raised to it.
+    /// Takes the stamp of an entry, and returns the time to store for it.
+    pub(crate) fn advance_time(&self, stamp_millis: u64, at: Position) -> u64 {
+        let mut blocks = self.blocks.write();
+        blocks.is_chronology_changed = true;
+        blocks.chronology.advance(stamp_millis, at)
+    }
+
+    /// Adds the origin of a new revision, with the result of [`Self::advance_time`].
     pub(crate) fn add(
         &self,
         revision: i64,
@@ -188,7 +251,6 @@ impl Origins {
             last.is_none_or(|(last, _)| last < revision),
             "a new revision has no origin"
         );
-        let millis = last.map_or(millis, |(_, last)| last.max(millis));
         if last.is_none_or(|(last, _)| block_of(last) != block_of(revision)) {
             blocks.save(&self.backend.state().active);
             blocks.starts.push((revision, millis));
@@ -206,7 +268,8 @@ impl Origins {
         blocks.is_changed = true;
     }
 
-    /// Writes the open block to the active generation. This must precede each rotation.
+    /// Writes the open block and the chronology to the active generation. This must precede each
+    /// rotation.
     pub fn save(&self) {
         self.blocks.write().save(&self.backend.state().active);
     }
@@ -228,6 +291,8 @@ impl Origins {
 
         let out = &self.backend.state().active;
         let blocks = &mut *self.blocks.write();
+        blocks.chronology.forget_before(first);
+        blocks.is_chronology_changed = true;
         let later = blocks
             .starts
             .partition_point(|(revision, _)| block_of(*revision) <= number);
@@ -274,6 +339,10 @@ impl Blocks {
     fn load(backend: &Backend) -> Result<Self> {
         let disk = backend.state().durable.read()?;
         let mut blocks = Self::default();
+        if let Some(row) = disk.get(Table::Origin, CHRONOLOGY)? {
+            blocks.chronology = Chronology::decode(row)
+                .map_err(|_| BackendError::damaged(Table::Origin, CHRONOLOGY))?;
+        }
         for row in disk.scan(Table::Origin, &[START])? {
             let (key, value) = row?;
             let start = decode_start(value).filter(|it| key == row_key(START, block_of(it.0)));
@@ -290,7 +359,15 @@ impl Blocks {
         Ok(blocks)
     }
 
+    /// Replaces the stored time of a revision by the one to show.
+    fn corrected(&self, (revision, stored): (i64, u64)) -> (i64, u64) {
+        (revision, self.chronology.time_of_revision(revision, stored))
+    }
+
     fn save(&mut self, out: &Generation) {
+        if std::mem::take(&mut self.is_chronology_changed) {
+            out.put_small(Table::Origin, CHRONOLOGY, &self.chronology.encode_to_vec());
+        }
         if std::mem::take(&mut self.is_changed)
             && let Some(start) = self.starts.last()
         {

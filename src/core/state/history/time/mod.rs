@@ -150,6 +150,18 @@ impl Chronology {
         now.saturating_sub(then)
     }
 
+    /// Returns the newest revision that is older than all remembered stamps.
+    pub(super) fn revision_before_first_stamp(&self) -> Option<i64> {
+        let first = self.stretches.first()?;
+        Some(first.revision.saturating_sub(1))
+    }
+
+    /// Forgets what only the ages of revisions below `first` need.
+    pub(super) fn forget_before(&mut self, first: i64) {
+        let begun = self.stretches.partition_point(|it| it.revision <= first);
+        self.stretches.drain(..begun.saturating_sub(1));
+    }
+
     /// Corrects a time that was stored after the first `earlier` setbacks.
     fn correct(&self, stored_millis: u64, earlier: usize) -> u64 {
         let (earlier, later) = self.setbacks.split_at(earlier);
@@ -178,7 +190,7 @@ impl Setback {
             // The old clock would show times in the future.
             self.is_refuted = false;
         } else if !self.is_refuted && !self.is_confirmed {
-            let size = self.from_millis - self.to_millis;
+            let size = self.from_millis.abs_diff(self.to_millis);
             self.is_refuted = stamp.saturating_sub(last) >= size / 2;
             self.is_confirmed = !self.is_refuted;
         }
