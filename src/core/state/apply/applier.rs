@@ -221,7 +221,7 @@ impl Applier {
         let _changing = origins.begin_change();
         let before = self.state.store.current_revision();
         let at = Position {
-            index: entry.index,
+            event: 0,
             revision: before + 1,
         };
         let stamped = origin

@@ -216,11 +216,13 @@ impl Origins {
             let unknown = Requester::default();
             let requester = origin.requester.as_ref().unwrap_or(&unknown);
             let why = (origin.cause(), origin.lease);
+            // A step back would need the number of an event. The next stamp corrects a later time.
+            let stamp = origin.millis.max(self.last_millis());
             let at = Position {
-                index: 0,
+                event: 0,
                 revision: origin.revision,
             };
-            let millis = self.advance_time(origin.millis, at);
+            let millis = self.advance_time(stamp, at);
             self.add(origin.revision, millis, requester, why);
         }
     }

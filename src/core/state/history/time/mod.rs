@@ -31,8 +31,8 @@ const JUMPS_MAX: usize = 1000;
 /// The place of an entry in the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
-    /// Its index in the log.
-    pub index: u64,
+    /// The number of the next event of the cluster.
+    pub event: u64,
     /// The revision that it makes, if it makes one: the current revision plus one.
     pub revision: i64,
 }
@@ -54,7 +54,7 @@ pub struct Chronology {
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 struct Setback {
     #[prost(uint64, tag = "1")]
-    index: u64,
+    event: u64,
     #[prost(int64, tag = "2")]
     revision: i64,
     #[prost(uint64, tag = "3")]
@@ -95,7 +95,7 @@ impl Chronology {
         }
         if stamp < last {
             let setback = Setback {
-                index: at.index,
+                event: at.event,
                 revision: at.revision,
                 from_millis: last,
                 to_millis: stamp,
@@ -126,9 +126,9 @@ impl Chronology {
         self.correct(stored_millis, earlier)
     }
 
-    /// Returns the time to show for the entry at `index`. It never falls from one entry to the next.
-    pub fn time_of_entry(&self, index: u64, stored_millis: u64) -> u64 {
-        let earlier = self.setbacks.partition_point(|it| it.index <= index);
+    /// Returns the time to show for an event. It never falls from one event to the next.
+    pub fn time_of_event(&self, number: u64, stored_millis: u64) -> u64 {
+        let earlier = self.setbacks.partition_point(|it| it.event <= number);
         self.correct(stored_millis, earlier)
     }
 

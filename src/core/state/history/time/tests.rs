@@ -9,7 +9,7 @@ const HOUR: u64 = 3600 * SECOND;
 const YEAR: u64 = 365 * 24 * HOUR;
 const START: u64 = 57 * YEAR;
 
-/// A history in which each entry makes a revision. Both count from 0.
+/// A history in which each entry makes a revision and an event. Both count from 0.
 #[derive(Default)]
 struct History {
     chronology: Chronology,
@@ -26,17 +26,17 @@ impl History {
     }
 
     fn write(&mut self, stamp: u64) {
-        let index = self.stored.len() as u64;
-        let revision = index.cast_signed();
-        let at = Position { index, revision };
+        let event = self.stored.len() as u64;
+        let revision = event.cast_signed();
+        let at = Position { event, revision };
         self.stored.push(self.chronology.advance(stamp, at));
     }
 
     fn shown(&self) -> Vec<u64> {
         let shown = |(revision, stored): (i64, &u64)| {
             let time = self.chronology.time_of_revision(revision, *stored);
-            let index = revision.cast_unsigned();
-            assert_eq!(self.chronology.time_of_entry(index, *stored), time);
+            let event = revision.cast_unsigned();
+            assert_eq!(self.chronology.time_of_event(event, *stored), time);
             time
         };
         (0..).zip(&self.stored).map(shown).collect()
