@@ -133,14 +133,19 @@ impl ServerHandle {
         }
     }
 
-    /// Returns the time of the cluster in milliseconds since 1970. It is 0 while this member has
-    /// not heard of a leader since its start.
+    /// Returns the time of the cluster in milliseconds since 1970, or else that of this member.
     pub fn cluster_millis(&self) -> u64 {
+        let known = self.known_cluster_millis();
+        known.unwrap_or_else(|| self.clock.unix_millis())
+    }
+
+    /// Returns the time of the cluster, unless this member has not yet heard from a leader.
+    pub(crate) fn known_cluster_millis(&self) -> Option<u64> {
         if self.node.status().is_alone {
             // Without heartbeats, the announced time would not follow a correction of the clock.
-            return self.clock.unix_millis();
+            return Some(self.clock.unix_millis());
         }
-        self.cluster_clock.millis().unwrap_or(0)
+        self.cluster_clock.millis()
     }
 
     /// The ids of all voters, including a witness.

@@ -182,7 +182,7 @@ impl ServerHandle {
         let client = writer.client;
         let (certificate, host) = client.map_or(("", ""), |it| (&*it.certificate, &*it.host));
         Some(Stamp {
-            millis: self.cluster_millis(),
+            millis: self.known_cluster_millis().unwrap_or(0),
             requester: requester(user, certificate, host),
             is_undo: writer.is_undo,
         })

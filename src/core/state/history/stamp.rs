@@ -8,7 +8,7 @@ pub const NAME_BYTES_MAX: usize = 128;
 /// When a command was proposed, and for whom.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct Stamp {
-    /// The time of the cluster on the proposing member, in milliseconds since 1970.
+    /// The time of the cluster on the proposing member, in milliseconds since 1970. 0 if unknown.
     #[prost(uint64, tag = "1")]
     pub millis: u64,
     /// Empty for the commands of the members themselves.
