@@ -45,7 +45,7 @@ impl Reading {
 }
 
 impl ClusterClock {
-    pub fn new(clock: Clock, state: SharedState) -> Self {
+    pub(crate) fn new(clock: Clock, state: SharedState) -> Self {
         Self {
             clock,
             state,
@@ -55,7 +55,7 @@ impl ClusterClock {
     }
 
     /// Returns the time of the cluster, or `None` before the first message of a leader.
-    pub fn millis(&self) -> Option<u64> {
+    pub(crate) fn millis(&self) -> Option<u64> {
         let announced = (*self.announced.lock())?.millis_at(self.clock.now());
         let own = self.clock.unix_millis();
         let agrees = own.abs_diff(announced) <= AGREEMENT_MILLIS;
@@ -63,7 +63,7 @@ impl ClusterClock {
     }
 
     /// Notes the times in incoming `messages`.
-    pub fn receive(&self, messages: &[wire::Message]) {
+    pub(crate) fn receive(&self, messages: &[wire::Message]) {
         for message in messages.iter().filter(|sent| sent.clock_millis != 0) {
             let reading = || Reading {
                 millis: message.clock_millis,
@@ -83,7 +83,7 @@ impl ClusterClock {
 
     /// Attaches times to the outgoing messages. A leader first decides the time again, at its
     /// election and at each heartbeat.
-    pub fn send(&self, effects: &mut Effects) {
+    pub(crate) fn send(&self, effects: &mut Effects) {
         let is_elected = effects.leadership.is_some_and(|it| it.is_self);
         if is_elected || effects.send.iter().any(|sent| sent.r#type == HEARTBEAT) {
             let decided = self.median_of_voters();
