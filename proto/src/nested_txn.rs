@@ -5,10 +5,7 @@
 use prost::{
     DecodeError, Message,
     bytes::Bytes,
-    encoding::{
-        DecodeContext, WireType, decode_key, decode_varint, encode_key, encode_varint,
-        encoded_len_varint, message, skip_field,
-    },
+    encoding::{WireType, encode_key, encode_varint, encoded_len_varint, message},
 };
 
 use crate::etcdserverpb::{
@@ -34,40 +31,6 @@ pub fn decode_txn(body: Bytes) -> Result<TxnRequest, DecodeError> {
 /// If it is malformed, or far deeper than [`TXN_LEVELS_MAX`].
 pub fn decode_txn_response(body: Bytes) -> Result<TxnResponse, DecodeError> {
     TxnResponse::decode(body.clone()).or_else(|_| decode_deep_response(body, TXN_LEVELS_MAX))
-}
-
-/// Counts the compares and operations at all levels of an encoded transaction, without decoding it.
-/// Each takes at least two bytes. The count ends where the decoder would fail.
-pub fn count_elements(txn: &[u8]) -> usize {
-    count_in_levels(txn, 2 * TXN_LEVELS_MAX)
-}
-
-fn count_in_levels(txn: &[u8], levels: usize) -> usize {
-    let mut count = 0;
-    for (number, element) in message_fields(txn) {
-        count += 1;
-        if matches!(number, 2 | 3) && levels > 0 {
-            let nested = message_fields(element).filter(|(number, _)| *number == 4);
-            count += nested
-                .map(|(_, nested)| count_in_levels(nested, levels - 1))
-                .sum::<usize>();
-        }
-    }
-    count
-}
-
-/// Returns the numbers and contents of those fields that may be messages, up to a malformed one.
-fn message_fields(mut bytes: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {
-    std::iter::from_fn(move || {
-        loop {
-            let (number, wire_type) = decode_key(&mut bytes).ok()?;
-            if wire_type == WireType::LengthDelimited {
-                let length = usize::try_from(decode_varint(&mut bytes).ok()?).ok()?;
-                return Some((number, bytes.split_off(..length)?));
-            }
-            skip_field(wire_type, number, &mut bytes, DecodeContext::default()).ok()?;
-        }
-    })
 }
 
 /// Appends the same bytes as prost, in linear time. prost measures an operation again for each
@@ -196,14 +159,8 @@ fn encode_measured(txn: &TxnRequest, lengths: &mut std::vec::IntoIter<usize>, ou
 mod tests {
     use super::*;
 
-    fn elements(txn: &TxnRequest) -> usize {
-        let operations = txn.success.iter().chain(&txn.failure);
-        let of_operations = operations.map(|op| 1 + as_txn(op).map_or(0, elements));
-        txn.compare.len() + of_operations.sum::<usize>()
-    }
-
     #[test]
-    fn encoding_and_count_equal_those_of_prost() {
+    fn encoding_equals_that_of_prost() {
         let op = |request| RequestOp {
             request: Some(request),
         };
@@ -222,7 +179,6 @@ mod tests {
             let mut out = Vec::new();
             encode_txn(&txn, &mut out);
             assert_eq!(out, txn.encode_to_vec());
-            assert_eq!(count_elements(&out), elements(&txn));
         }
     }
 }

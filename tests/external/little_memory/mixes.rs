@@ -2,10 +2,12 @@
 //!
 //! The member first gets as many keys with leases as it accepts. In each round, many clients then
 //! send a few kinds of requests at the same time, over all protocols. `QUORATE_TEST_MIX_SEED`
-//! selects other mixes.
+//! selects other mixes. `QUORATE_TEST_MIX` names the requests of a single one, as they are printed:
+//! `Range: key,AreCurrent`.
 
 use std::{
     collections::BTreeMap,
+    env,
     time::{Duration, Instant},
 };
 
@@ -63,14 +65,10 @@ async fn send_mixes(name: &str, memory_bytes: usize, rounds_max: usize) {
     let seed = env_number("QUORATE_TEST_MIX_SEED").unwrap_or(1);
     let mut random = StdRng::seed_from_u64(seed);
     let all = requests::all();
-    let mut order: Vec<_> = all.iter().collect();
-    order[KINDS_PER_MIX..].shuffle(&mut random);
-    for kinds in order.chunks(KINDS_PER_MIX).take(rounds_max) {
+    let mixes = named_mixes(&all).unwrap_or_else(|| draw_mixes(&all, &mut random));
+    for mix in mixes.into_iter().take(rounds_max) {
         fill_lease(&mut clients, 2, "deleted").await;
         put_values(&mut clients, memory_bytes).await;
-        // Each mix also has one request that is large because of the stored data.
-        let mut mix = kinds.to_vec();
-        mix.extend(all[..requests::on_stored_data().len()].choose(&mut random));
         let names: Vec<_> = mix.iter().map(|it| &it.name).collect();
         println!("seed {seed}: {names:?}");
 
@@ -83,6 +81,27 @@ async fn send_mixes(name: &str, memory_bytes: usize, rounds_max: usize) {
         })
         .await;
     }
+}
+
+/// Returns the mix that `QUORATE_TEST_MIX` names, if it is set.
+fn named_mixes(all: &[Large]) -> Option<Vec<Vec<&Large>>> {
+    let names = env::var("QUORATE_TEST_MIX").ok()?;
+    let find = |name| all.iter().find(|it| it.name == name).expect(name);
+    Some(vec![names.split(',').map(find).collect()])
+}
+
+/// Returns mixes that have all requests. The first one begins with the same ones for each seed.
+fn draw_mixes<'a>(all: &'a [Large], random: &mut StdRng) -> Vec<Vec<&'a Large>> {
+    let mut order: Vec<_> = all.iter().collect();
+    order[KINDS_PER_MIX..].shuffle(random);
+    // Each mix also has one request that is large because of the stored data.
+    let on_stored_data = &all[..requests::on_stored_data().len()];
+    let complete = |kinds: &[&'a Large]| {
+        let mut mix = kinds.to_vec();
+        mix.extend(on_stored_data.choose(random));
+        mix
+    };
+    order.chunks(KINDS_PER_MIX).map(complete).collect()
 }
 
 /// Lets each client send two requests of the mix. Returns how often each end occurred.

@@ -143,6 +143,12 @@ fn shapes_of(message: &MessageDescriptor, depth: usize) -> Vec<Shape> {
             Kind::Message(_) => ("{}", None),
             Kind::String => ("\"\"", Some("v".repeat(LARGE_BYTES))),
             Kind::Bytes => ("\"\"", Some("dnZ2".repeat(LARGE_BYTES / 3))),
+            _ if field.is_list() => {
+                let numbers = format!("[{}1]", "1,".repeat(ELEMENTS[1] - 1));
+                let packed = Shape(String::new(), vec![1; LARGE_BYTES], numbers);
+                shapes.push(as_field(&field, packed));
+                continue;
+            }
             _ => continue,
         };
         if field.is_list() {

@@ -1,7 +1,6 @@
 //! The origins of revisions: when they were made, by whom and why.
 
 use bytes::Bytes;
-use prost::Message;
 use quorate_proto::history::{
     FindRevisionRequest, FindRevisionResponse, Origin, ReadOriginsRequest, ReadOriginsResponse,
 };
@@ -17,19 +16,12 @@ use tonic::Status;
 use crate::grpc::{
     credentials::{RequestCredentials, check_auth_unchanged},
     response_body::InTurn,
-    unary::Call,
 };
 
 /// A request for more revisions is refused.
 const REVISIONS_MAX: usize = 10_000;
 /// The most memory of an origin in a response: its three names are there decoded and encoded.
 const ORIGIN_BYTES_MAX: usize = size_of::<Origin>() + 6 * NAME_BYTES_MAX;
-
-/// A byte of the request may become a revision of 8 bytes, so 16 of them count as one operation.
-pub(crate) const READ: Call<ReadOriginsRequest> = Call::Nested {
-    count: |message| message.len() / 16,
-    decode: |message| ReadOriginsRequest::decode(message),
-};
 
 /// Serves `ReadOrigins`.
 pub(crate) async fn read(

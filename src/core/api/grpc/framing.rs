@@ -5,13 +5,9 @@ use bytes::{Buf, Bytes};
 use http::{HeaderMap, HeaderValue, Response, header::CONTENT_TYPE};
 use http_body::Body;
 use http_body_util::BodyExt;
-use prost::{
-    DecodeError, Message,
-    encoding::{DecodeContext, decode_key, decode_varint, skip_field},
-};
+use prost::{DecodeError, Message};
 pub(crate) use quorate_listener::body::PREFIX_BYTES;
 use quorate_listener::{body::header, grpc::response_body::one_field};
-use quorate_proto::nested_txn::count_elements;
 use tonic::{Status, codegen::StdError};
 
 /// Refuses an unknown compression with `Unimplemented`. The router has already taken care of gzip.
@@ -54,23 +50,6 @@ pub(super) fn announced_length(data: &[u8], bytes_max: usize) -> Result<Option<u
         )));
     }
     Ok(Some(length))
-}
-
-/// Counts the fields of an encoded message, up to a malformed one. If the field `txn_field` is a
-/// transaction, its elements count too.
-pub(super) fn count_fields(mut message: &[u8], txn_field: Option<u32>) -> usize {
-    let mut count = 0;
-    while !message.is_empty()
-        && let Ok((number, wire_type)) = decode_key(&mut message)
-        && let mut field = message
-        && skip_field(wire_type, number, &mut message, DecodeContext::default()).is_ok()
-    {
-        count += 1;
-        if Some(number) == txn_field && decode_varint(&mut field).is_ok() {
-            count += count_elements(&field[..field.len().saturating_sub(message.len())]);
-        }
-    }
-    count
 }
 
 /// Decodes a complete message with its prefix.

@@ -1,7 +1,8 @@
 //! What all gRPC services share.
 //!
 //! - [`router`] has the table of methods. [`unary`] serves each call that has one request, and
-//!   [`streaming`] the others. They share [`framing`]. [`read_only`] refuses all writes.
+//!   [`streaming`] the others. They share [`framing`] and [`lists`]. [`read_only`] refuses all
+//!   writes.
 //! - Before the work, [`credentials`] checks the metadata, identifies the user and admits the
 //!   request. [`watch_permission`] checks watchers and events.
 //! - Around the work, [`audited`] writes the audit log, and [`leader_loss`] ends streams when there
@@ -13,6 +14,7 @@ pub mod audited;
 pub mod credentials;
 pub(crate) mod framing;
 pub mod leader_loss;
+pub(crate) mod lists;
 pub(crate) mod older_versions;
 pub mod read_only;
 pub mod response_body;

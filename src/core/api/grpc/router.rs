@@ -28,8 +28,8 @@ use tonic_health::pb::health_server::HealthServer;
 use super::{
     audited::audited,
     credentials::requires_leader,
-    framing::count_fields,
     leader_loss::{LeaderLoss, patience},
+    lists::count_in_tree_write,
     older_versions,
     response_body::check_memory_for,
     streaming::respond_with_stream,
@@ -134,9 +134,8 @@ macro_rules! methods {
     };
 }
 
-/// The transaction of this request is its field 1.
 const WRITE_TREE: Call<WriteTreeRequest> = Call::Nested {
-    count: |message| count_fields(message, Some(1)),
+    count: count_in_tree_write,
     decode: |message| WriteTreeRequest::decode(message),
 };
 
@@ -233,7 +232,7 @@ static METHODS: &[Method] = methods! {
         "FinishUpgrade"        Voters Acts  call!(Lasting, server, members::finish_upgrade);
     }
     "quorate.history.History" {
-        "ReadOrigins"          Standbys Reads keys!(origins::READ, origins::read);
+        "ReadOrigins"          Standbys Reads keys!(Call::Brief, origins::read);
         "FindRevision"         Standbys Reads call!(Lasting, server, origins::find);
     }
     "grpc.health.v1.Health" {

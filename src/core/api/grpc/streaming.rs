@@ -24,6 +24,8 @@ use super::framing::{
 
 /// Responses that are ready at the same time are joined up to this size.
 const JOINED_BYTES: usize = 32 * 1024;
+/// A request with more values ends its stream, because no share counts its decoded lists.
+const VALUES_MAX: usize = 1000;
 
 /// Reads the messages of a request.
 pub(crate) struct Requests<B> {
@@ -60,11 +62,26 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Requests<B> {
     ///
     /// # Errors
     /// The message is too large, invalid or incomplete, or the stream has broken.
-    pub(crate) async fn next<Q: Message + Default>(&mut self) -> Result<Option<Q>, Status> {
+    pub(crate) fn next<Q: Message + Default>(
+        &mut self,
+    ) -> impl Future<Output = Result<Option<Q>, Status>> {
+        self.next_with_lists(|_| 0)
+    }
+
+    /// Like [`Self::next`], for a message with lists. `count` returns the number of its values.
+    pub(crate) async fn next_with_lists<Q: Message + Default>(
+        &mut self,
+        count: fn(&[u8]) -> usize,
+    ) -> Result<Option<Q>, Status> {
         loop {
             if let Some(length) = announced_length(&self.buffer, self.bytes_max)?
                 && let Some(message) = self.buffer.get(..PREFIX_BYTES + length)
             {
+                if length > VALUES_MAX && count(&message[PREFIX_BYTES..]) > VALUES_MAX {
+                    return Err(Status::resource_exhausted(format!(
+                        "quorate: the request has more than {VALUES_MAX} values"
+                    )));
+                }
                 let message = decode_message(message)?;
                 self.bytes_in_turn += length;
                 self.buffer.advance(PREFIX_BYTES + length);

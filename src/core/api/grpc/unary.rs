@@ -13,7 +13,7 @@ use prost::{DecodeError, Message};
 use quorate_listener::grpc::{handler::GrpcFuture, request_body::RequestBody};
 use quorate_proto::{
     etcdserverpb::{RequestOp, TxnRequest},
-    nested_txn::{count_elements, decode_txn},
+    nested_txn::decode_txn,
 };
 use quorate_server::{
     Account, Charge, ServerHandle, Stage, Subject, UNCHARGED_BYTES_MAX, Unavailable, Work,
@@ -24,16 +24,16 @@ use tonic::{Status, codegen::StdError};
 use super::{
     credentials::{RequestCredentials, check_metadata},
     framing::{
-        PREFIX_BYTES, announced_length, check_encoding, count_fields, decode_message, decode_with,
-        next_data,
+        PREFIX_BYTES, announced_length, check_encoding, decode_message, decode_with, next_data,
     },
+    lists::{ELEMENT_BYTES_MIN, count_in_txn, count_values},
     response_body::{Answer, respond},
 };
 
 /// A larger message that may contain any number of others, such as a transaction, is decoded on a
 /// blocking thread. That takes much more time and memory than its size suggests.
 pub const NESTED_BYTES_MAX: usize = 256 * 1024;
-/// The memory of a decoded string in a list, and of an operation. A list that has just grown has
+/// The memory of a decoded value in a list, and of an operation. A list that has just grown has
 /// twice the space that it needs.
 const FIELD_BYTES: usize = 2 * size_of::<Bytes>();
 const ELEMENT_BYTES: usize = 2 * size_of::<RequestOp>();
@@ -59,7 +59,7 @@ pub(crate) enum Call<Q> {
 
 impl Call<TxnRequest> {
     pub(super) const TXN: Self = Self::Nested {
-        count: count_elements,
+        count: count_in_txn,
         decode: decode_txn,
     };
 }
@@ -103,7 +103,7 @@ where
 
 /// Charges a message that the charge for its call does not cover. The lists of a transaction are a
 /// part of its [`Cost`](quorate_server::Cost) instead.
-fn charge_message<Q>(
+fn charge_message<Q: Message + Default>(
     memory: &Arc<Account>,
     message: &[u8],
     call: &Call<Q>,
@@ -112,7 +112,7 @@ fn charge_message<Q>(
         return Ok(None);
     }
     let of_lists = match call {
-        Call::Brief | Call::Lasting => FIELD_BYTES * count_fields(message, None),
+        Call::Brief | Call::Lasting => FIELD_BYTES * count_values::<Q>(message),
         Call::Nested { .. } => 0,
     };
     memory.budget.check_decoded(of_lists)?;
@@ -146,8 +146,8 @@ async fn decode<Q: Message + Default + 'static>(
 /// Checks that an encoded transaction fits into the memory for requests once it is decoded.
 fn check_elements(memory: &Account, txn: &[u8], count: fn(&[u8]) -> usize) -> Result<(), ApiError> {
     let check = |elements| memory.budget.check_decoded(elements * ELEMENT_BYTES);
-    // An element takes at least two bytes, so most transactions need no count.
-    match check(txn.len() / 2).or_else(|_| check(count(txn))) {
+    // Most transactions are so small that they need no count.
+    match check(txn.len() / ELEMENT_BYTES_MIN).or_else(|_| check(count(txn))) {
         Err(Unavailable::TooLarge) => Err(ApiError::TooManyOps),
         checked => Ok(checked?),
     }
@@ -196,7 +196,10 @@ mod tests {
 
     use http_body::Frame;
     use http_body_util::{BodyExt, Full, StreamBody};
-    use quorate_proto::etcdserverpb::{PutRequest, request_op::Request as OpRequest};
+    use quorate_proto::{
+        etcdserverpb::{PutRequest, request_op::Request as OpRequest},
+        storage::AreCurrentRequest,
+    };
     use tonic::Code;
 
     use super::*;
@@ -229,9 +232,8 @@ mod tests {
                 ..Default::default()
             }
         };
-        let exceeds = |txn: TxnRequest| {
-            check_elements(&memory, &txn.encode_to_vec(), count_elements).is_err()
-        };
+        let exceeds =
+            |txn: TxnRequest| check_elements(&memory, &txn.encode_to_vec(), count_in_txn).is_err();
         let put = PutRequest {
             value: vec![0; 10_000].into(),
             ..Default::default()
@@ -241,20 +243,15 @@ mod tests {
         assert!(exceeds(with(500, Some(nested))));
     }
 
-    /// Regression: only the elements of `Txn` were counted, so one `WriteTree` ended a small member.
     #[test]
-    fn lists_of_all_messages_are_counted() {
-        let request = quorate_proto::storage::WriteTreeRequest {
-            txn: Some(TxnRequest {
-                success: vec![RequestOp::default(); 20_000],
-                ..Default::default()
-            }),
-            entries: vec![Default::default(); 20_000],
+    fn list_must_fit_the_memory_once_it_is_decoded() {
+        let request = AreCurrentRequest {
+            members: vec![1; 20_000],
+            needed: 1,
         };
-        let message = request.encode_to_vec();
-        assert_eq!(count_fields(&message, Some(1)), 40_001);
         let memory = quorate_server::MemoryBudget::with_limits(1 << 20, 0).account();
-        let charged = charge_message(&memory, &message, &Call::<PutRequest>::Lasting);
+        let call = Call::<AreCurrentRequest>::Lasting;
+        let charged = charge_message(&memory, &request.encode_to_vec(), &call);
         assert_eq!(charged.err(), Some(Unavailable::TooLarge));
     }
 

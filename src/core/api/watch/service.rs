@@ -26,6 +26,7 @@ use tonic::{Code, Status, body::Body};
 use super::responses::ResponseStream;
 use crate::grpc::{
     credentials::{RequestCredentials, requires_leader},
+    lists::count_in_watch,
     streaming::{Requests, respond_with_stream},
     watch_permission::WatchPermission,
 };
@@ -100,7 +101,7 @@ async fn serve_requests(
     let opened_at = server.state.store.current_revision();
     loop {
         let message = tokio::select! {
-            message = incoming.next(), if client_sends => message,
+            message = incoming.next_with_lists(count_in_watch), if client_sends => message,
             status = permission.login_ended(&server) => return hub.end(status),
             status = credentials.sent_away() => {
                 // A watch resumes after its last response, which may be compacted by now.

@@ -473,3 +473,20 @@ async fn stopping_the_member_ends_open_streams() {
     rig.handle.stop();
     assert_eq!(stream.next().await.unwrap_err().code(), Code::Unavailable);
 }
+
+/// Regression: the filters took eight times the size of their message, which no share counted.
+#[tokio::test]
+async fn request_with_too_many_filters_ends_its_stream() {
+    let rig = Rig::new().await;
+    let mut stream = rig.open().await;
+    let with_filters = |count| WatchCreateRequest {
+        key: vec![1; 5000].into(),
+        filters: vec![1; count],
+        ..WatchCreateRequest::default()
+    };
+    stream.create(with_filters(999)).await;
+    assert!(stream.next().await.unwrap().created);
+    stream.create(with_filters(1000)).await;
+    let refused = stream.next().await.unwrap_err();
+    assert_eq!(refused.code(), Code::ResourceExhausted);
+}
