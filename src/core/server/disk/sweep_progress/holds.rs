@@ -64,7 +64,8 @@ reasons! {
         "A backup or a snapshot for a member reads all records in short transactions.";
     Defragmentation: "defragmentation", None, [HalfQuota, FullQuota],
         "The copy of a defragmentation would have to repeat each delete.";
-    LongRead: "long-read", None, [FullQuota],
+    // Kubernetes compacts this often, so a slow reader at most doubles the history that is kept.
+    LongRead: "long-read", Some(Duration::from_mins(5)), [FullQuota],
         "The file has grown by an eighth during a read transaction, and a sweep would add to that.";
 }
 
@@ -238,5 +239,29 @@ mod tests {
         assert_eq!(review(11, 100), (10, since(HoldReason::Response, 100)));
         assert_eq!(review(20, 144), (10, since(HoldReason::Response, 100)));
         assert_eq!(review(20, 145), (15, since(HoldReason::Snapshot, 144)));
+    }
+
+    /// Regression: a slow backup kept the sweep waiting until the space quota was full.
+    #[test]
+    fn long_read_delays_the_sweep_only_once() {
+        let start = quorate_runtime::clock::now();
+        let mut holds = Holds::default();
+        let mut limit_at = |second: u32, is_growing| {
+            let measured = Measured {
+                now: start + second * SECOND,
+                is_quota_half_full: true,
+                is_disk_full: false,
+                is_growing,
+            };
+            holds.review(5, 10, measured);
+            holds.limit(|_| true)
+        };
+        assert_eq!([0, 299].map(|second| limit_at(second, true)), [5; 2]);
+        assert_eq!(
+            [300, 301].map(|second| limit_at(second, true)),
+            [i64::MAX; 2]
+        );
+        assert_eq!(limit_at(302, false), i64::MAX);
+        assert_eq!(limit_at(303, true), 5, "this is another transaction");
     }
 }
