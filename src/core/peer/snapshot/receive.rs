@@ -17,7 +17,7 @@ use tracing::info;
 
 use super::{
     large_chunks::next_chunk,
-    receive_slot::{Previous, ReceiveSlot, SlotGuard},
+    receive_slot::{Previous, ReceiveSlot, Received, SlotGuard},
     receiver::SnapshotReceiver,
     transfer_metrics::TransferMetrics,
 };
@@ -94,13 +94,12 @@ pub(crate) async fn receive(
     let metrics = TransferMetrics::receiving(Arc::clone(inbound), from);
     let received = receive_parts(inbound, slot, from, header, stream, answers).await;
     let seconds = metrics.end(received.is_ok()).as_secs_f64();
-    let (index, bytes) = received?;
+    let Received { index, bytes } = received?;
     info!(peer = %format_args!("{from:x}"), index, bytes, seconds, "received a snapshot");
     Ok(index)
 }
 
-/// Receives everything after the header. Returns the applied index and the size of the snapshot in
-/// bytes.
+/// Receives everything after the header.
 async fn receive_parts(
     inbound: &Arc<dyn Inbound>,
     slot: &Arc<ReceiveSlot>,
@@ -108,8 +107,13 @@ async fn receive_parts(
     header: wire::SnapshotHeader,
     mut stream: Streaming<wire::SnapshotChunk>,
     answers: &Answers,
-) -> Result<(u64, u64), Status> {
+) -> Result<Received, Status> {
     let (mut guard, previous) = slot.acquire(from, &header).await?;
+    let nonce = header.nonce;
+    if let Previous::Complete(received) = previous {
+        guard.keep_result(from, nonce, received);
+        return Ok(received);
+    }
     let (parts, waiting) = mpsc::channel(CHUNKS_QUEUED_MAX);
     let (keep, is_kept) = oneshot::channel();
     let (end, ended) = oneshot::channel();
@@ -157,7 +161,10 @@ async fn receive_parts(
         .await
         .map_err(|_| Status::internal("storing the snapshot failed"))?;
     match (stored, stream_end) {
-        (StoreResult::Complete { index, bytes }, _) => Ok((index, bytes)),
+        (StoreResult::Complete(received), _) => {
+            guard.keep_result(from, nonce, received);
+            Ok(received)
+        }
         (StoreResult::Rejected(status), _)
         | (StoreResult::Discarded, Some(StreamEnd::Invalid(status))) => Err(status),
         (
@@ -268,7 +275,7 @@ fn resume_or_begin(
         Previous::Same(receiving) => return Ok(receiving),
         // Dropped first, because only one snapshot can be stored at a time.
         Previous::Other(receiving) => drop(receiving),
-        Previous::None => {}
+        Previous::None | Previous::Complete(_) => {}
     }
     let message = header.message.as_ref().expect("the header was checked");
     let sink = inbound
@@ -279,10 +286,7 @@ fn resume_or_begin(
 
 /// The result of storing the parts of one stream.
 enum StoreResult {
-    Complete {
-        index: u64,
-        bytes: u64,
-    },
+    Complete(Received),
     Rejected(Status),
     /// There was no trailer, but the transfer may be resumed.
     Partial(SnapshotReceiver),
@@ -322,7 +326,7 @@ fn store(
             Part::Trailer(trailer) => {
                 let bytes = receiving.bytes();
                 return match receiving.finish(trailer) {
-                    Ok(index) => StoreResult::Complete { index, bytes },
+                    Ok(index) => StoreResult::Complete(Received { index, bytes }),
                     Err(status) => StoreResult::Rejected(status),
                 };
             }

@@ -6,6 +6,8 @@
 //! - The next attempt at the same snapshot continues with them.
 //! - An attempt at any other snapshot discards them.
 //!
+//! The result of a complete snapshot stays too, because a break may have kept it from the sender.
+//!
 //! A newer attempt cancels an active one in two cases. If both come from the same member, the older
 //! connection is dead, because a member never makes two attempts at a time. If the newer one comes
 //! from the leader of a later term, the older snapshot is outdated.
@@ -50,6 +52,19 @@ enum Stage {
         cancel: watch::Sender<bool>,
     },
     Interrupted(SnapshotReceiver),
+    Complete {
+        from: u64,
+        nonce: u64,
+        received: Received,
+    },
+}
+
+/// The result of a complete snapshot.
+#[derive(Clone, Copy)]
+pub(crate) struct Received {
+    /// Its applied index.
+    pub index: u64,
+    pub bytes: u64,
 }
 
 /// The right to receive a snapshot. Dropping it frees the slot.
@@ -66,6 +81,8 @@ pub(crate) enum Previous {
     Same(SnapshotReceiver),
     /// A part of another snapshot. It must be dropped first, which may block.
     Other(SnapshotReceiver),
+    /// The result of the same snapshot.
+    Complete(Received),
 }
 
 impl ReceiveSlot {
@@ -135,7 +152,12 @@ impl ReceiveSlot {
                     Previous::Same(receiving)
                 }
                 Stage::Interrupted(receiving) => Previous::Other(receiving),
-                Stage::Empty | Stage::Active { .. } => Previous::None,
+                Stage::Complete {
+                    from: sender,
+                    nonce,
+                    received,
+                } if (sender, nonce) == (from, header.nonce) => Previous::Complete(received),
+                Stage::Empty | Stage::Active { .. } | Stage::Complete { .. } => Previous::None,
             };
         current.attempts += 1;
         Ok(Some((
@@ -177,6 +199,15 @@ impl SlotGuard {
         if self.cancel.wait_for(|cancel| *cancel).await.is_err() {
             std::future::pending::<()>().await;
         }
+    }
+
+    /// Keeps the result for a further attempt at the snapshot that `from` sends with this `nonce`.
+    pub(crate) fn keep_result(self, from: u64, nonce: u64, received: Received) {
+        self.slot.current.lock().stage = Stage::Complete {
+            from,
+            nonce,
+            received,
+        };
     }
 
     /// Keeps the stored chunks for the next attempt. Must be called on a runtime with a timer.

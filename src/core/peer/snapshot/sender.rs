@@ -78,7 +78,8 @@ impl SnapshotSender {
             .position(|point| point.tally == stored.into());
         let at = at.ok_or_else(|| {
             format!(
-                "the peer continues at chunk {}, which matches no resume point",
+                "the peer has lost a part of the snapshot and continues at chunk {}; \
+                 a new snapshot follows",
                 stored.chunks
             )
         })?;

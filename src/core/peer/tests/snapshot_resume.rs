@@ -317,6 +317,14 @@ struct Attempt {
 impl Attempt {
     /// Begins an attempt. Returns what the receiver has stored.
     async fn begin(member: &Member, header: Part) -> Result<(Self, wire::SnapshotTally), Status> {
+        let mut attempt = Self::connect(member, header).await?;
+        match attempt.answer().await? {
+            Answer::Stored(stored) => Ok((attempt, stored)),
+            Answer::Result(result) => panic!("{result:?} without rows"),
+        }
+    }
+
+    async fn connect(member: &Member, header: Part) -> Result<Self, Status> {
         let Part::Header(of) = &header else {
             panic!("no header")
         };
@@ -337,16 +345,12 @@ impl Attempt {
             .snapshot(ReceiverStream::new(body))
             .await?
             .into_inner();
-        let mut attempt = Self {
+        Ok(Self {
             connection,
             parts,
             answers,
             last: None,
-        };
-        match attempt.answer().await? {
-            Answer::Stored(stored) => Ok((attempt, stored)),
-            Answer::Result(result) => panic!("{result:?} without rows"),
-        }
+        })
     }
 
     async fn answer(&mut self) -> Result<Answer, Status> {
@@ -414,6 +418,28 @@ async fn interrupted_snapshot_resumes_after_the_last_stored_chunk() {
         ),
         (1, 1, 0, 30)
     );
+}
+
+/// Regression: a member stalled while it finished a snapshot, so its result was lost. The next
+/// attempt began at the first chunk, and the sender took the transfer for a failure.
+#[tokio::test]
+async fn attempt_at_a_complete_snapshot_gets_its_result() {
+    let two = Member::start(2).await;
+    let only = chunk("kv", 10);
+    let (mut attempt, _) = Attempt::begin(&two, header(1, 2, 7)).await.unwrap();
+    attempt.store(&only).await;
+    attempt.send(trailer(&[&only])).await;
+    until("it is installed", || two.recorded.0.lock().installed == 1).await;
+    drop(attempt);
+    for _ in 0..2 {
+        let mut attempt = Attempt::connect(&two, header(1, 2, 7)).await.unwrap();
+        let result = wire::SnapshotResult { applied_index: 42 };
+        assert_eq!(attempt.answer().await.unwrap(), Answer::Result(result));
+    }
+    assert_eq!(two.recorded.0.lock().begun, 1);
+
+    let (_newer, stored) = Attempt::begin(&two, header(1, 2, 8)).await.unwrap();
+    assert_eq!(stored, wire::SnapshotTally::default());
 }
 
 #[tokio::test]
