@@ -4,7 +4,9 @@ use http::Request as HttpRequest;
 use http_body_util::Full;
 use quorate_proto::{
     authpb::permission::Type,
-    etcdserverpb::{CompactionRequest, LeaseGrantRequest, MoveLeaderRequest, PutRequest},
+    etcdserverpb::{
+        CompactionRequest, DefragmentRequest, LeaseGrantRequest, MoveLeaderRequest, PutRequest,
+    },
     history::{
         Cause, FindRevisionRequest, FindRevisionResponse, ListEventsRequest, Origin,
         ReadOriginsRequest, history_client::HistoryClient,
@@ -165,7 +167,7 @@ async fn members_have_equal_origins_after_a_snapshot_a_restart_and_a_compaction(
     cluster.members[1].restart().await;
     follower
         .maintenance
-        .defragment(Default::default())
+        .defragment(DefragmentRequest {})
         .await
         .unwrap();
     for endpoint in cluster.endpoints() {
