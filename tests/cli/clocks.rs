@@ -89,7 +89,11 @@ async fn write(member: &Member) -> i64 {
 /// Returns the times of those revisions that have one.
 async fn times(member: &Member, revisions: Vec<i64>) -> Vec<u64> {
     let mut client = HistoryClient::new(connect(&member.endpoint()).await);
-    let reply = client.read_origins(ReadOriginsRequest { revisions }).await;
+    let request = ReadOriginsRequest {
+        revisions,
+        ..Default::default()
+    };
+    let reply = client.read_origins(request).await;
     let origins = reply.unwrap().into_inner().origins;
     origins.iter().map(|origin| origin.millis).collect()
 }
