@@ -22,7 +22,7 @@
 //!
 //! | folder | start at | purpose |
 //! |---|---|---|
-//! | `undo/` | [`undo::Comparison`] | writes keys of a restore point back into a running cluster |
+//! | `undo/` | [`undo::Comparison`] | writes keys of a restore point or of the history back into a running cluster |
 //! | `record/` | [`Follower`] | follows a cluster, and uploads its changes |
 //! | `restore/` | [`Backup`] | rebuilds the database of a [`RestorePoint`], and verifies all objects |
 //! | `catalog/` | [`Catalog`] | what the names reveal: restore points, gaps, and what may be pruned |

@@ -190,6 +190,14 @@ pub(crate) fn announce_version<T>(request: &mut Request<T>) {
     );
 }
 
+/// Tells Quorate that a write takes back an earlier change.
+pub(crate) fn mark_as_undo<T>(request: &mut Request<T>) {
+    let value = MetadataValue::from_static(quorate_proto::metadata::UNDO);
+    request
+        .metadata_mut()
+        .insert(quorate_proto::metadata::CAUSE, value);
+}
+
 /// Makes Quorate send a native snapshot. etcd sends its own format all the same.
 pub fn ask_for_native_snapshot(request: &mut Request<SnapshotRequest>) {
     let value = MetadataValue::from_static("true");

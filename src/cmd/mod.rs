@@ -72,6 +72,7 @@ mod options;
 mod put;
 mod quota;
 mod recover;
+mod revert;
 mod role;
 mod serve;
 mod shell;

@@ -90,16 +90,25 @@ impl SavedKeys {
         if kv.version == 0 {
             self.index.remove(&kv.key);
         } else if !kv.key.is_empty() && is_wanted(&kv.key) {
-            self.values.write_all_at(&kv.value, self.length)?;
-            let entry = Entry {
-                offset: self.length,
-                length: kv.value.len(),
-                lease: kv.lease,
-                create_revision: kv.create_revision,
-            };
-            self.index.insert(kv.key, entry);
-            self.length += kv.value.len() as u64;
+            self.insert(kv.key.clone(), &kv)?;
         }
+        Ok(())
+    }
+
+    /// Stores a version under the name `key`.
+    ///
+    /// # Errors
+    /// [`Error::Scratch`] if the value cannot be written to the temporary file.
+    pub(crate) fn insert(&mut self, key: Bytes, kv: &KeyValue) -> Result<()> {
+        self.values.write_all_at(&kv.value, self.length)?;
+        let entry = Entry {
+            offset: self.length,
+            length: kv.value.len(),
+            lease: kv.lease,
+            create_revision: kv.create_revision,
+        };
+        self.index.insert(key, entry);
+        self.length += kv.value.len() as u64;
         Ok(())
     }
 }

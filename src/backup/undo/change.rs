@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 
-/// A key that differs from the restore point.
+/// A key that differs from the saved one.
 pub(super) struct Change {
     pub key: Bytes,
     /// The revision of its last change in the cluster, or 0 if it does not exist there.
     pub revision: i64,
     /// Whether the present key is deleted.
     pub deletes: bool,
-    /// Whether the key of the restore point is written. All deletions come first.
+    /// Whether the saved key is written. All deletions come first.
     pub writes: bool,
     pub stage: Stage,
 }

@@ -1,16 +1,9 @@
-//! Compares the keys of a restore point with the cluster's, and makes a plan of the changes.
+//! Compares the saved keys with the cluster's, and makes a plan of the changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use bytes::Bytes;
-use quorate_client::{
-    Client,
-    gotext::quote,
-    keys::{
-        requests::with_prefix,
-        scan::{Scan, after},
-    },
-};
+use quorate_client::{Client, gotext::quote, keys::scan::after};
 use quorate_proto::mvccpb::KeyValue;
 
 use super::{
@@ -18,21 +11,15 @@ use super::{
     directories::TreeUndo,
     hazards::Hazards,
     objects,
-    selection::Selection,
+    past::Past,
+    present::Present,
+    reverted::Reverted,
+    selection::{LaterChanges, Selection, Undo},
 };
 use crate::{
     error::{Error, Result},
-    restore::{Rebuilt, SavedKeys},
+    restore::SavedKeys,
 };
-
-/// What to write back.
-pub struct Undo {
-    pub selection: Selection,
-    /// The prefix of all keys of Kubernetes. It ends with a slash.
-    pub kubernetes_root: Bytes,
-    /// Whether selected keys that the restore point lacks are deleted.
-    pub deletes_added: bool,
-}
 
 /// A key that will be changed. A value is `None` where the key does not exist.
 pub struct Difference {
@@ -44,27 +31,31 @@ pub struct Difference {
 /// What the list of differences does not show.
 #[derive(Default)]
 pub struct Remarks {
-    /// Keys that were added since the restore point, and stay.
+    /// Keys that were added since, and stay.
     pub added: u64,
-    /// Keys of the restore point whose TTL has ended. They are not written.
+    /// Saved keys whose TTL has ended. They are not written.
     pub expired: u64,
     /// Objects that have another uid now. They are deleted before the old ones return.
     pub replaced: u64,
     /// The quoted keys of volume claims that were created since, and stay.
     pub claims: Vec<String>,
+    /// The keys and directories of a reverted revision that have changed again since.
+    pub changed_since: Vec<Bytes>,
 }
 
-/// The changes that bring the restore point back.
+/// The changes that bring the saved keys back.
 pub struct Plan {
     pub(super) changes: Vec<Change>,
     pub(super) keys: SavedKeys,
     pub(super) tree: TreeUndo,
-    /// The TTLs of the restore point's leases, in seconds.
+    /// The TTLs of the saved leases, in seconds.
     pub(super) ttls: BTreeMap<i64, i64>,
     /// The objects that stay as they are: those in an unknown format, and services whose addresses
     /// others have taken.
     pub left_out_objects: u64,
-    /// The part of a sentence that says how to repeat the command for the same restore point.
+    /// The saved keys that are not written, because their lease has ended and its TTL is unknown.
+    pub without_lease: Vec<Bytes>,
+    /// The part of a sentence that says how to repeat the command for the same state.
     pub rerun: String,
 }
 
@@ -84,7 +75,9 @@ impl Plan {
 pub struct Comparison<'a> {
     client: &'a Client,
     undo: &'a Undo,
-    present: Scan<'a>,
+    present: Present<'a>,
+    reverted: Option<Reverted>,
+    lost_leases: HashSet<i64>,
     /// All keys below this one are compared.
     position: Bytes,
     plan: Plan,
@@ -93,55 +86,40 @@ pub struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    /// Reads the selected keys of the restore point, and compares the directories.
+    /// Compares the directories, and begins to read the present keys.
     ///
     /// # Errors
-    /// If the restore point has nothing to write back, or a TTL that the cluster cannot keep.
-    pub async fn start(client: &'a Client, undo: &'a Undo, rebuilt: Rebuilt) -> Result<Self> {
-        let keys = rebuilt.keys(&|key| undo.selection.contains(key))?;
-        let tree = match &undo.selection {
-            Selection::Prefix(prefix) => {
-                let tree =
-                    TreeUndo::compare(client, &rebuilt, &keys, prefix, undo.deletes_added).await?;
-                let is_empty = keys.names().next().is_none() && tree.is_empty();
-                if is_empty && !undo.deletes_added {
-                    return Err(Error::refused(
-                        format!(
-                            "no key of that restore point has the prefix {}",
-                            quote(prefix)
-                        ),
-                        "Check --prefix, or name a restore point before the deletion with --at or --rev.",
-                    ));
-                }
-                tree
+    /// If the cluster cannot be read, or cannot keep a saved TTL.
+    pub async fn start(client: &'a Client, undo: &'a Undo, past: Past) -> Result<Self> {
+        let reverted = past.reverted.as_ref();
+        let mut tree = match &undo.selection {
+            Selection::Prefix(_) => {
+                TreeUndo::compare(client, undo, past.tree, &past.keys, reverted).await?
             }
-            Selection::Namespace(namespace) => {
-                namespace.check_saved(&keys)?;
-                // Kubernetes does not use the HTTP keys API.
-                TreeUndo::default()
-            }
+            Selection::Namespace(_) => TreeUndo::default(),
         };
-        // Without --rev, the next run might take another restore point, because the backup records these
-        // changes too.
-        let rerun = format!(
-            "run the command again, with --rev {} as its restore point",
-            rebuilt.revision
-        );
+        let remarks = Remarks {
+            changed_since: std::mem::take(&mut tree.changed_since),
+            ..Remarks::default()
+        };
         let plan = Plan {
             changes: Vec::new(),
-            keys,
+            keys: past.keys,
             tree,
-            ttls: rebuilt.leases,
+            ttls: past.ttls,
             left_out_objects: 0,
-            rerun,
+            without_lease: Vec::new(),
+            rerun: past.rerun,
         };
         Ok(Self {
             client,
             undo,
-            present: Scan::start(client, with_prefix(undo.selection.prefix(), 0)).await?,
+            present: Present::start(client, &undo.selection, reverted).await?,
+            reverted: past.reverted,
+            lost_leases: past.lost_leases,
             position: Bytes::new(),
             plan,
-            remarks: Remarks::default(),
+            remarks,
         })
     }
 
@@ -153,14 +131,14 @@ impl<'a> Comparison<'a> {
     /// prefix would be deleted.
     pub async fn next_difference(&mut self) -> Result<Option<Difference>> {
         loop {
-            let next_present = self.undo.selection.next_key(&mut self.present).await?;
+            let next_present = self.present.next_name().await?;
             let next_saved = self.plan.keys.first_from(&self.position);
             let Some(key) = next_present.iter().chain(next_saved).min().cloned() else {
                 return Ok(None);
             };
             self.position = after(&key);
             let present = if next_present.as_ref() == Some(&key) {
-                self.present.next().await?
+                self.present.take().await?
             } else {
                 None
             };
@@ -179,8 +157,18 @@ impl<'a> Comparison<'a> {
     /// Checks the differences that were returned, and puts them in the order for writing.
     ///
     /// # Errors
-    /// If a deletion could delete a volume.
+    /// If a deletion could delete a volume, or later changes stop the undo.
     pub async fn into_plan(self) -> Result<Plan> {
+        if let Some(Reverted { revision, .. }) = self.reverted
+            && self.undo.later_changes == LaterChanges::Stop
+            && !self.remarks.changed_since.is_empty()
+        {
+            return Err(Error::refused(
+                format!("keys of revision {revision} have changed since, so nothing was changed"),
+                "`quorate log` shows these changes. Give --keep-changed to revert only the other \
+                 keys, or --overwrite-changed to revert all.",
+            ));
+        }
         let Self {
             client,
             undo,
@@ -223,10 +211,24 @@ impl<'a> Comparison<'a> {
         if let Some(present) = present
             && let Some(saved) = saved
         {
-            if have_same_contents(present, saved) && !self.plan.tree.differs(present) {
+            let is_from_reverted = |it: &Reverted| it.revision == present.mod_revision;
+            let has_reverted_lease = present.lease != saved.lease
+                && self.reverted.as_ref().is_some_and(is_from_reverted);
+            if have_same_contents(present, saved)
+                && !has_reverted_lease
+                && !self.plan.tree.differs(present)
+            {
                 return Ok(None);
             }
             is_another_object = objects::have_other_uids(present, saved);
+        }
+
+        if self.keeps_later_change(key, present) {
+            return Ok(None);
+        }
+        if saved.is_some_and(|kv| self.lost_leases.contains(&kv.lease)) {
+            self.plan.without_lease.push(Bytes::copy_from_slice(key));
+            return Ok(None);
         }
 
         let root = &self.undo.kubernetes_root;
@@ -268,6 +270,16 @@ impl<'a> Comparison<'a> {
             writes: saved.is_some(),
             stage: Stage::default(),
         }))
+    }
+
+    /// Notes a key that has changed after the reverted revision. Returns whether it stays as it is.
+    fn keeps_later_change(&mut self, key: &Bytes, present: Option<&KeyValue>) -> bool {
+        let reverted = self.reverted.as_ref();
+        if reverted.is_none_or(|reverted| reverted.has_left(key, present)) {
+            return false;
+        }
+        self.remarks.changed_since.push(Bytes::copy_from_slice(key));
+        self.undo.later_changes != LaterChanges::Overwrite
     }
 
     /// Whether a key is an object of Kubernetes whose format hides its owners and dependents.

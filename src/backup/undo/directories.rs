@@ -1,10 +1,13 @@
-//! The directories and TTLs of the HTTP keys API, for `backup restore --into-cluster`.
+//! The directories and TTLs of the HTTP keys API, for an undo.
 //!
-//! - As for leases, only whether a node has a TTL is compared. So a refresh since the restore point stays.
+//! - As for leases, only whether a node has a TTL is compared. So a later refresh stays.
 //! - A TTL that is written back ends at its original time. A node whose TTL has ended is left as it
 //!   is now.
 //! - A directory gets no TTL if it has nodes that stay as they are. The restored nodes then inherit
 //!   that TTL.
+//! - The revert of a revision changes only the directories that this revision has changed.
+
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use quorate_client::{
@@ -21,12 +24,16 @@ use quorate_tools::keys::{
     write::write_directories,
 };
 
+use super::{
+    reverted::Reverted,
+    selection::{LaterChanges, Undo},
+};
 use crate::{
     error::{Error, Result},
-    restore::{Rebuilt, SavedKeys},
+    restore::SavedKeys,
 };
 
-/// The directories and TTLs of the restore point and of the cluster. The default changes nothing.
+/// The saved and the present directories and TTLs. The default changes nothing.
 #[derive(Default)]
 pub(super) struct TreeUndo {
     saved: TreeEntries,
@@ -36,54 +43,97 @@ pub(super) struct TreeUndo {
     changes: Vec<TreeEntry>,
     /// The directories to remove after the keys, the inner ones first.
     removals: Vec<TreeEntry>,
+    /// The directories of a reverted revision that have changed again since.
+    pub changed_since: Vec<Bytes>,
 }
 
 impl TreeUndo {
-    /// Compares the directories of the restore point with the cluster's, and reports the differences.
+    /// Compares the `saved` directories with the cluster's, and reports the differences.
     ///
     /// # Errors
-    /// If the cluster cannot keep a TTL of the restore point.
+    /// If the cluster cannot keep a saved TTL.
     pub(super) async fn compare(
         client: &Client,
-        rebuilt: &Rebuilt,
+        undo: &Undo,
+        saved: TreeEntries,
         keys: &SavedKeys,
-        prefix: &Bytes,
-        deletes_added: bool,
+        reverted: Option<&Reverted>,
     ) -> Result<Self> {
-        let mut saved = TreeEntries::default();
-        saved.add(rebuilt.tree(prefix)?);
-        let present = TreeEntries::of_prefix(client, prefix, 0).await?;
+        let prefix = undo.selection.prefix();
         let mut plan = Self {
             saved,
-            present,
+            present: TreeEntries::of_prefix(client, prefix, 0).await?,
             ..Self::default()
         };
+        let chosen = match reverted {
+            Some(reverted) => plan.choose_directories(client, undo, reverted).await?,
+            None => BTreeSet::new(),
+        };
+        let is_selected = |key: &Bytes| match reverted {
+            Some(_) => chosen.contains(key),
+            None => key.starts_with(prefix),
+        };
         for (key, ttl) in plan.saved.directories.clone() {
-            if !plan.has_other_ttl(&key, ttl) {
+            // The TTL of a directory above the selected nodes applies to them too.
+            let is_above = ttl.is_some() && reverted.is_none_or(|it| it.reaches_into(&key));
+            if !(is_selected(&key) || is_above) || plan.present.agrees_on(&plan.saved, &key) {
                 continue;
             }
             // A new TTL of a directory would also delete the nodes in it that are not restored.
-            let has_other_nodes = if key.starts_with(prefix) {
-                let expires = plan.expiring.ttl(&key, ttl).is_some();
-                expires && !deletes_added && plan.has_added_nodes(client, &key, keys).await?
-            } else {
+            let has_other_nodes = if !is_selected(&key) {
                 tree::has_keys(client, &key).await?
+            } else if plan.expiring.ttl(&key, ttl).is_none() {
+                false
+            } else if let Some(reverted) = reverted {
+                plan.has_added_directories(&key) || has_later_keys(client, &key, reverted).await?
+            } else {
+                !undo.deletes_added && plan.has_added_nodes(client, &key, keys).await?
             };
             plan.restore_directory(key, ttl, has_other_nodes);
         }
         if plan.present.is_unsupported {
             plan.leave_out_directories(client)?;
         }
-        if deletes_added {
-            plan.remove_added_directories(prefix);
+        if undo.deletes_added {
+            plan.remove_added_directories(is_selected);
         }
         plan.report(client);
         Ok(plan)
     }
 
-    fn remove_added_directories(&mut self, prefix: &Bytes) {
+    /// Returns the directories to revert, and notes those that have changed since.
+    async fn choose_directories(
+        &mut self,
+        client: &Client,
+        undo: &Undo,
+        reverted: &Reverted,
+    ) -> Result<BTreeSet<Bytes>> {
+        let mut chosen = BTreeSet::new();
+        for key in &reverted.directories {
+            if self.present.agrees_on(&self.saved, key) {
+                continue;
+            }
+            // Without the directory's TTL, the keys that were put into it since would be permanent.
+            let loses_ttl = self
+                .present
+                .directories
+                .get(key)
+                .is_some_and(Option::is_some);
+            let has_changed = !self.present.agrees_on(&reverted.tree, key)
+                || (loses_ttl && has_later_keys(client, key, reverted).await?);
+            if has_changed {
+                self.changed_since.push(key.clone());
+            }
+            if !has_changed || undo.later_changes == LaterChanges::Overwrite {
+                chosen.insert(key.clone());
+            }
+        }
+        Ok(chosen)
+    }
+
+    fn remove_added_directories(&mut self, is_selected: impl Fn(&Bytes) -> bool) {
         for key in self.present.directories.keys().rev() {
-            if key.starts_with(prefix) && !self.saved.directories.contains_key(key) {
+            if is_selected(key) && !self.saved.directories.contains_key(key) {
                 self.removals
                     .push(tree::entry(Action::Remove, key.clone(), None));
             }
@@ -106,23 +156,18 @@ impl TreeUndo {
         (self.changes.len() + self.removals.len()) as u64
     }
 
-    /// Whether the restore point has neither a directory nor a TTL.
-    pub(super) fn is_empty(&self) -> bool {
-        self.saved.directories.is_empty() && self.saved.files.is_empty()
-    }
-
-    /// Whether a key of the restore point has expired since.
+    /// Whether a saved key has expired since.
     pub(super) fn has_expired(&self, key: &Bytes) -> bool {
         self.expiring.has_expired(key, self.own_ttl(key))
     }
 
-    /// Whether a present key has a TTL and had none at the restore point, or the reverse.
+    /// Whether a present key has a TTL and the saved one has none, or the reverse.
     pub(super) fn differs(&self, now: &KeyValue) -> bool {
         let has_ttl = self.present.ttl(now).is_some();
         has_ttl != self.own_ttl(&now.key).is_some() && has_ttl != self.ttl(&now.key).is_some()
     }
 
-    /// Returns the TTL to write with a key of the restore point.
+    /// Returns the TTL to write with a saved key.
     pub(super) fn ttl_to_restore(&self, key: &Bytes) -> Option<u64> {
         self.ttl(key).filter(|_| tree::is_path(key))
     }
@@ -140,27 +185,21 @@ impl TreeUndo {
         Ok(write_directories(client, &self.removals).await?)
     }
 
-    /// Whether a directory of the restore point is missing, or differs in having a TTL.
-    fn has_other_ttl(&self, directory: &Bytes, own: Option<u64>) -> bool {
-        self.present
-            .directories
-            .get(directory)
-            .is_none_or(|now| now.is_some() != own.is_some())
+    /// Whether a directory has a directory that is not saved.
+    fn has_added_directories(&self, directory: &Bytes) -> bool {
+        let later = self.present.directories.range(directory.clone()..);
+        let mut inner = later.take_while(|(key, _)| key.starts_with(directory));
+        inner.any(|(key, _)| !self.saved.directories.contains_key(key))
     }
 
-    /// Whether a directory has a key or a directory that the restore point lacks.
+    /// Whether a directory has a key or a directory that is not saved.
     async fn has_added_nodes(
         &self,
         client: &Client,
         directory: &Bytes,
         keys: &SavedKeys,
     ) -> Result<bool> {
-        let mut inner = self
-            .present
-            .directories
-            .keys()
-            .filter(|key| key.starts_with(directory));
-        if inner.any(|key| !self.saved.directories.contains_key(key)) {
+        if self.has_added_directories(directory) {
             return Ok(true);
         }
         let mut scan = Scan::start(client, with_prefix(directory, 0)).await?;
@@ -206,7 +245,7 @@ impl TreeUndo {
         Ok(())
     }
 
-    /// The TTL that the file itself had at the restore point.
+    /// The TTL that the file itself had.
     fn own_ttl(&self, key: &Bytes) -> Option<u64> {
         self.saved.files.get(key)?.expires_millis
     }
@@ -215,4 +254,16 @@ impl TreeUndo {
     fn ttl(&self, key: &Bytes) -> Option<u64> {
         self.expiring.ttl(key, self.own_ttl(key))
     }
+}
+
+/// Whether a directory has a key that was created after the reverted revision, and is none of its
+/// keys. An earlier run of the same revert may have written those.
+async fn has_later_keys(client: &Client, directory: &Bytes, reverted: &Reverted) -> Result<bool> {
+    let mut scan = Scan::start(client, with_prefix(directory, 0)).await?;
+    while let Some(kv) = scan.next().await? {
+        if kv.create_revision > reverted.revision && reverted.find(&kv.key).is_none() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

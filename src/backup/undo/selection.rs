@@ -6,6 +6,25 @@ use quorate_client::{Client, gotext::quote, keys::scan::Scan};
 use super::{change::Change, namespace::Namespace, objects};
 use crate::{error::Result, restore::SavedKeys};
 
+/// What to write back.
+pub struct Undo {
+    pub selection: Selection,
+    /// The prefix of all keys of Kubernetes. It ends with a slash.
+    pub kubernetes_root: Bytes,
+    /// Whether selected keys that the earlier state lacks are deleted.
+    pub deletes_added: bool,
+    pub later_changes: LaterChanges,
+}
+
+/// What happens to the keys of a reverted revision that have changed again since.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum LaterChanges {
+    /// Nothing is written, also of the other keys.
+    Stop,
+    Keep,
+    Overwrite,
+}
+
 /// The keys to write back.
 pub enum Selection {
     Prefix(Bytes),

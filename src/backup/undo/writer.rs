@@ -35,9 +35,10 @@ const STAGE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Carries out a [`Plan`]. Its counts stay valid after an error or an interruption.
 pub struct Writer<'c> {
-    client: &'c Client,
+    /// Marks its writes as an undo.
+    client: Client,
     plan: &'c Plan,
-    /// For each lease of the restore point, the one to use now.
+    /// For each saved lease, the one to use now.
     leases: HashMap<i64, i64>,
     /// The writes that are not sent yet, their keys, and their size.
     batch: Vec<Write>,
@@ -60,9 +61,9 @@ struct WrittenKey {
 
 impl<'c> Writer<'c> {
     /// Prepares the work. Nothing is sent yet.
-    pub fn new(client: &'c Client, plan: &'c Plan) -> Self {
+    pub fn new(client: &Client, plan: &'c Plan) -> Self {
         Self {
-            client,
+            client: client.for_undo(),
             plan,
             leases: HashMap::new(),
             batch: Vec::new(),
@@ -79,7 +80,7 @@ impl<'c> Writer<'c> {
     /// # Errors
     /// `Error::Cluster` with the refusal, or `Error::Scratch` if a saved value cannot be read.
     pub async fn check(&self) -> Result<()> {
-        let mut preflight = Preflight::start(self.client).await?;
+        let mut preflight = Preflight::start(&self.client).await?;
         // The order is that of `write`, in which deletions free quota first.
         let mut ordered: Vec<_> = self.plan.changes.iter().collect();
         ordered.sort_by_key(|change| change.writes);
@@ -105,7 +106,7 @@ impl<'c> Writer<'c> {
     /// The changes made until then remain.
     pub async fn write(&mut self, progress: &dyn Fn(u64)) -> Result<()> {
         let changes = &self.plan.changes;
-        self.plan.tree.write_directories(self.client).await?;
+        self.plan.tree.write_directories(&self.client).await?;
 
         let deletions: Vec<_> = changes
             .iter()
@@ -117,11 +118,15 @@ impl<'c> Writer<'c> {
             .chunk_by(|one, other| is_namespace(one) == is_namespace(other))
             .enumerate()
         {
-            pause_unless_first(place).await;
+            self.begin_stage(place).await?;
             for change in stage {
                 self.delete(change).await?;
                 progress(self.done);
             }
+        }
+        // A transaction cannot delete and put the same key. Otherwise the writes join the last
+        // deletions, so that a small undo is one revision.
+        if deletions.iter().any(|change| change.writes) {
             self.send().await?;
         }
 
@@ -133,14 +138,23 @@ impl<'c> Writer<'c> {
             .chunk_by(|one, other| one.stage == other.stage)
             .enumerate()
         {
-            pause_unless_first(place).await;
+            self.begin_stage(place).await?;
             for change in stage {
                 self.put(change).await?;
                 progress(self.done);
             }
-            self.send().await?;
         }
-        self.plan.tree.remove_directories(self.client).await
+        self.send().await?;
+        self.plan.tree.remove_directories(&self.client).await
+    }
+
+    /// Completes the stage before this `place`, if there is one, and pauses.
+    async fn begin_stage(&mut self, place: usize) -> Result<()> {
+        if place > 0 {
+            self.send().await?;
+            tokio::time::sleep(STAGE_PAUSE).await;
+        }
+        Ok(())
     }
 
     async fn delete(&mut self, change: &Change) -> Result<()> {
@@ -156,13 +170,13 @@ impl<'c> Writer<'c> {
         .await
     }
 
-    /// Returns the put of a key as the restore point has it.
+    /// Returns the put of a saved key.
     fn saved_put(&self, change: &Change) -> Result<PutRequest> {
         let saved = self
             .plan
             .keys
             .get(&change.key)?
-            .expect("a key is written only if the restore point has it");
+            .expect("a key is written only if it is saved");
         Ok(PutRequest {
             key: saved.key,
             value: saved.value,
@@ -203,7 +217,8 @@ impl<'c> Writer<'c> {
         let batch = std::mem::take(&mut self.batch);
         let mut keys = std::mem::take(&mut self.batch_keys).into_iter();
         self.batch_bytes = 0;
-        let mut writer = KeyWriter::new(self.client, &batch).below(self.plan.tree.expiring());
+        let client = self.client.clone();
+        let mut writer = KeyWriter::new(&client, &batch).below(self.plan.tree.expiring());
         while let Some(sent) = writer.send_next().await? {
             self.count(
                 keys.by_ref().take(sent.count).collect(),
@@ -251,11 +266,5 @@ impl<'c> Writer<'c> {
         };
         self.leases.insert(id, lease);
         Ok(lease)
-    }
-}
-
-async fn pause_unless_first(place: usize) {
-    if place > 0 {
-        tokio::time::sleep(STAGE_PAUSE).await;
     }
 }

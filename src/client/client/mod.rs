@@ -31,7 +31,7 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::{
     address::without_user,
-    connection::{Connection, announce_version, require_leader},
+    connection::{Connection, announce_version, mark_as_undo, require_leader},
     error::Error,
     login::Login,
     options::Options,
@@ -88,6 +88,8 @@ pub struct Client {
     tls: Option<Arc<ClientTls>>,
     login: Login,
     state: Arc<Mutex<State>>,
+    /// Whether its writes take back earlier changes.
+    is_undo: bool,
 }
 
 #[derive(Debug, Default)]
@@ -146,7 +148,16 @@ impl Client {
             login: Login::new(options.credentials.clone())?,
             options: Arc::new(options),
             state: Arc::default(),
+            is_undo: false,
         })
+    }
+
+    /// Returns a clone whose writes the cluster records with the cause "undo". etcd ignores that.
+    pub fn for_undo(&self) -> Self {
+        Self {
+            is_undo: true,
+            ..self.clone()
+        }
     }
 
     /// Creates a separate client with the same settings and other endpoints.
@@ -296,6 +307,9 @@ impl Client {
 
             let may_move = attempt == 1 && self.has_other_endpoints();
             let mut request = request_until(deadline);
+            if self.is_undo {
+                mark_as_undo(&mut request);
+            }
             if may_move && retry == Retry::AtMostOnce {
                 require_leader(&mut request);
             }

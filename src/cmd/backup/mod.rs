@@ -6,7 +6,6 @@ mod remove;
 mod restore;
 mod run;
 mod snapshot_file;
-mod undo;
 mod verify;
 
 use super::support::{context::Context, error::CliError};

@@ -4,11 +4,11 @@ use std::{ffi::OsString, path::PathBuf};
 
 use quorate_backup::{
     Backup, Millis, RestorePoint,
-    undo::{Namespace, Selection, Undo, parse_name, parse_root},
+    undo::{LaterChanges, Namespace, Past, Selection, Undo, parse_name, parse_root},
 };
 use quorate_core::offline::etcd_files::Source as RestoreSource;
 
-use super::{snapshot_file::SnapshotFile, undo::Dialogue};
+use super::snapshot_file::SnapshotFile;
 use crate::cmd::{
     snapshot::restore::RestoreTarget,
     support::{
@@ -18,6 +18,7 @@ use crate::cmd::{
         error::CliError,
         key,
         point::Point,
+        keys::undo::Dialogue,
     },
 };
 
@@ -175,13 +176,16 @@ impl Args {
             selection,
             kubernetes_root: parse_root(&self.kubernetes_prefix),
             deletes_added: self.delete_added,
+            later_changes: LaterChanges::Overwrite,
         };
         let dialogue = Dialogue {
+            past_name: "that restore point".into(),
             shows_values: self.show_values,
             is_dry: self.dry_run,
             asks: !self.yes,
         };
-        dialogue.run(session, &undo, rebuilt).await
+        let past = Past::of_backup(&undo, rebuilt)?;
+        dialogue.run(session, &undo, past).await
     }
 
     fn named_point(&self) -> Result<Option<RestorePoint>, CliError> {

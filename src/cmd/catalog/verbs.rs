@@ -6,9 +6,9 @@ use clap::{Parser, Subcommand};
 use futures_util::future::{LocalBoxFuture, ready};
 
 use crate::cmd::{
-    alarm, apply, auth, backup, cas, check, compaction, completion, cp, defrag, del, diff,
-    discovery, doctor, downgrade, du, edit, elect, endpoint, export, find, get, import, lease,
-    lock, log, ls, make_mirror, member, migrate, move_leader, mv, options, put, quota, role, slow,
+    alarm, apply, auth, backup, cas, check, compaction, completion, cp, defrag, del, diff, discovery,
+    doctor, downgrade, du, edit, elect, endpoint, export, find, get, import, lease, lock, log, ls,
+    make_mirror, member, migrate, move_leader, mv, options, put, quota, revert, role, slow,
     snapshot, status,
     support::{args::global::Global, context::Context, error::CliError},
     top, tree, txn, ui, upgrade, user, version, wait, watch,
@@ -102,6 +102,7 @@ pub(crate) enum KeyVerb {
     Mv(mv::Args),
     Log(log::Args),
     Diff(diff::Args),
+    Revert(revert::Args),
     Wait(wait::Args),
     Export(export::Args),
     Import(import::Args),
@@ -180,6 +181,7 @@ impl KeyVerb {
             Self::Mv(args) => args.run(session).await,
             Self::Log(args) => args.run(session, context).await,
             Self::Diff(args) => args.run(session, context).await,
+            Self::Revert(args) => Box::pin(args.run(session)).await,
             Self::Wait(args) => args.run(session).await,
             Self::Export(args) => args.run(session).await,
             Self::Import(args) => args.run(session).await,

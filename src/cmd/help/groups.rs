@@ -11,7 +11,8 @@ const GROUPS: &[(&str, &[&str])] = &[
     (
         "Read and write keys",
         &[
-            "put", "get", "del", "ls", "tree", "find", "edit", "cas", "txn", "cp", "mv", "shell",
+            "put", "get", "del", "ls", "tree", "find", "edit", "cas", "txn", "cp", "mv", "revert",
+            "shell",
         ],
     ),
     ("Follow changes", &["watch", "wait", "log", "diff"]),

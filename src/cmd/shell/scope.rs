@@ -35,7 +35,16 @@ const DATA_MARK: u8 = 0;
 const ABSOLUTE_MARK: u8 = 1;
 
 /// The commands that change or grant all keys with a prefix.
-const CHANGE_RANGES: [&str; 7] = ["backup", "cp", "del", "make-mirror", "mv", "quota", "role"];
+const CHANGE_RANGES: [&str; 8] = [
+    "backup",
+    "cp",
+    "del",
+    "make-mirror",
+    "mv",
+    "quota",
+    "revert",
+    "role",
+];
 
 /// What the words of a statement can refer to.
 pub(crate) struct Scope {

@@ -117,7 +117,7 @@ async fn deletes(
 }
 
 async fn read_exactly(client: &Client, keys: &[Bytes]) -> Result<Vec<Option<Found>>, Error> {
-    let present = read_keys(client, keys).await?;
+    let present = read_keys(client, keys, 0).await?;
     let existing = present.iter().flatten().map(|kv| kv.key.clone()).collect();
     let tree = TreeEntries::of_keys(client, existing, 0).await?;
     let found = present.into_iter().map(|kv| Some(Found::new(kv?, &tree)));

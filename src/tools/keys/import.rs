@@ -319,7 +319,7 @@ impl<'c> Import<'c> {
     /// Writes the keys that differ from the cluster's, unless another client changes one meanwhile.
     async fn write_keys(&mut self, batch: Vec<Line>) -> Result<(), ImportError> {
         let keys: Vec<_> = batch.iter().map(|line| line.put.key.clone()).collect();
-        let versions = read_keys(self.client, &keys).await?;
+        let versions = read_keys(self.client, &keys, 0).await?;
         let paths = keys.into_iter().filter(|key| tree::is_path(key));
         let present_ttls = TreeEntries::of_keys(self.client, paths.collect(), 0).await?;
         let mut changes = Vec::new();

@@ -23,7 +23,7 @@ use quorate_client::{
 };
 use quorate_proto::{
     etcdserverpb::{
-        PutRequest, RequestOp, StatusRequest, TxnRequest, request_op::Request,
+        PutRequest, RangeRequest, RequestOp, StatusRequest, TxnRequest, request_op::Request,
         response_op::Response,
     },
     mvccpb::KeyValue,
@@ -202,7 +202,7 @@ impl<'c> Preflight<'c> {
     async fn count(&mut self, mut changes: Vec<(Bytes, Option<usize>)>) -> Result<(), Error> {
         changes.retain(|(key, _)| self.quotas.iter().any(|usage| usage.covers(key)));
         let keys: Vec<_> = changes.iter().map(|(key, _)| key.clone()).collect();
-        let present = read_keys(self.client, &keys).await?;
+        let present = read_keys(self.client, &keys, 0).await?;
         for ((key, after), present) in changes.into_iter().zip(present) {
             // A copy, so that the response with this key is not kept.
             let planned = self.sizes.insert(Bytes::copy_from_slice(&key), after);
@@ -264,18 +264,23 @@ async fn free_bytes(client: &Client) -> Result<Option<u64>, Error> {
     Ok((status.db_size_quota > 0).then_some(free.cast_unsigned()))
 }
 
-/// Reads the present version of each key.
-pub(crate) async fn read_keys(
+/// Reads each key at a revision, or its newest version for 0.
+///
+/// # Errors
+/// The error of a failed request. The server refuses a compacted or future revision.
+pub async fn read_keys(
     client: &Client,
     keys: &[Bytes],
+    revision: i64,
 ) -> Result<Vec<Option<KeyValue>>, Error> {
     let mut found = Vec::new();
     let mut parts = Parts::new(keys, BATCH_KEYS_MAX);
     while let Some(part) = parts.current() {
-        let reads = part
-            .iter()
-            .map(|key| Request::RequestRange(requests::with_key(key)))
-            .collect();
+        let read = |key| RangeRequest {
+            revision,
+            ..requests::with_key(key)
+        };
+        let reads = part.iter().map(read).map(Request::RequestRange).collect();
         let reply = parts.record(requests::run_if(client, Vec::new(), reads).await)?;
         for response in reply.into_iter().flat_map(|reply| reply.responses) {
             if let Some(Response::ResponseRange(mut range)) = response.response {

@@ -83,6 +83,12 @@ impl TreeEntries {
             .expires_millis
     }
 
+    /// Whether a directory is in both trees or in neither, and has a TTL in both or in neither.
+    pub fn agrees_on(&self, other: &Self, directory: &Bytes) -> bool {
+        let has_ttl = |tree: &Self| tree.directories.get(directory).map(Option::is_some);
+        has_ttl(self) == has_ttl(other)
+    }
+
     /// Reads all pages at one revision. If the server does not support the call, returns an empty
     /// tree with `is_unsupported` set.
     async fn read(client: &Client, mut request: ReadTreeRequest) -> Result<Self, Error> {

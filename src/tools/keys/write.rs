@@ -1,5 +1,5 @@
-//! Writes many keys with their directories and TTLs. `cp`, `mv`, `import`, `make-mirror` and
-//! `backup undo` all write through it.
+//! Writes many keys with their directories and TTLs. `cp`, `mv`, `import`, `make-mirror`,
+//! `revert` and `backup restore` all write through it.
 //!
 //! A command describes each change as a [`Write`]. A [`KeyWriter`] packs the writes into
 //! transactions that the server accepts, and sends each at most once. A repeated transaction could

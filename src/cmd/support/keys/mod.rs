@@ -7,9 +7,11 @@
 //! | [`deletion`] | asks before many keys are deleted |
 //! | [`progress`] | progress bar, rate limit and Ctrl-C |
 //! | [`text_diff`] | prints the differences between two values |
+//! | [`undo`] | shows, confirms and reports the writes of `revert` and `backup restore` |
 
 pub(crate) mod children;
 pub(crate) mod copy;
 pub(crate) mod deletion;
 pub(crate) mod progress;
 pub(crate) mod text_diff;
+pub(crate) mod undo;

@@ -1,20 +1,23 @@
-//! `backup restore --into-cluster`: shows the differences, asks, and reports what was written.
+//! Shows the differences of an undo, asks, and reports what was written.
 
-use quorate_backup::{
-    Rebuilt,
-    undo::{Comparison, Plan, Remarks, Undo, Writer},
-};
-use quorate_client::Client;
+use bytes::Bytes;
+use quorate_backup::undo::{Comparison, LaterChanges, Past, Plan, Remarks, Undo, Writer};
+use quorate_client::{Client, gotext::quote};
 
+use super::{progress, text_diff};
 use crate::cmd::support::{
     context::Session,
     error::{CliError, Kind, note},
-    keys::{progress, text_diff},
     terminal::confirm,
 };
 
+/// The keys that are named for one reason. Further ones are only counted.
+const NAMED_KEYS_MAX: usize = 100;
+
 /// What the command shows and asks.
-pub(super) struct Dialogue {
+pub(crate) struct Dialogue {
+    /// What messages call the earlier state, such as "that restore point".
+    pub past_name: String,
     pub shows_values: bool,
     pub is_dry: bool,
     /// Whether the changes need a confirmation.
@@ -22,14 +25,14 @@ pub(super) struct Dialogue {
 }
 
 impl Dialogue {
-    pub(super) async fn run(
+    pub(crate) async fn run(
         self,
         session: &Session,
         undo: &Undo,
-        rebuilt: Rebuilt,
+        past: Past,
     ) -> Result<(), CliError> {
         let Session { client, output } = session;
-        let mut comparison = Comparison::start(client, undo, rebuilt).await?;
+        let mut comparison = Comparison::start(client, undo, past).await?;
         let mut list = output.list();
         while let Some(difference) = comparison.next_difference().await? {
             let values = [difference.present, difference.saved];
@@ -42,8 +45,9 @@ impl Dialogue {
             )?;
         }
         list.end()?;
-        explain(&comparison.remarks);
+        explain(&comparison.remarks, &self.past_name, undo.later_changes);
         let plan = comparison.into_plan().await?;
+        name_keys(&plan.without_lease, "left out, because its lease has ended");
         Writer::new(client, &plan).check().await?;
 
         let count = progress::keys_and_directories(plan.key_count(), plan.directory_count());
@@ -59,17 +63,28 @@ impl Dialogue {
             write(client, &plan, &count).await?;
         }
 
-        if plan.left_out_objects > 0 {
-            let text = format!("objects that are left out: {}", plan.left_out_objects);
-            let hint = format!(
-                "Create them again with kubectl. Or remove the cause that each warning names, and \
-                 {}.",
-                plan.rerun
-            );
-            return Err(CliError::new(Kind::Unmet, text).hint(hint));
-        }
-        Ok(())
+        check_complete(&plan)
     }
+}
+
+/// Fails if keys are left out of the plan.
+fn check_complete(plan: &Plan) -> Result<(), CliError> {
+    let rerun = &plan.rerun;
+    if plan.left_out_objects > 0 {
+        let text = format!("objects that are left out: {}", plan.left_out_objects);
+        return Err(CliError::new(Kind::Unmet, text).hint(format!(
+            "Create them again with kubectl. Or remove the cause that each warning names, and \
+             {rerun}."
+        )));
+    }
+    if !plan.without_lease.is_empty() {
+        let count = plan.without_lease.len();
+        let text = format!("keys that are left out, because their lease has ended: {count}");
+        return Err(CliError::new(Kind::Unmet, text).hint(format!(
+            "To write them with a new lease, add --lease-ttl SECONDS and {rerun}."
+        )));
+    }
+    Ok(())
 }
 
 /// Makes the changes, and reports how many of `count` were made.
@@ -105,16 +120,22 @@ async fn write(client: &Client, plan: &Plan, count: &str) -> Result<(), CliError
 }
 
 /// Reports what the list of differences does not show.
-fn explain(remarks: &Remarks) {
+fn explain(remarks: &Remarks, past_name: &str, later_changes: LaterChanges) {
+    let fate = match later_changes {
+        LaterChanges::Stop => "changed since",
+        LaterChanges::Keep => "changed since, and kept",
+        LaterChanges::Overwrite => "changed since, and to be overwritten",
+    };
+    name_keys(&remarks.changed_since, fate);
     if remarks.expired > 0 {
         note(format_args!(
-            "not restored, because the TTL of that restore point has ended: {}",
+            "not restored, because the TTL of {past_name} has ended: {}",
             progress::keys(remarks.expired)
         ));
     }
     if remarks.added > 0 {
         note(format_args!(
-            "added since that restore point, and kept without --delete-added: {}",
+            "added since {past_name}, and kept without --delete-added: {}",
             progress::keys(remarks.added)
         ));
     }
@@ -127,8 +148,18 @@ fn explain(remarks: &Remarks) {
     }
     for claim in &remarks.claims {
         note(format_args!(
-            "Warning: {claim} was created after that restore point, and stays, because its deletion \
+            "Warning: {claim} was created after {past_name}, and stays, because its deletion \
              could delete its volume"
         ));
+    }
+}
+
+/// Prints the first of the keys, each after `fate`.
+fn name_keys(keys: &[Bytes], fate: &str) {
+    for key in keys.iter().take(NAMED_KEYS_MAX) {
+        note(format_args!("{fate}: {}", quote(key)));
+    }
+    if keys.len() > NAMED_KEYS_MAX {
+        note(format_args!("{fate}: {} more", keys.len() - NAMED_KEYS_MAX));
     }
 }

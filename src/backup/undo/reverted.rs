@@ -1,0 +1,131 @@
+//! What one revision has changed, for `quorate revert REVISION`.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use bytes::Bytes;
+use quorate_client::{
+    Client, Error as RpcError, Watch, Watcher,
+    gotext::quote,
+    keys::requests::{self, with_prefix},
+    watcher::{cancellation, last_revision},
+};
+use quorate_proto::mvccpb::KeyValue;
+use quorate_tools::keys::tree::TreeEntries;
+use tokio::time::{Instant, timeout};
+
+use crate::error::{Error, Result};
+
+/// The longest wait for the events of the revision.
+const SILENCE_MAX: Duration = Duration::from_mins(5);
+
+/// The keys and directories that a revision has changed, as it has left them.
+pub(super) struct Reverted {
+    pub revision: i64,
+    /// In ascending order. A deleted key has the version 0.
+    pub keys: Vec<KeyValue>,
+    /// The directories that it has created or removed, or whose TTL it has added or removed.
+    pub directories: BTreeSet<Bytes>,
+    /// All directories of the prefix at this revision.
+    pub tree: TreeEntries,
+}
+
+impl Reverted {
+    /// Reads the changes of a revision below a prefix. Also returns the directories and TTLs before
+    /// it.
+    pub(super) async fn read(
+        client: &Client,
+        prefix: &Bytes,
+        revision: i64,
+    ) -> Result<(Self, TreeEntries)> {
+        // An empty store has the revision 1, and a read of revision 0 would return the newest.
+        if revision <= 1 {
+            return Err(changes_nothing(prefix, revision));
+        }
+        // A watch would wait for a future revision, and a read refuses it.
+        let first_key = with_prefix(prefix, 0).key;
+        requests::get(client, &first_key, revision).await?;
+        let keys = changed_keys(client, prefix, revision).await?;
+        // After a compaction at this very revision, the watch may have lacked deletions.
+        requests::get(client, &first_key, revision - 1).await?;
+
+        let before = TreeEntries::of_prefix(client, prefix, revision - 1).await?;
+        let tree = TreeEntries::of_prefix(client, prefix, revision).await?;
+        let all = before.directories.keys().chain(tree.directories.keys());
+        let directories: BTreeSet<_> = all
+            .filter(|key| key.starts_with(prefix) && !before.agrees_on(&tree, key))
+            .cloned()
+            .collect();
+        if keys.is_empty() && directories.is_empty() {
+            return Err(changes_nothing(prefix, revision));
+        }
+        let reverted = Self {
+            revision,
+            keys,
+            directories,
+            tree,
+        };
+        Ok((reverted, before))
+    }
+
+    /// Returns a key as the revision has left it, if it has changed that key.
+    pub(super) fn find(&self, key: &Bytes) -> Option<&KeyValue> {
+        let place = self.keys.binary_search_by(|kv| kv.key.cmp(key)).ok()?;
+        Some(&self.keys[place])
+    }
+
+    /// Whether the revision has changed a key or a directory inside `directory`.
+    pub(super) fn reaches_into(&self, directory: &Bytes) -> bool {
+        let place = self.keys.partition_point(|kv| kv.key < directory);
+        let next_key = self.keys.get(place).map(|kv| &kv.key);
+        let next_directory = self.directories.range(directory.clone()..).next();
+        let mut next = next_key.into_iter().chain(next_directory);
+        next.any(|key| key.starts_with(directory))
+    }
+
+    /// Whether a key that the revision has changed is still as it has left it. As in git, only the
+    /// contents count. So several revisions can be reverted, the newest first.
+    pub(super) fn has_left(&self, key: &Bytes, present: Option<&KeyValue>) -> bool {
+        let left = self.find(key).filter(|kv| kv.version != 0);
+        left.map(|kv| (&kv.value, kv.lease)) == present.map(|kv| (&kv.value, kv.lease))
+    }
+}
+
+/// Returns the keys of the revision's events, in ascending order. No read shows deletions, so it
+/// takes the first response of a watch, which never ends within a revision.
+async fn changed_keys(client: &Client, prefix: &Bytes, revision: i64) -> Result<Vec<KeyValue>> {
+    let mut watcher = Watcher::new(client);
+    watcher.add(Watch {
+        start_revision: revision,
+        ..Watch::prefix(prefix.clone())
+    });
+    let deadline = Instant::now() + SILENCE_MAX;
+    while Instant::now() < deadline {
+        let Ok((_, reply)) = timeout(watcher.progress_pause(), watcher.next()).await else {
+            watcher.ask_progress();
+            continue;
+        };
+        if reply.canceled {
+            return Err(cancellation(&reply).into());
+        }
+        if last_revision(&reply) < revision {
+            continue;
+        }
+        let changed = reply.events.into_iter().filter_map(|event| event.kv);
+        let mut keys: Vec<_> = changed.filter(|kv| kv.mod_revision == revision).collect();
+        // Nested transactions can change a key twice. Its last event counts.
+        keys.reverse();
+        keys.sort_by(|one, other| one.key.cmp(&other.key));
+        keys.dedup_by(|one, other| one.key == other.key);
+        return Ok(keys);
+    }
+    let text = format!("the server has not sent revision {revision} within {SILENCE_MAX:?}");
+    Err(RpcError::Other(text).into())
+}
+
+fn changes_nothing(prefix: &Bytes, revision: i64) -> Error {
+    let mut problem = format!("revision {revision} has changed no key");
+    if !prefix.is_empty() {
+        problem = format!("{problem} with the prefix {}", quote(prefix));
+    }
+    Error::refused(problem, "`quorate log` shows the revisions of a key.")
+}
