@@ -22,11 +22,14 @@ use tonic::{Request, Status, Streaming};
 
 use crate::{
     connection::{Connection, require_leader},
+    observed::Traffic,
     watcher,
 };
 
 /// A watch that owes events for this long has stalled.
 pub const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// The message of the error for a watch that has stalled.
+pub const STALLED: &str = "the watch has stalled";
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// What a [`RevisionWatch`] reports.
@@ -46,6 +49,7 @@ pub enum Update {
 pub struct RevisionWatch {
     requests: mpsc::Sender<WatchRequest>,
     replies: Streaming<WatchResponse>,
+    traffic: Traffic,
     ready: VecDeque<Update>,
     /// The revision whose end has not arrived.
     open: Option<i64>,
@@ -84,6 +88,7 @@ impl RevisionWatch {
         Ok(Self {
             requests,
             replies,
+            traffic: connection.traffic.clone(),
             ready: VecDeque::new(),
             open: None,
             last_reply: Instant::now(),
@@ -129,10 +134,18 @@ impl RevisionWatch {
     /// have that revision.
     ///
     /// # Errors
-    /// Those of [`Self::next`], and `Unavailable` if the server has sent nothing for
-    /// [`SILENCE_MAX`].
-    pub async fn next_up_to(&mut self, last: i64) -> Result<Option<Update>, Status> {
-        while self.last_reply.elapsed() < SILENCE_MAX {
+    /// Those of [`Self::next`], and [`STALLED`] if no reply arrives for [`SILENCE_MAX`]. On a busy
+    /// link, a reply may take `busy_wait`.
+    pub async fn next_up_to(
+        &mut self,
+        last: i64,
+        busy_wait: Duration,
+    ) -> Result<Option<Update>, Status> {
+        while Instant::now()
+            < self
+                .traffic
+                .overdue_at(self.last_reply, SILENCE_MAX, busy_wait)
+        {
             match timeout(PROGRESS_INTERVAL, self.next()).await {
                 Ok(Ok(later @ Update::Event(revision, _))) if revision > last => {
                     self.ready.push_front(later);
@@ -142,7 +155,7 @@ impl RevisionWatch {
                 Err(_) => self.ask_progress(),
             }
         }
-        Err(Status::unavailable("the watch has stalled"))
+        Err(Status::unavailable(STALLED))
     }
 
     /// Queues the updates of a reply.

@@ -62,6 +62,7 @@ mod origins;
 mod promises;
 mod recover;
 mod regressions;
+mod revert;
 mod robust;
 mod rolling;
 mod serve_settings;

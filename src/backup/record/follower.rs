@@ -15,7 +15,7 @@ use backon::{BackoffBuilder, ExponentialBuilder};
 use futures_util::StreamExt;
 use quorate_client::{
     BUSY_WAIT_MAX, Client, Connection,
-    revision_watch::{RevisionWatch, SILENCE_MAX},
+    revision_watch::{RevisionWatch, SILENCE_MAX, STALLED},
 };
 use quorate_proto::{
     etcdserverpb::StatusRequest,
@@ -57,6 +57,8 @@ const RECONNECT_PAUSES: ExponentialBuilder = ExponentialBuilder::new()
 const ATTEMPTS_MAX: u32 = 3;
 /// The same if a compaction has prevented the last attempt. A later one may well succeed.
 const ATTEMPTS_MAX_AFTER_COMPACTION: u32 = 20;
+/// The longest wait for one event on a busy link.
+const EVENT_WAIT_MAX: Duration = Duration::from_hours(1);
 
 /// How a [`Follower`] writes its backup.
 pub struct Settings {
@@ -214,6 +216,10 @@ impl Follower {
                 self.client.forget_cluster();
             }
             End::Cluster(error) => {
+                if error.status().is_some_and(|it| it.message() == STALLED) {
+                    let wait = &mut self.destination.event_wait;
+                    *wait = EVENT_WAIT_MAX.min(*wait * 2);
+                }
                 metrics.failed(&format!("the connection has ended: {error}"));
                 self.client.fail_over(&error.to_string());
                 self.seal().await?;
@@ -312,7 +318,8 @@ impl Follower {
 
         let changes = if let Some(recorder) = &mut self.recorder {
             let keys = &self.destination.keys;
-            let checked = check_timeline(&connection, recorder, first, origin, keys).await?;
+            let wait = self.destination.event_wait;
+            let checked = check_timeline(&connection, recorder, first, origin, keys, wait).await?;
             if checked.is_in_doubt {
                 // Later restore points are then restored without the earlier objects.
                 self.destination.schedule.forget_snapshot();

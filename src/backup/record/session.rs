@@ -8,7 +8,7 @@ use futures_util::{
 };
 use quorate_client::{
     BUSY_WAIT_MAX, Connection, Status,
-    revision_watch::{SILENCE_MAX, Update},
+    revision_watch::{SILENCE_MAX, STALLED, Update},
 };
 use tokio::time::{Instant, interval};
 
@@ -34,8 +34,6 @@ const SEGMENT_BYTES_MAX: u64 = 64 << 20;
 /// A watch that was up to date may owe events for this long, unless its link is busy. A new one may
 /// have to search the timeline.
 const STALL_MAX: Duration = Duration::from_secs(3);
-/// The longest wait for one event on a busy link.
-const EVENT_WAIT_MAX: Duration = Duration::from_hours(1);
 /// No further poll is made while this many wait for their events.
 const WAITING_POLLS_MAX: usize = 3600;
 
@@ -274,8 +272,7 @@ impl<'a> Session<'a> {
             self.silence_max = STALL_MAX;
             self.destination.event_wait = BUSY_WAIT_MAX;
         } else if Instant::now() > traffic.overdue_at(owed_since, self.silence_max, event_wait) {
-            self.destination.event_wait = EVENT_WAIT_MAX.min(event_wait * 2);
-            return Err(Status::unavailable("the watch has stalled"));
+            return Err(Status::unavailable(STALLED));
         }
         Ok(())
     }

@@ -7,6 +7,8 @@
 //! though. So the name of each segment also has a *witness*: a digest of the events of its last
 //! revision, and of the random id that a cluster of Quorate gets when it is founded or restored.
 
+use std::time::Duration;
+
 use quorate_client::{
     Connection,
     revision_watch::{RevisionWatch, Update},
@@ -31,13 +33,14 @@ pub(super) struct Checked {
 }
 
 /// Reads the recent revisions again, and compares them with their segments. `origin` is the random
-/// id of the cluster, or 0 if it has none.
+/// id of the cluster, or 0 if it has none. `event_wait` is the time for a reply on a busy link.
 pub(super) async fn check_timeline(
     connection: &Connection,
     recorder: &Recorder,
     first: &Polled,
     origin: u64,
     keys: &PublicKeys,
+    event_wait: Duration,
 ) -> Result<Checked, End> {
     check_first_poll(recorder, first).map_err(End::Timeline)?;
     if recorder.place().run.keys != keys.fingerprint() {
@@ -57,7 +60,7 @@ pub(super) async fn check_timeline(
     let mut last_digest = EventDigest::default();
     let mut digests = vec![EventDigest::default(); recent.len()];
     let mut has_events = false;
-    while let Some(update) = watch.next_up_to(last).await? {
+    while let Some(update) = watch.next_up_to(last, event_wait).await? {
         match update {
             Update::Event(revision, event) => {
                 let at = recent.partition_point(|segment| segment.last < revision);

@@ -80,16 +80,26 @@ async fn backup_waits_for_events_that_are_arriving() {
     assert!(carried < 12_000_000, "{carried} bytes: {}", process.log());
 }
 
+/// The event is made while the backup has no connection. On an open one, the poll that shows it
+/// would wait behind it, so that the watch never seems to owe it.
 #[tokio::test]
 #[ignore = "waits for more than a minute"]
 async fn backup_gets_an_event_that_needs_longer_than_the_first_wait() {
     let (network, cluster) = member_behind_a_link().await;
     let backup = Backup::local();
-    let _process = backup.follow(&network.client_endpoints(), &[]).await;
-    // The event needs 44 s. The first wait begins with a poll, which needs 8 s, and lasts 30 s.
+    let process = backup.follow(&network.client_endpoints(), &[]).await;
+    let cut = Rule {
+        refuses: true,
+        ..Rule::default()
+    };
+    network.set(From::Clients, 0, cut);
+    network.reset(From::Clients, 0);
+    let revision = put(&mut cluster.clients().await, "k", vec![b'x'; 9_000_000]).await;
+
+    // The event needs 36 s, and the first wait lasts 30 s.
     slow_down(&network, 250_000);
 
-    let revision = put(&mut cluster.clients().await, "k", vec![b'x'; 11_000_000]).await;
-
     backup.reaches(revision).await;
+    let log = process.log();
+    assert!(log.contains("the watch has stalled"), "{log}");
 }

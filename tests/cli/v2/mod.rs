@@ -7,6 +7,7 @@
 //! | `shared_data` | the same keys through the v3 API: events, TTLs, compaction, alarms |
 //! | `copies` | directories and TTLs in `export`, `import`, `cp`, `mv`, `make-mirror`, `edit` and `cas` |
 //! | `backups` | directories and TTLs in continuous backups |
+//! | `reverts` | directories and TTLs in `revert` |
 //! | `users` | passwords, permissions and the audit log |
 //! | `bad_input` | endless bodies, deep paths, huge listings, clients that do not read |
 
@@ -15,6 +16,7 @@ mod bad_input;
 mod cluster;
 mod conformance;
 mod copies;
+mod reverts;
 mod shared_data;
 mod users;
 

@@ -16,6 +16,7 @@ mod old_releases;
 mod patroni;
 mod remedies;
 mod requests;
+mod revert;
 mod runbooks;
 mod settings;
 mod ttls;
