@@ -11,6 +11,7 @@ use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 
 use prost::Message;
 use quorate_proto::{
+    history::Origin,
     mvccpb::Event,
     storage::{Quotas, TreeRevision},
 };
@@ -38,6 +39,10 @@ pub(crate) struct Entry {
     pub time: Millis,
     #[prost(oneof = "Content", tags = "2, 3, 4, 5, 6, 7")]
     pub content: Option<Content>,
+    /// The first entry of a revision has its origin, if that is known. It is no kind of [`Content`],
+    /// because release 0.1.0 skips an unknown field, but refuses an unknown kind.
+    #[prost(message, optional, tag = "8")]
+    pub origin: Option<Origin>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]

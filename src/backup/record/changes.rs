@@ -1,7 +1,7 @@
 //! Adds the changes of directories and TTLs of the HTTP keys API to those of the watch.
 //!
-//! A revision is passed on only when its records have arrived. So no segment has a key without its
-//! TTL.
+//! A revision is passed on only when its records and its origin have arrived. So no segment has a
+//! key without its TTL.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -13,6 +13,8 @@ use quorate_client::{
 use quorate_proto::storage::{TreeChangesRequest, TreeChangesResponse, TreeRevision};
 use quorate_tools::keys::tree::{self, TreeChanges};
 use tokio::time::{Instant, sleep_until};
+
+use super::origins::OriginReader;
 
 /// The least time between two requests. Each returns the changes up to the present.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(10);
@@ -26,6 +28,8 @@ pub(super) enum Change {
 /// All changes of a cluster, in the order of their revisions.
 pub(super) struct Changes {
     pub watch: RevisionWatch,
+    /// Has the origin of the last change, if the cluster knows it.
+    pub origins: OriginReader,
     /// Whether the server has identified itself as Quorate. It must then have directories and TTLs.
     pub is_quorate: bool,
     /// Whether the server has turned out to lack them.
@@ -49,6 +53,7 @@ impl Changes {
         };
         Self {
             watch,
+            origins: OriginReader::new(client),
             is_quorate,
             is_unsupported: false,
             client: client.clone(),
@@ -66,6 +71,7 @@ impl Changes {
             self.ready.push_back(Change::Keys(update));
         }
         self.insert_tree_change().await?;
+        self.read_origin().await?;
         Ok(self.ready.pop_front().expect("the queue was filled above"))
     }
 
@@ -103,6 +109,19 @@ impl Changes {
         }
         self.ready.push_front(Change::Tree(changed));
         Ok(())
+    }
+
+    /// Reads the origin of the change at the front of `ready`.
+    async fn read_origin(&mut self) -> Result<(), Status> {
+        let revision = match self.ready.front() {
+            // A server without directories has no origins either.
+            _ if self.is_unsupported => return Ok(()),
+            Some(Change::Keys(Update::Event(revision, _))) => *revision,
+            Some(Change::Tree(changed)) => changed.revision,
+            _ => return Ok(()),
+        };
+        let read = self.origins.read(revision, self.tree.read_to()).await;
+        read.map_err(|error| Status::new(error.code(), format!("cannot read origins: {error}")))
     }
 
     async fn read_up_to(&mut self, revision: i64) -> Result<(), RpcError> {

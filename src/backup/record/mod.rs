@@ -12,6 +12,7 @@
 //! | [`timeline_check`] | checks at each connection that the cluster has the recorded events |
 //! | [`session`], [`end`] | records what arrives on one connection, and why that ends |
 //! | [`changes`] | the watch of all keys, with directories and TTLs |
+//! | [`origins`] | the time, author and cause of each revision |
 //! | [`polls`] | what a watch does not show: leases, users, compactions and hashes |
 //! | [`recorder`], [`pace`] | writes the open segment, and decides when it is sealed |
 //! | [`snapshots`] | when a snapshot is due, and its download |
@@ -23,6 +24,7 @@ mod changes;
 mod end;
 mod follower;
 mod metrics;
+mod origins;
 mod pace;
 mod polls;
 mod pruner;

@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use quorate_proto::{mvccpb::Event, storage::TreeRevision};
+use quorate_proto::{history::Origin, mvccpb::Event, storage::TreeRevision};
 use quorate_state::etcd::Users;
 
 use crate::{
@@ -168,8 +168,14 @@ impl Recorder {
         self.open.began = self.open.ended;
     }
 
-    /// Adds an event of the revision after the last complete one.
-    pub(crate) fn event(&mut self, event: Event, now: Millis) -> Result<()> {
+    /// Adds an event of the revision after the last complete one. Only the first change of a
+    /// revision has its `origin`.
+    pub(crate) fn event(
+        &mut self,
+        event: Event,
+        origin: Option<Origin>,
+        now: Millis,
+    ) -> Result<()> {
         // A waiting poll proves that the event is older than its arrival. A revision has one time.
         let time = if self.is_within_revision {
             self.open.ended
@@ -179,18 +185,23 @@ impl Recorder {
         self.is_within_revision = true;
         self.running_digest.add(&event);
         self.revision_digest.add(&event);
-        self.write(time, Content::Event(event))
+        self.write_with_origin(time, Content::Event(event), origin)
     }
 
     /// Begins a revision with its changes of directories and TTLs.
-    pub(crate) fn tree(&mut self, changed: TreeRevision, now: Millis) -> Result<()> {
+    pub(crate) fn tree(
+        &mut self,
+        changed: TreeRevision,
+        origin: Option<Origin>,
+        now: Millis,
+    ) -> Result<()> {
         let time = self
             .polls
             .iter()
             .find(|(_, poll)| poll.revision >= changed.revision)
             .map_or(now, |(time, _)| *time);
         self.is_within_revision = true;
-        self.write(time, Content::Tree(changed))
+        self.write_with_origin(time, Content::Tree(changed), origin)
     }
 
     /// Notes that all events up to `revision` have arrived.
@@ -283,8 +294,17 @@ impl Recorder {
         Ok(Some(upload))
     }
 
-    /// Adds an entry. A time before that of the last entry is raised to it.
     fn write(&mut self, time: Millis, content: Content) -> Result<()> {
+        self.write_with_origin(time, content, None)
+    }
+
+    /// Adds an entry. A time before that of the last entry is raised to it.
+    fn write_with_origin(
+        &mut self,
+        time: Millis,
+        content: Content,
+        origin: Option<Origin>,
+    ) -> Result<()> {
         self.open.ended = self.open.ended.max(time);
         let writer = match &mut self.writer {
             Some(writer) => writer,
@@ -293,6 +313,7 @@ impl Recorder {
         self.bytes += writer.add(&Entry {
             time: self.open.ended,
             content: Some(content),
+            origin,
         })?;
         Ok(())
     }

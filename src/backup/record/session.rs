@@ -182,7 +182,8 @@ impl<'a> Session<'a> {
                     )));
                 }
                 let time = self.read_clock()?;
-                self.recorder.event(event, time)?;
+                let origin = self.source.changes.origins.take(revision);
+                self.recorder.event(event, origin, time)?;
                 self.pace.has_news = true;
             }
             Change::Keys(Update::Complete(revision)) => self.recorder.complete(revision)?,
@@ -194,7 +195,8 @@ impl<'a> Session<'a> {
             Change::Keys(Update::Compacted) => return Err(End::Compacted(last)),
             Change::Tree(changed) => {
                 let time = self.read_clock()?;
-                self.recorder.tree(changed, time)?;
+                let origin = self.source.changes.origins.take(changed.revision);
+                self.recorder.tree(changed, origin, time)?;
             }
         }
         Ok(())

@@ -69,13 +69,13 @@ fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
     recorder.poll(poll(3), 30).unwrap();
     let mut digest = EventDigest::default();
     for (revision, arrival) in [(2, 50), (3, 51), (4, 52), (5, 5)] {
-        recorder.event(event(revision), arrival).unwrap();
+        recorder.event(event(revision), None, arrival).unwrap();
         recorder.complete(revision).unwrap();
         digest.add(&event(revision));
     }
     // The connection ends within a revision.
-    recorder.event(event(6), 60).unwrap();
-    recorder.event(event(6), 70).unwrap();
+    recorder.event(event(6), None, 60).unwrap();
+    recorder.event(event(6), None, 70).unwrap();
     let sealed = recorder.seal().unwrap().unwrap();
     assert_eq!(
         (
@@ -104,7 +104,7 @@ fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
 #[test]
 fn segment_under_another_name_is_refused() {
     let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 1, 10);
-    recorder.event(event(2), 20).unwrap();
+    recorder.event(event(2), None, 20).unwrap();
     let Upload {
         object,
         mut contents,
@@ -210,7 +210,7 @@ async fn each_attempt_has_a_new_name_and_a_second_delete_is_no_error() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::open(folder.path().to_str().unwrap(), false).unwrap();
     let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 1, 10);
-    recorder.event(event(2), 20).unwrap();
+    recorder.event(event(2), None, 20).unwrap();
     let mut upload = recorder.seal().unwrap().unwrap();
     for _ in 0..2 {
         store.upload(&mut upload).await.unwrap();
@@ -291,7 +291,7 @@ async fn ended_timeline_without_a_snapshot_is_damage_unless_its_runs_say_that_th
         for (timeline, time) in [(1, 10), (2, 9000)] {
             for &says_so in runs {
                 let mut recorder = Recorder::begin(PublicKeys::default(), 1, timeline, 1, time);
-                recorder.event(event(2), time).unwrap();
+                recorder.event(event(2), None, time).unwrap();
                 recorder.complete(2).unwrap();
                 if says_so {
                     recorder.end_without_snapshot().unwrap();

@@ -196,6 +196,11 @@ impl TreeChanges {
         })
     }
 
+    /// Returns the last revision whose changes have arrived.
+    pub fn read_to(&self) -> i64 {
+        self.request.after
+    }
+
     /// Queues the response to [`Self::request`].
     pub fn add(&mut self, response: TreeChangesResponse) {
         self.request.after = self.request.after.max(response.revision);
