@@ -97,6 +97,9 @@ pub mod metadata {
     /// Present in a `Snapshot` request for a native backup. etcd ignores it, and sends its own
     /// format.
     pub const NATIVE_SNAPSHOT: &str = "quorate-native-snapshot";
+    /// Present in a `Snapshot` request for etcd's format with a further bucket, which has the origins
+    /// of the revisions. etcd ignores both.
+    pub const WITH_HISTORY: &str = "quorate-with-history";
     /// Present in a `HashKV` request whose client can wait. It is then computed with a low priority.
     pub const LOW_PRIORITY: &str = "quorate-low-priority";
     /// Present in a `Status` response while the cluster is in etcd mode.

@@ -206,6 +206,14 @@ pub fn ask_for_native_snapshot(request: &mut Request<SnapshotRequest>) {
         .insert(quorate_proto::metadata::NATIVE_SNAPSHOT, value);
 }
 
+/// Makes Quorate add the origins of the revisions to a snapshot in etcd's format.
+pub fn ask_for_history(request: &mut Request<SnapshotRequest>) {
+    let value = MetadataValue::from_static("true");
+    request
+        .metadata_mut()
+        .insert(quorate_proto::metadata::WITH_HISTORY, value);
+}
+
 /// Asks a member of Quorate to compute a hash with a low priority, so that its other requests come
 /// first. On a busy machine, the hash then takes several times as long.
 pub fn ask_for_low_priority(request: &mut Request<HashKvRequest>) {

@@ -21,4 +21,4 @@ pub(crate) use digest::EventDigest;
 pub use encryption::{Encrypting, PublicKeys, SecretKeys};
 #[cfg(not(feature = "encryption"))]
 use no_encryption as encryption;
-pub(crate) use snapshot::{Received, Snapshot};
+pub(crate) use snapshot::{Received, Snapshot, conversion_error, temporary_state};

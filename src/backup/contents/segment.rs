@@ -65,6 +65,17 @@ pub(crate) enum Content {
     EndWithoutSnapshot(()),
 }
 
+impl Content {
+    /// Returns the revision that it changes, if it is a change.
+    pub(crate) fn revision(&self) -> Option<i64> {
+        match self {
+            Self::Event(event) => Some(event.kv.as_ref()?.mod_revision),
+            Self::Tree(changed) => Some(changed.revision),
+            _ => None,
+        }
+    }
+}
+
 /// What a watch does not show, as read about once a second. Its entry follows the events up to its
 /// revision.
 #[derive(Clone, PartialEq, Message)]

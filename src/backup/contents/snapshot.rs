@@ -1,4 +1,4 @@
-//! The snapshots of a backup: the files of `snapshot save`, only encrypted.
+//! The snapshots of a backup: the files of `snapshot save` with the origins of their revisions.
 
 use std::{
     fs::File,
@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_state::etcd::{
-    EtcdFileError, NativeBackup, Users, check_version, export, revision_of_file,
+    EtcdFileError, NativeBackup, Users, check_version, export, export_history, revision_of_file,
 };
 use quorate_storage::{
     backend::{BackendError, Durable, Lmdb},
@@ -125,16 +125,7 @@ impl Snapshot {
         }
         let damaged = |error| object.damaged(error);
         let snapshot = match NativeBackup::open(file.try_clone()?).map_err(damaged)? {
-            Some(native) => Self::convert(native).map_err(|error| match error {
-                error if error.is_disk_full() => Error::Scratch(io::ErrorKind::StorageFull.into()),
-                EtcdFileError::File(BboltError::Io(error)) => Error::Scratch(error),
-                EtcdFileError::Backend(
-                    error @ (BackendError::Io { .. }
-                    | BackendError::DiskFault { .. }
-                    | BackendError::Lmdb { .. }),
-                ) => Error::Scratch(io::Error::other(error)),
-                error => damaged(error),
-            })?,
+            Some(native) => Self::convert(native).map_err(|error| conversion_error(object, error))?,
             None => Self::open(file).map_err(damaged)?,
         };
         if snapshot.revision != object.last || snapshot.digest != object.digest {
@@ -145,14 +136,14 @@ impl Snapshot {
 
     /// Writes the data of a native snapshot to a temporary file in etcd's format.
     fn convert(mut native: NativeBackup<File>) -> Result<Self, EtcdFileError> {
-        let folder = tempfile::tempdir()?;
-        let state = Lmdb::open_unsynced(&folder.path().join("state.mdb"))?;
-        // Without its name, nothing remains of the state after a kill.
-        drop(folder);
+        let state = temporary_state()?;
         native.copy_to(&state, &mut |_| {})?;
 
         let disk = state.read()?;
-        let fill = |file: &mut dyn Buckets| export(disk.as_ref(), file);
+        let fill = |file: &mut dyn Buckets| {
+            export(disk.as_ref(), file)?;
+            export_history(disk.as_ref(), file)
+        };
         let mut file = BufWriter::with_capacity(BUFFER_BYTES, tempfile::tempfile()?);
         bbolt::write(&mut file, bbolt::measure(fill)?, fill)?;
         Ok(Self {
@@ -176,5 +167,25 @@ impl Snapshot {
             database,
             digest: u64::from_be_bytes(digest),
         })
+    }
+}
+
+/// Creates an empty state in a file without a name, so that nothing remains of it after a kill.
+pub(crate) fn temporary_state() -> Result<Lmdb, EtcdFileError> {
+    let folder = tempfile::tempdir()?;
+    Ok(Lmdb::open_unsynced(&folder.path().join("state.mdb"))?)
+}
+
+/// Tells the failure of a temporary file from damage of the snapshot that was copied to it.
+pub(crate) fn conversion_error(snapshot: &Object, error: EtcdFileError) -> Error {
+    match error {
+        error if error.is_disk_full() => Error::Scratch(io::ErrorKind::StorageFull.into()),
+        EtcdFileError::File(BboltError::Io(error)) => Error::Scratch(error),
+        EtcdFileError::Backend(
+            error @ (BackendError::Io { .. }
+            | BackendError::DiskFault { .. }
+            | BackendError::Lmdb { .. }),
+        ) => Error::Scratch(io::Error::other(error)),
+        error => snapshot.damaged(error),
     }
 }

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_client::{Connection, Error as RpcError, Request, Status, ask_for_native_snapshot};
+use quorate_client::{Connection, Error as RpcError, Request, Status, ask_for_native_snapshot, ask_for_history};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use quorate_state::etcd::Users;
 use quorate_storage::writeback::PacedWriter;
@@ -167,6 +167,8 @@ pub(super) async fn download(
     let mut request = Request::new(SnapshotRequest {});
     if prefers_native || matches!(need, Need::PasswordsOnly) {
         ask_for_native_snapshot(&mut request);
+    } else {
+        ask_for_history(&mut request);
     }
     let mut pieces = receive(connection.maintenance().snapshot(request))
         .await?

@@ -6,12 +6,14 @@
 //! | [`substitutes`] | the objects that can replace an unreadable one |
 //! | [`parts`] | the history before gaps and in other timelines |
 //! | [`replay`] | applies segments to a snapshot |
+//! | [`history`] | the times, authors and causes of the revisions |
 //! | [`rebuilt`] | the result: a snapshot in etcd's format |
 //! | [`saved_keys`] | the keys of a snapshot in the order of their names |
 //! | [`verify`] | reads all objects, and compares hashes |
 //! | [`hashes`] | computes those hashes in little memory |
 
 mod hashes;
+mod history;
 mod parts;
 mod reader;
 mod rebuilt;

@@ -14,21 +14,20 @@ use bytes::Bytes;
 use prost::Message;
 use quorate_proto::{
     authpb::User,
+    history::Origin,
     mvccpb::{Event, KeyValue, event::EventType},
 };
-use quorate_state::etcd::{
-    AddRecord, EtcdFileError, Raise, Survivors, Unversioned, Users, advance, for_each_record,
-};
+use quorate_state::{etcd::{AddRecord, EtcdFileError, Raise, Survivors, Unversioned, Users, advance, for_each_record}, history::Origins};
 use quorate_storage::{
     bbolt::{BboltError, Buckets, digest::DigestWriter, measure, write},
     revision::Revision,
 };
 
-use super::rebuilt::Rebuilt;
+use super::{history::SavedHistory, rebuilt::Rebuilt};
 use crate::{
     catalog::RestorePoint,
     contents::{
-        Snapshot,
+        Snapshot, conversion_error,
         segment::{Content, Entry, Hash, Poll, frames, write_frame},
     },
     error::{Error, Result},
@@ -63,6 +62,7 @@ pub(crate) struct Replay {
     /// The events after the snapshot, and their size.
     events: BufWriter<File>,
     event_bytes: u64,
+    history: SavedHistory,
     /// The revision and time that are reached.
     revision: i64,
     time: Millis,
@@ -111,6 +111,7 @@ impl Replay {
     /// lease of a key, which no hash shows.
     pub(crate) fn begin_for_hashes(base: Object, snapshot: Snapshot) -> Result<Self> {
         let state = Unversioned::read(&snapshot.database).map_err(|error| base.damaged(error))?;
+        let history = SavedHistory::read(&snapshot.database, snapshot.revision);
         Ok(Self {
             base,
             base_compact: state.compact_revision,
@@ -118,6 +119,7 @@ impl Replay {
             point: RestorePoint::Newest,
             events: BufWriter::with_capacity(BUFFER_BYTES, scratch_file()?),
             event_bytes: 0,
+            history: history.map_err(|error| conversion_error(&base, error))?,
             revision: base.last,
             time: base.ended,
             has_final_poll: false,
@@ -143,8 +145,12 @@ impl Replay {
         entries: impl Iterator<Item = Result<Entry>>,
     ) -> Result<()> {
         for entry in entries {
-            let Entry { time, content } = entry?;
-            match content.ok_or_else(|| segment.damaged("it has an entry of an unknown kind"))? {
+            let Entry { time, content, origin } = entry?;
+            let content = content.ok_or_else(|| segment.damaged("it has an entry of an unknown kind"))?;
+            if let Some(origin) = origin {
+                self.origin(origin, &content, time, segment)?;
+            }
+            match content {
                 Content::Event(event) => self.event(event, time, segment)?,
                 Content::Poll(poll) => self.poll(poll, time),
                 Content::Tree(changed) => {
@@ -194,6 +200,18 @@ impl Replay {
             self.revision = self.revision.max(revision);
             self.time = self.time.max(time);
         }
+    }
+
+    /// Keeps the origin that came with the first change of its revision.
+    fn origin(&mut self, origin: Origin, change: &Content, time: Millis, segment: &Object) -> Result<()> {
+        if change.revision() != Some(origin.revision) {
+            return Err(segment.damaged("it has an origin without its change"));
+        }
+        if self.is_wanted(origin.revision, time, segment) {
+            let added = self.history.add(origin);
+            added.map_err(|error| conversion_error(&self.base, error))?;
+        }
+        Ok(())
     }
 
     fn event(&mut self, event: Event, time: Millis, segment: &Object) -> Result<()> {
@@ -287,6 +305,18 @@ impl Replay {
             .collect()
     }
 
+    /// Compares the origins from now on with those of a later snapshot.
+    pub(crate) fn expect_origins(&mut self, expected: Origins) {
+        self.history.expected = Some(expected);
+    }
+
+    /// Returns the first revision that has another author or cause than was expected.
+    pub(crate) fn origin_conflict(&mut self) -> Result<Option<i64>> {
+        let stored = self.history.store_from(0);
+        stored.map_err(|error| conversion_error(&self.base, error))?;
+        Ok(self.history.conflict)
+    }
+
     /// Whether the users have changed since the last recorded passwords.
     fn lacks_passwords(&self) -> bool {
         self.passwords.revision < self.state.users.revision && !self.state.users.users.is_empty()
@@ -313,7 +343,10 @@ impl Replay {
         };
         let events = self.events.into_inner().map_err(io::Error::from)?;
         let later = |add: &mut AddRecord<'_>| records(&events, self.event_bytes, add);
+        let stored = self.history.store_from(swept_to);
+        stored.map_err(|error| conversion_error(&self.base, error))?;
         let fill = |file: &mut dyn Buckets| {
+            self.history.export(file)?;
             advance(
                 &self.snapshot.database,
                 later,

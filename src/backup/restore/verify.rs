@@ -1,7 +1,8 @@
 //! Verifies all objects of a backup.
 //!
 //! The data is rebuilt from each snapshot up to the next one. It must have the hash of that next
-//! snapshot, and the hashes that the cluster has reported in between.
+//! snapshot, and the hashes that the cluster has reported in between. The origins of its revisions
+//! must agree with those of that snapshot.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -9,18 +10,19 @@ use std::{
 };
 
 use futures_util::StreamExt;
-use quorate_state::etcd::Unversioned;
+use quorate_state::{etcd::Unversioned, history::Origins};
 use quorate_storage::bbolt::Database;
 
 use super::{
     hashes,
+    history::SavedHistory,
     reader::{Backup, MISSING},
     replay::{Purpose, Replay},
 };
 use crate::{
     catalog::{Catalog, Positions, RestorePoint},
     contents::{
-        Snapshot,
+        Snapshot, conversion_error,
         segment::{Content, Entry, Hash},
     },
     error::{Error, Result},
@@ -51,6 +53,8 @@ struct Verifier<'b> {
     read: Positions,
     /// The hash of each snapshot that was read.
     snapshot_hashes: HashMap<ObjectId, Hash>,
+    /// The origins of the snapshot that was read last.
+    snapshot_origins: Option<(ObjectId, Origins)>,
     /// The ids of the runs that end with [`Content::EndWithoutSnapshot`].
     runs_without_snapshot: HashSet<u64>,
     verified: Verified,
@@ -88,6 +92,7 @@ impl Backup<'_> {
             backup: self,
             read: Positions::default(),
             snapshot_hashes: HashMap::new(),
+            snapshot_origins: None,
             runs_without_snapshot: HashSet::new(),
             verified,
         };
@@ -133,8 +138,16 @@ impl Verifier<'_> {
         let contents = backup.snapshot(snapshot).await?;
         self.snapshot_hashes
             .insert(id(snapshot), hash_of(snapshot, &contents)?);
+        let origins = SavedHistory::read(&contents.database, contents.revision)
+            .and_then(SavedHistory::into_origins)
+            .map_err(|error| conversion_error(snapshot, error))?;
+        let read_before = self.snapshot_origins.replace((id(snapshot), origins));
+        let (read_before, expected) = read_before.unzip();
 
         let mut replay = Replay::begin_for_hashes(*snapshot, contents)?;
+        if let Some(expected) = expected {
+            replay.expect_origins(expected);
+        }
         let mut segments = pin!(backup.segments(backup.catalog.chain(snapshot)));
         let mut later_snapshots = HashMap::new();
         for later in &backup.catalog.snapshots {
@@ -153,6 +166,14 @@ impl Verifier<'_> {
         }
         if let Some(hash) = next_snapshot.and_then(|next| self.snapshot_hashes.get(&id(next))) {
             replay.add_hash(*hash);
+        }
+        if next_snapshot.map(id) == read_before
+            && let Some(revision) = replay.origin_conflict()?
+        {
+            self.verified.problems.push(format!(
+                "revision {revision} after {snapshot} has another author or cause in the next \
+                 snapshot"
+            ));
         }
         self.compare_hashes(snapshot, replay)
     }

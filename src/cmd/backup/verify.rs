@@ -19,7 +19,7 @@ use crate::cmd::support::{
 /// Read a whole backup, compare it with the hashes of the cluster, and print its age
 ///
 /// It exits with 1 if an object is damaged, a segment is missing between two others, no snapshot is
-/// left, a hash differs, or the newest restore point is older than --max-age. Only --max-age can notice
+/// left, a hash or an author differs, or the newest restore point is older than --max-age. Only --max-age can notice
 /// that the newest segments are lost.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

@@ -5,6 +5,7 @@ mod hashes;
 mod kubernetes;
 mod local_time;
 mod new_cluster;
+mod origins;
 mod retention;
 mod timelines;
 mod transfers;

@@ -122,6 +122,9 @@ async fn undo_writes_a_prefix_back_and_spares_keys_that_change_meanwhile() {
         values,
         ["meanwhile", "meanwhile", &"v".repeat(1000), "new", "new"].map(|value| value.to_owned())
     );
+    let history = ["log", "app/102", "--output=json"];
+    let history = command::stdout(&mut command::quorate(&cluster.endpoints(), &history)).await;
+    assert!(history.contains("\"undo\""), "{history}");
     let lease = format!("{:x}", all[&b"app/held"[..]].lease);
     assert!(
         command::stdout(&mut command::etcdctl(

@@ -63,7 +63,8 @@ const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The format of a backup.
 #[derive(Clone, Copy)]
 pub(crate) enum Format {
-    Etcd,
+    /// A continuous backup asks for the origins of the revisions too.
+    Etcd { has_history: bool },
     /// See [`write_native`]. The remaining bytes in its messages are an estimate.
     Native,
 }
@@ -74,7 +75,7 @@ impl Format {
         if request.contains_key(metadata::NATIVE_SNAPSHOT) {
             Self::Native
         } else {
-            Self::Etcd
+            Self::Etcd { has_history: request.contains_key(metadata::WITH_HISTORY) }
         }
     }
 }
@@ -179,8 +180,8 @@ async fn flushed_records(server: &ServerHandle) -> Result<HeldRecords, Status> {
 /// Sends the state as a file, and then its checksum.
 fn send_file(held: HeldRecords, format: Format, mut blobs: Blobs) -> Result<(), EtcdFileError> {
     let checksum = match format {
-        Format::Etcd => {
-            let backup = BackupFile::prepare(held)?;
+        Format::Etcd { has_history } => {
+            let backup = BackupFile::prepare(held, has_history)?;
             blobs.remaining = backup.bytes;
             let mut file = DigestWriter::new(&mut blobs);
             backup.write(&mut file)?;

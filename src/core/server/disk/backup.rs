@@ -15,7 +15,7 @@
 
 use std::io::{ErrorKind, Write};
 
-use quorate_state::etcd::{EtcdFileError, NativeWriter, RecordExport, export_without_records};
+use quorate_state::etcd::{EtcdFileError, NativeWriter, RecordExport, export_history, export_without_records};
 use quorate_storage::{
     backend::{BackendError, DurableRead, Table},
     bbolt::{self, BboltError, Buckets},
@@ -38,26 +38,28 @@ pub struct BackupFile {
     /// The last key and the number of its records.
     records: RecordExport,
     has_large_leaves: bool,
+    has_history: bool,
     /// The size of the file.
     pub bytes: u64,
 }
 
 impl BackupFile {
-    /// Chooses the commit, which has at least what the state file had at this call.
+    /// Chooses the commit, which has at least what the state file had at this call. With
+    /// `has_history`, the file gets the bucket with the origins of the revisions.
     ///
     /// # Errors
     /// [`EtcdFileError::Backend`] if the state file cannot be read or is damaged.
-    pub fn prepare(mut held: HeldRecords) -> Result<Self> {
+    pub fn prepare(mut held: HeldRecords, has_history: bool) -> Result<Self> {
         match held.read()?.etcd_size()? {
             Some(record_bytes) if record_bytes > MEASURED_BYTES_MAX => {
-                Self::estimate(held, record_bytes)
+                Self::estimate(held, record_bytes, has_history)
             }
-            _ => Self::measure(held),
+            _ => Self::measure(held, has_history),
         }
     }
 
     /// Reads all rows, so that the file gets etcd's own layout.
-    fn measure(mut held: HeldRecords) -> Result<Self> {
+    fn measure(mut held: HeldRecords, has_history: bool) -> Result<Self> {
         let mut records = RecordExport::default();
         let bytes = bbolt::measure(|file| {
             // Steps up to the newest record of each commit might never catch up with the writes.
@@ -66,29 +68,31 @@ impl BackupFile {
             let disk = held.read()?;
             records.add_rest(disk, file)?;
             disk.check_row_count(Table::Record, records.rows)?;
-            export_without_records(disk, file)
+            export_others(disk, has_history, file)
         })?;
         Ok(Self {
             held,
             records,
             has_large_leaves: false,
+has_history,
             bytes,
         })
     }
 
     /// Reads all rows except for the records, whose size in the open transaction is `record_bytes`.
-    pub(super) fn estimate(mut held: HeldRecords, record_bytes: u64) -> Result<Self> {
+    pub(super) fn estimate(mut held: HeldRecords, record_bytes: u64, has_history: bool) -> Result<Self> {
         let disk = held.read()?;
         let rows = disk.row_count(Table::Record)?;
         let records = RecordExport {
             last_key: last_key(disk)?,
             rows: rows.expect("a file that adds up its records also counts them"),
         };
-        let other_bytes = bbolt::measure(|file| export_without_records(disk, file))?;
+        let other_bytes = bbolt::measure(|file| export_others(disk, has_history, file))?;
         Ok(Self {
             held,
             records,
             has_large_leaves: true,
+has_history,
             bytes: other_bytes + bbolt::large_leaves_bytes_max(record_bytes),
         })
     }
@@ -100,7 +104,7 @@ impl BackupFile {
     /// After [`EtcdFileError::WrongSum`], the next backups read the records twice.
     pub fn write(mut self, out: &mut dyn Write) -> Result<()> {
         let fill = |file: &mut dyn Buckets| {
-            export_without_records(self.held.read()?, file)?;
+            export_others(self.held.read()?, self.has_history, file)?;
             let written = export_in_steps(&mut self.held, &self.records.last_key, file)?;
             if written.rows == self.records.rows {
                 return Ok(());
@@ -138,6 +142,15 @@ pub fn write_native(mut held: HeldRecords, out: &mut dyn Write) -> Result<[u8; 4
         held.close();
     }
     writer.finish()
+}
+
+/// Adds all buckets but that of the records.
+fn export_others(disk: &dyn DurableRead, has_history: bool, file: &mut dyn Buckets) -> Result<()> {
+    export_without_records(disk, file)?;
+    if has_history {
+        export_history(disk, file)?;
+    }
+    Ok(())
 }
 
 /// Returns the key of the newest record, or an empty one.

@@ -92,7 +92,7 @@ fn writes_during_a_backup_reuse_pages_and_are_not_in_it() {
     let before = world.hooked.sizes().unwrap().allocated;
     let expected = on_disk_now(&world);
     let mut indexes = NEXT..;
-    let backup = BackupFile::prepare(hold(&world)).unwrap();
+    let backup = BackupFile::prepare(hold(&world), false).unwrap();
     let received = receive(backup, || {
         let updates = indexes.by_ref().take(100);
         world.apply(updates.map(|index| put(index, &scattered(index % KEYS))));
@@ -130,7 +130,7 @@ fn backup_is_the_last_commit_that_was_measured() {
         writer.apply([put(NEXT, "between two steps")]);
         flusher.flush(&mut on_disk).unwrap();
     }));
-    let received = receive(BackupFile::prepare(held).unwrap(), || {});
+    let received = receive(BackupFile::prepare(held, false).unwrap(), || {});
     assert_eq!(records(&world), 2 * KEYS + 1);
     assert!(received == on_disk_now(&world));
 }
@@ -144,7 +144,7 @@ fn estimated_backup_is_the_commit_at_its_beginning() {
     let mut held = hold(&world);
     let record_bytes = held.read().unwrap().etcd_size().unwrap().unwrap();
     let mut indexes = NEXT..;
-    let backup = BackupFile::estimate(held, record_bytes).unwrap();
+    let backup = BackupFile::estimate(held, record_bytes, false).unwrap();
     let received = receive(backup, || {
         let updates = indexes.by_ref().take(100);
         world.apply(updates.map(|index| put(index, &scattered(index % KEYS))));
@@ -198,7 +198,7 @@ fn sum_that_is_too_low_serves_no_further_backup() {
     let world = World::new();
     let _flushing = overwritten(&world, KEYS);
     let sum = || hold(&world).read().unwrap().etcd_size().unwrap();
-    let backup = BackupFile::estimate(hold(&world), sum().unwrap() / 2).unwrap();
+    let backup = BackupFile::estimate(hold(&world), sum().unwrap() / 2, false).unwrap();
     let error = backup.write(&mut io::sink()).unwrap_err();
     assert!(matches!(error, EtcdFileError::WrongSum), "{error}");
     assert_eq!(sum(), None);
@@ -217,7 +217,7 @@ fn sweep_waits_for_one_backup_but_not_for_the_next() {
     drop(first);
     flusher.flush(&mut on_disk).unwrap();
     assert!(records(&world) < 2 * KEYS);
-    assert!(receive(BackupFile::prepare(second).unwrap(), || {}) == expected);
+    assert!(receive(BackupFile::prepare(second, false).unwrap(), || {}) == expected);
 }
 
 /// Regression: a paused backup kept a deleted half of the store, until writes were refused.
@@ -254,7 +254,7 @@ fn awaited_sweep_and_defragmentation_take_nothing_from_a_backup() {
     flusher.flush(&mut on_disk).unwrap();
     let expected = on_disk_now(&world);
     let mut parts = 0;
-    let received = receive(BackupFile::prepare(hold(&world)).unwrap(), || {
+    let received = receive(BackupFile::prepare(hold(&world), false).unwrap(), || {
         parts += 1;
         match parts {
             1 => {
@@ -292,5 +292,5 @@ fn backup_begins_after_a_slice_that_is_being_deleted() {
     let flushing = flusher.begin(&on_disk).unwrap().unwrap();
     let held = holding.now_or_never().unwrap();
     flusher.commit(&flushing).unwrap();
-    assert!(receive(BackupFile::prepare(held).unwrap(), || {}) == expected);
+    assert!(receive(BackupFile::prepare(held, false).unwrap(), || {}) == expected);
 }
