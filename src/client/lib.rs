@@ -68,8 +68,8 @@ pub mod watcher;
 pub use address::{address, without_user};
 pub use client::{Client, Retry};
 pub use connection::{
-    BeforeSending, Connection, ask_for_all_client_urls, ask_for_low_priority,
-    ask_for_native_snapshot, ask_for_history, require_leader,
+    BeforeSending, Connection, ask_for_all_client_urls, ask_for_history, ask_for_low_priority,
+    ask_for_native_snapshot, require_leader,
 };
 pub use dialer::Dialer;
 pub use error::{Diagnosis, Error, Stage};

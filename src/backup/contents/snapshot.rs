@@ -125,7 +125,9 @@ impl Snapshot {
         }
         let damaged = |error| object.damaged(error);
         let snapshot = match NativeBackup::open(file.try_clone()?).map_err(damaged)? {
-            Some(native) => Self::convert(native).map_err(|error| conversion_error(object, error))?,
+            Some(native) => {
+                Self::convert(native).map_err(|error| conversion_error(object, error))?
+            }
             None => Self::open(file).map_err(damaged)?,
         };
         if snapshot.revision != object.last || snapshot.digest != object.digest {

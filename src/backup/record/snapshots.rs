@@ -9,7 +9,9 @@ use std::{
     time::Duration,
 };
 
-use quorate_client::{Connection, Error as RpcError, Request, Status, ask_for_native_snapshot, ask_for_history};
+use quorate_client::{
+    Connection, Error as RpcError, Request, Status, ask_for_history, ask_for_native_snapshot,
+};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use quorate_state::etcd::Users;
 use quorate_storage::writeback::PacedWriter;

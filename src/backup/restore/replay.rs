@@ -17,7 +17,12 @@ use quorate_proto::{
     history::Origin,
     mvccpb::{Event, KeyValue, event::EventType},
 };
-use quorate_state::{etcd::{AddRecord, EtcdFileError, Raise, Survivors, Unversioned, Users, advance, for_each_record}, history::Origins};
+use quorate_state::{
+    etcd::{
+        AddRecord, EtcdFileError, Raise, Survivors, Unversioned, Users, advance, for_each_record,
+    },
+    history::Origins,
+};
 use quorate_storage::{
     bbolt::{BboltError, Buckets, digest::DigestWriter, measure, write},
     revision::Revision,
@@ -145,8 +150,13 @@ impl Replay {
         entries: impl Iterator<Item = Result<Entry>>,
     ) -> Result<()> {
         for entry in entries {
-            let Entry { time, content, origin } = entry?;
-            let content = content.ok_or_else(|| segment.damaged("it has an entry of an unknown kind"))?;
+            let Entry {
+                time,
+                content,
+                origin,
+            } = entry?;
+            let content =
+                content.ok_or_else(|| segment.damaged("it has an entry of an unknown kind"))?;
             if let Some(origin) = origin {
                 self.origin(origin, &content, time, segment)?;
             }
@@ -203,7 +213,13 @@ impl Replay {
     }
 
     /// Keeps the origin that came with the first change of its revision.
-    fn origin(&mut self, origin: Origin, change: &Content, time: Millis, segment: &Object) -> Result<()> {
+    fn origin(
+        &mut self,
+        origin: Origin,
+        change: &Content,
+        time: Millis,
+        segment: &Object,
+    ) -> Result<()> {
         if change.revision() != Some(origin.revision) {
             return Err(segment.damaged("it has an origin without its change"));
         }

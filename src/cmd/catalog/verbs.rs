@@ -6,10 +6,10 @@ use clap::{Parser, Subcommand};
 use futures_util::future::{LocalBoxFuture, ready};
 
 use crate::cmd::{
-    alarm, apply, auth, backup, cas, check, compaction, completion, cp, defrag, del, diff, discovery,
-    doctor, downgrade, du, edit, elect, endpoint, export, find, get, import, lease, lock, log, ls,
-    make_mirror, member, migrate, move_leader, mv, options, put, quota, revert, role, slow,
-    snapshot, status,
+    alarm, apply, auth, backup, cas, check, compaction, completion, cp, defrag, del, diff,
+    discovery, doctor, downgrade, du, edit, elect, endpoint, export, find, get, import, lease,
+    lock, log, ls, make_mirror, member, migrate, move_leader, mv, options, put, quota, revert,
+    role, slow, snapshot, status,
     support::{args::global::Global, context::Context, error::CliError},
     top, tree, txn, ui, upgrade, user, version, wait, watch,
 };

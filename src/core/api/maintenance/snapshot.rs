@@ -75,7 +75,9 @@ impl Format {
         if request.contains_key(metadata::NATIVE_SNAPSHOT) {
             Self::Native
         } else {
-            Self::Etcd { has_history: request.contains_key(metadata::WITH_HISTORY) }
+            Self::Etcd {
+                has_history: request.contains_key(metadata::WITH_HISTORY),
+            }
         }
     }
 }

@@ -15,7 +15,9 @@
 
 use std::io::{ErrorKind, Write};
 
-use quorate_state::etcd::{EtcdFileError, NativeWriter, RecordExport, export_history, export_without_records};
+use quorate_state::etcd::{
+    EtcdFileError, NativeWriter, RecordExport, export_history, export_without_records,
+};
 use quorate_storage::{
     backend::{BackendError, DurableRead, Table},
     bbolt::{self, BboltError, Buckets},
@@ -74,13 +76,17 @@ impl BackupFile {
             held,
             records,
             has_large_leaves: false,
-has_history,
+            has_history,
             bytes,
         })
     }
 
     /// Reads all rows except for the records, whose size in the open transaction is `record_bytes`.
-    pub(super) fn estimate(mut held: HeldRecords, record_bytes: u64, has_history: bool) -> Result<Self> {
+    pub(super) fn estimate(
+        mut held: HeldRecords,
+        record_bytes: u64,
+        has_history: bool,
+    ) -> Result<Self> {
         let disk = held.read()?;
         let rows = disk.row_count(Table::Record)?;
         let records = RecordExport {
@@ -92,7 +98,7 @@ has_history,
             held,
             records,
             has_large_leaves: true,
-has_history,
+            has_history,
             bytes: other_bytes + bbolt::large_leaves_bytes_max(record_bytes),
         })
     }

@@ -12,7 +12,7 @@ use quorate_storage::{
 use super::{
     buckets::{
         ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, DOWNGRADE, KEY,
-        LEASE, LeaseRow, META, PREFIX_QUOTAS, RAISE, SCHEDULED_COMPACTION, TREE,
+        LEASE, LeaseRow, META, PREFIX_QUOTAS, RAISE, SCHEDULED_COMPACTION, TREE, WHO_AND_WHEN,
     },
     error::{Result, damaged},
     export::{Rows, write_rows},
@@ -160,7 +160,7 @@ pub type AddRecord<'a> = dyn FnMut(Revision, bool, &[u8]) -> Result<()> + 'a;
 /// A revision up to `revision` that gets no record is one that changed no key. It gets the records
 /// of `WriteTxn::use_revision`. A new compaction is only scheduled: [`Survivors`](super::Survivors)
 /// carries it out. Alarms and a downgrade are left out, because they concern the members of the old
-/// cluster.
+/// cluster. The origins of revisions are left to [`export_history`](super::export_history).
 ///
 /// # Errors
 /// - `EtcdFileError::NoBucket`: `from` has no bucket `meta`.
@@ -197,6 +197,7 @@ pub fn advance(
                 advance_records(from, &later, old_compact.max(1), revision, file)?;
                 continue;
             }
+            WHO_AND_WHEN => continue,
             ALARM => Rows::new(),
             CLUSTER => rows_of(from, CLUSTER)?
                 .into_iter()

@@ -11,7 +11,7 @@ pub(super) const META: &[u8] = b"meta";
 pub(super) const PREFIX_QUOTAS: &[u8] = b"quorate_prefix_quotas";
 /// Only Quorate writes this bucket, and only if the tree was used. etcd ignores it.
 pub(super) const TREE: &[u8] = b"quorate_tree";
-/// Only a salvage writes this bucket, as the last one. etcd ignores it.
+/// Only a salvage and a continuous backup write this bucket. etcd ignores it.
 pub(super) const WHO_AND_WHEN: &[u8] = b"quorate_who_and_when";
 pub(super) const AUTH: &[u8] = b"auth";
 pub(super) const AUTH_USERS: &[u8] = b"authUsers";

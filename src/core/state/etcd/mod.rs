@@ -23,7 +23,7 @@
 //! - [`cluster`] reads the members, which etcd 3.4 and 3.5 keep outside the database
 //! - [`advance()`] adds later changes to a file, and [`SavedTree`] those of directories and TTLs
 //! - [`Survivors`] leaves the compacted records out of a file
-//! - [`export_history`] adds the origins of revisions to a salvaged file
+//! - [`export_history`] adds the origins of revisions to a salvaged file, or one of a continuous backup
 //! - [`inspect`] summarizes and hashes a file
 //! - [`native`] is the other format of backups, which has our tables as they are
 //!
@@ -40,7 +40,7 @@ mod import;
 mod inspect;
 mod member;
 mod native;
-mod salvaged_history;
+mod saved_history;
 mod saved_tree;
 mod swept;
 
@@ -63,6 +63,6 @@ pub use inspect::{
 };
 pub use member::{begin_etcd_mode, import_member};
 pub use native::{NATIVE_MAGIC, NativeBackup, NativeWriter};
-pub use salvaged_history::{HISTORY_TABLES, export_history, import_history};
+pub use saved_history::{HISTORY_TABLES, export_history, import_history, import_history_of};
 pub use saved_tree::{SavedTree, tree_of_file};
 pub use swept::Survivors;

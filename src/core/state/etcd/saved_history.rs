@@ -1,9 +1,9 @@
-//! The origins of revisions and the events of the cluster, in the backup that a salvage writes.
+//! The origins of revisions and the events of the cluster, in a file of etcd's format.
 //!
-//! That backup has etcd's format, because a native one needs a complete index. The rows are in one
-//! further bucket. Their keys begin with the position of their table in [`HISTORY_TABLES`].
+//! A salvage writes such a file, because a native one needs a complete index. So does a continuous
+//! backup. The rows are in one further bucket. Their keys begin with the position of their table in [`HISTORY_TABLES`].
 
-use std::sync::Arc;
+use std::{ops::RangeInclusive, sync::Arc};
 
 use quorate_storage::{
     backend::{Durable, DurableRead, Table},
@@ -11,6 +11,7 @@ use quorate_storage::{
 };
 
 use super::{
+    advance::Raise,
     buckets::{CLUSTER, WHO_AND_WHEN},
     error::{Result, damaged},
     inspect::rows_of,
@@ -20,7 +21,7 @@ use crate::{history::Origins, mvcc::StoredRevisions};
 /// The tables that say who has done what. No command depends on them.
 pub const HISTORY_TABLES: [Table; 2] = [Table::Origin, Table::Event];
 
-/// Adds the bucket behind those of [`export`](super::export()), if it has rows.
+/// Adds the bucket to those of [`export`](super::export()), if it has rows.
 ///
 /// # Errors
 /// If the state file cannot be read, or `file` cannot be written.
@@ -44,9 +45,26 @@ pub fn export_history(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<
 /// # Errors
 /// If the file or its rows are damaged, or the store cannot be written.
 pub fn import_history(file: &Database<impl ReadAt>, store: &Arc<dyn Durable>) -> Result<()> {
+    let revisions = StoredRevisions::read(&*store.read()?)?;
+    import_history_of(file, store, revisions.compact..=revisions.current)
+}
+
+/// Like [`import_history`], for a store without keys. `revisions` are those that the file has.
+///
+/// # Errors
+/// Those of [`import_history`].
+pub fn import_history_of(
+    file: &Database<impl ReadAt>,
+    store: &Arc<dyn Durable>,
+    revisions: RangeInclusive<i64>,
+) -> Result<()> {
     let stored = rows_of(file, WHO_AND_WHEN)?;
-    // Only etcd stores the cluster version.
-    if stored.is_empty() || !rows_of(file, CLUSTER)?.is_empty() {
+    if stored.is_empty() {
+        return Ok(());
+    }
+    // Only etcd stores the cluster version. But a restore point has it from its snapshot, also if
+    // the cluster has left etcd since.
+    if !rows_of(file, CLUSTER)?.is_empty() && Raise::read(file)?.is_none() {
         return Ok(());
     }
     let mut rows = Vec::new();
@@ -60,9 +78,8 @@ pub fn import_history(file: &Database<impl ReadAt>, store: &Arc<dyn Durable>) ->
         rows.iter()
             .try_for_each(|(table, key, value)| batch.put(*table, key, value))
     })?;
-    let revisions = StoredRevisions::read(&*store.read()?)?;
     Ok(Origins::edit(store, |origins| {
-        origins.check(revisions.current)?;
-        origins.forget_before(revisions.compact)
+        origins.check(*revisions.end())?;
+        origins.forget_before(*revisions.start())
     })?)
 }
