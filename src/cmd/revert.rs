@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 
+use jiff::tz::TimeZone;
 use quorate_backup::undo::{LaterChanges, Past, Selection, Undo, parse_root};
 use quorate_client::{Client, history::read_origins};
 use quorate_tools::reason::Reason;
@@ -11,8 +12,8 @@ use super::support::{
     error::{CliError, note},
     key,
     keys::undo::Dialogue,
-    point::{Point, local_text},
-    rows::origin::{cause_text, requester_text},
+    point::Point,
+    rows::origin::origin_text,
 };
 
 /// Take back a revision, or put a prefix back to an earlier time
@@ -42,7 +43,7 @@ pub(crate) struct Args {
         value_name = "TIME|REVISION",
         group = "what",
         requires = "selection",
-        value_parser = parse_point
+        value_parser = Point::positive
     )]
     to: Option<Point>,
 
@@ -134,23 +135,13 @@ impl Args {
     }
 }
 
-/// Refuses revisions below 1. A server would take them for the newest.
-fn parse_point(text: &str) -> Result<Point, String> {
-    match text.parse()? {
-        Point::Revision(..1) => Err("the first revision is 1".into()),
-        point => Ok(point),
-    }
-}
-
 /// Names a revision with its origin, so that the user can recognize it.
 async fn describe(client: &Client, action: &str, revision: i64) -> Result<(), CliError> {
     let origins = read_origins(client, [revision]).await?.unwrap_or_default();
     match origins.get(&revision) {
         Some(origin) => note(format_args!(
-            "{action} revision {revision} of {} (author: {}, cause: {})",
-            local_text(origin.millis.cast_signed()),
-            requester_text(origin.requester.as_ref()),
-            cause_text(origin)
+            "{action} revision {revision}: {}",
+            origin_text(origin, &TimeZone::system())
         )),
         None => note(format_args!("{action} revision {revision}")),
     }

@@ -11,7 +11,7 @@ use quorate_state::{
     history::Origins,
 };
 use quorate_storage::{
-    backend::{Backend, Durable},
+    backend::{Backend, Durable, Table},
     bbolt::{Buckets, Database},
 };
 
@@ -60,9 +60,10 @@ impl SavedHistory {
         if let (Some(expected), None) = (&self.expected, self.conflict) {
             self.conflict = first_conflict(&added, expected)?;
         }
+        let next_event = self.last_event()? + 1;
         Ok(Origins::edit(&self.store, |origins| {
             for origin in &added {
-                origins.import(origin);
+                origins.import(origin, next_event);
             }
             origins.forget_before(first)
         })?)
@@ -76,6 +77,14 @@ impl SavedHistory {
     /// Returns the stored origins for reading.
     pub(super) fn into_origins(self) -> Result<Origins> {
         Ok(Origins::load(Arc::new(Backend::open(self.store)?))?)
+    }
+
+    /// Returns the number of the snapshot's last event, or 0.
+    fn last_event(&self) -> Result<u64> {
+        let disk = self.store.read()?;
+        let key = disk.last(Table::Event)?.map(|(key, _)| key);
+        let number = key.and_then(|key| key.try_into().ok());
+        Ok(number.map_or(0, u64::from_be_bytes))
     }
 }
 

@@ -1,22 +1,17 @@
 //! What one revision has changed, for `quorate revert REVISION`.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use quorate_client::{
-    Client, Error as RpcError, Watch, Watcher,
+    Client, Watch,
     gotext::quote,
     keys::requests::{self, with_prefix},
-    watcher::{cancellation, last_revision},
 };
 use quorate_proto::mvccpb::KeyValue;
-use quorate_tools::keys::tree::TreeEntries;
-use tokio::time::{Instant, timeout};
+use quorate_tools::keys::{history::History, tree::TreeEntries};
 
 use crate::error::{Error, Result};
-
-/// The longest wait for the events of the revision.
-const SILENCE_MAX: Duration = Duration::from_mins(5);
 
 /// The keys and directories that a revision has changed, as it has left them.
 pub(super) struct Reverted {
@@ -45,7 +40,7 @@ impl Reverted {
         let first_key = with_prefix(prefix, 0).key;
         requests::get(client, &first_key, revision).await?;
         let keys = changed_keys(client, prefix, revision).await?;
-        // After a compaction at this very revision, the watch may have lacked deletions.
+        // The watch skips compacted revisions, and may lack the deletions of the compact one.
         requests::get(client, &first_key, revision - 1).await?;
 
         let before = TreeEntries::of_prefix(client, prefix, revision - 1).await?;
@@ -90,36 +85,21 @@ impl Reverted {
     }
 }
 
-/// Returns the keys of the revision's events, in ascending order. No read shows deletions, so it
-/// takes the first response of a watch, which never ends within a revision.
+/// Returns the keys of the revision's events, in ascending order.
 async fn changed_keys(client: &Client, prefix: &Bytes, revision: i64) -> Result<Vec<KeyValue>> {
-    let mut watcher = Watcher::new(client);
-    watcher.add(Watch {
-        start_revision: revision,
-        ..Watch::prefix(prefix.clone())
-    });
-    let deadline = Instant::now() + SILENCE_MAX;
-    while Instant::now() < deadline {
-        let Ok((_, reply)) = timeout(watcher.progress_pause(), watcher.next()).await else {
-            watcher.ask_progress();
-            continue;
-        };
-        if reply.canceled {
-            return Err(cancellation(&reply).into());
-        }
-        if last_revision(&reply) < revision {
-            continue;
-        }
-        let changed = reply.events.into_iter().filter_map(|event| event.kv);
-        let mut keys: Vec<_> = changed.filter(|kv| kv.mod_revision == revision).collect();
-        // Nested transactions can change a key twice. Its last event counts.
-        keys.reverse();
-        keys.sort_by(|one, other| one.key.cmp(&other.key));
-        keys.dedup_by(|one, other| one.key == other.key);
-        return Ok(keys);
+    let mut history = History::of(client, Watch::prefix(prefix.clone())).await?;
+    history.first = revision;
+    history.last = revision;
+    let mut reader = history.read();
+    let mut keys = Vec::new();
+    while let Some(batch) = reader.next().await? {
+        keys.extend(batch.revisions.into_iter().flat_map(|it| it.changes));
     }
-    let text = format!("the server has not sent revision {revision} within {SILENCE_MAX:?}");
-    Err(RpcError::Other(text).into())
+    // Nested transactions can change a key twice. Its last event counts.
+    keys.reverse();
+    keys.sort_by(|one, other| one.key.cmp(&other.key));
+    keys.dedup_by(|one, other| one.key == other.key);
+    Ok(keys)
 }
 
 fn changes_nothing(prefix: &Bytes, revision: i64) -> Error {

@@ -17,8 +17,8 @@ use crate::cmd::{
         context::{Context, Session},
         error::CliError,
         key,
-        point::Point,
         keys::undo::Dialogue,
+        point::Point,
     },
 };
 

@@ -210,19 +210,18 @@ impl Origins {
     }
 
     /// Adds an origin that another cluster has recorded, unless it is not after the newest one.
-    pub fn import(&self, origin: &Origin) {
+    /// `next_event` is the number after that of the last stored event.
+    pub fn import(&self, origin: &Origin, next_event: u64) {
         let newest = self.newest().map_or(0, |(revision, _)| revision);
         if origin.revision > newest {
             let unknown = Requester::default();
             let requester = origin.requester.as_ref().unwrap_or(&unknown);
             let why = (origin.cause(), origin.lease);
-            // A step back would need the number of an event. The next stamp corrects a later time.
-            let stamp = origin.millis.max(self.last_millis());
             let at = Position {
-                event: 0,
+                event: next_event,
                 revision: origin.revision,
             };
-            let millis = self.advance_time(stamp, at);
+            let millis = self.advance_time(origin.millis, at);
             self.add(origin.revision, millis, requester, why);
         }
     }
