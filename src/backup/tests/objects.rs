@@ -242,6 +242,7 @@ async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_diff
                         kv,
                         ..Event::default()
                     },
+                    None,
                     time,
                 )
                 .unwrap();
