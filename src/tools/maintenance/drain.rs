@@ -116,7 +116,7 @@ pub(super) async fn set_drained(client: &Client, is_drained: bool) -> Result<Dra
 }
 
 /// Returns the best other member to lead and serve.
-fn successor<'v>(view: &'v View, member: &MemberView) -> Option<&'v MemberView> {
+pub(super) fn successor<'v>(view: &'v View, member: &MemberView) -> Option<&'v MemberView> {
     view.successor_of(member).filter(|next| !next.is_drained())
 }
 

@@ -1,7 +1,10 @@
 //! Finds out whether a member may stop now. The rule is that of `--stop-wait`, in the planner.
 //!
-//! One case differs. If the others have no quorum to lose, a member that was told to stop does so,
-//! because waiting would not help. Here the answer is no: they may only be unreachable from here.
+//! In two cases a member that was told to stop does so, because waiting would not help. Here the
+//! answer is no:
+//!
+//! - The others have no quorum to lose. They may only be unreachable from here.
+//! - The others are drained. One would serve again, but its clients need minutes to return.
 
 use quorate_client::{Error, call};
 use quorate_planner::{
@@ -12,11 +15,12 @@ use quorate_proto::{peer::CurrentQuery, storage::AreCurrentRequest};
 
 use super::{
     Trouble,
+    drain::successor,
     wait::{Wait, find_again, may_pass},
 };
 use crate::cluster::status::StatusCollector;
 
-/// Waits until the other members keep their quorum without `member`. It begins with `view`.
+/// Waits until [`check`] succeeds. It begins with `view`.
 ///
 /// # Errors
 /// [`Trouble::Unsafe`] with the reason if the time has passed, and those of the client.
@@ -35,7 +39,7 @@ pub async fn wait_until_dispensable(
     }
 }
 
-/// Checks that the other members keep their quorum without `member`.
+/// Checks that the other members keep their quorum, and serve the clients, without `member`.
 ///
 /// # Errors
 /// [`Trouble::Unsafe`] with the reason, and those of the client.
@@ -46,6 +50,9 @@ pub async fn check(
 ) -> Result<(), Trouble> {
     let reason = match stop_of(view, member).effect() {
         StopEffect::Harmless => return Ok(()),
+        StopEffect::HarmlessIfCurrent(_) if serves_alone(view, member) => {
+            "no other member serves clients; run `quorate member undrain` for one".to_owned()
+        }
         StopEffect::HarmlessIfCurrent(query) => {
             if are_current(collector, view, query).await? {
                 return Ok(());
@@ -58,6 +65,13 @@ pub async fn check(
     };
     let title = member.title();
     Err(Trouble::Unsafe(format!("{title} must not stop: {reason}")))
+}
+
+/// Whether a voter serves clients, and all others that could are drained.
+fn serves_alone(view: &View, member: &MemberView) -> bool {
+    let is_in_service = !member.is_drained() || view.leader() == Some(member.id);
+    let serves = member.status().is_some() && view.is_healthy(member) && is_in_service;
+    serves && successor(view, member).is_none()
 }
 
 fn stop_of(view: &View, member: &MemberView) -> Stop {

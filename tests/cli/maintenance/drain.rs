@@ -126,10 +126,15 @@ async fn drained_member_serves_when_no_other_can() {
     step(&cluster, &["member", "drain", "m1"]).await;
     step(&cluster, &["member", "drain", "m2"]).await;
     refused_step(&cluster, &["member", "drain", "m3"], "no other member").await;
+    // Regression: the answer was yes, although no other member had clients.
+    refused_step(&cluster, &["member", "may-stop", "m3"], "member undrain").await;
+    step(&cluster, &["member", "may-stop", "m1", "--wait=100s"]).await;
 
     cluster.members[2].kill();
     let is_served = async || is_ready(&cluster, 0).await || is_ready(&cluster, 1).await;
     wait_until("a drained member serves", is_served).await;
     cluster.members[2].restart().await;
     wait_until("m3 takes over", async || cluster.leader().await == 2).await;
+    step(&cluster, &["member", "undrain", "m1"]).await;
+    step(&cluster, &["member", "may-stop", "m3", "--wait=100s"]).await;
 }

@@ -19,7 +19,7 @@ use crate::cmd::{
 ///
 /// The rule is that of `serve --stop-wait`: enough other voters must answer, reach each other
 /// without a relay, and store a new entry in time. The answer is also no if the quorum is lost
-/// already. It reserves nothing, so stop one member at a time.
+/// already, or if the others are drained. It reserves nothing, so stop one member at a time.
 ///
 /// The exit code is 0 for yes and 7 for no. Any other code means that there is no answer.
 #[derive(Clone, Debug, clap::Args)]
