@@ -160,6 +160,20 @@ async fn stop_ends_when_stalled_disks_have_cost_the_quorum_already() {
     assert!(group.at(2).terminate().await.success());
 }
 
+/// Regression: systemd killed a member after 90 s. `--stop-wait` has no maximum, and ends the wait
+/// itself, as the next test shows.
+#[test]
+fn systemd_unit_outlasts_any_stop_wait() {
+    let unit = include_str!("../../../deploy/quorate.service");
+    // The last of these settings counts.
+    let limits = ["TimeoutSec=", "TimeoutStopSec="];
+    let mut settings = unit.lines().rev();
+    let limit = settings.find_map(|line| limits.iter().find_map(|name| line.strip_prefix(name)));
+    assert_eq!(limit, Some("infinity"));
+    // Only SIGTERM makes a member wait.
+    assert!(!unit.contains("KillSignal=") && !unit.contains("ExecStop="));
+}
+
 #[tokio::test]
 async fn stop_waits_while_it_would_cost_the_quorum() {
     let mut group = Group::new(3, 3, &[STOP_WAIT]);

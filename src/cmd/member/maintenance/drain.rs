@@ -2,7 +2,7 @@
 
 use quorate_proto::MemberKind;
 use quorate_tools::{
-    cluster::{overview, view::MemberView},
+    cluster::overview,
     maintenance::drain::{drain, undrain},
 };
 
@@ -12,7 +12,7 @@ use crate::cmd::{
         client::each_member::collector,
         context::Context,
         error::{CliError, note},
-        output::{Cell, Row, row},
+        output::{Cell, row},
     },
 };
 
@@ -45,44 +45,41 @@ pub(crate) struct UndrainArgs {
 
 impl DrainArgs {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let output = context.output()?;
-        output.check_rows()?;
-        let mut collector = collector(context)?;
-        let view = overview::view(&mut collector).await?;
-        let member = find_member(&view, &self.member)?;
+        set_drained(context, &self.member, true).await
+    }
+}
+
+impl UndrainArgs {
+    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
+        set_drained(context, &self.member, false).await
+    }
+}
+
+async fn set_drained(context: &Context, name: &str, is_on: bool) -> Result<(), CliError> {
+    let output = context.output()?;
+    output.check_rows()?;
+    let mut collector = collector(context)?;
+    let view = overview::view(&mut collector).await?;
+    let member = find_member(&view, name)?;
+
+    let (is_drained, state) = if !is_on {
+        undrain(&collector, &view, member).await?;
+        (false, "is in service")
+    } else if member.kind() == MemberKind::Witness {
+        (false, "is a witness, and needs no drain")
+    } else {
         let open = drain(&collector, &view, member).await?;
         if open > 0 {
             note(format_args!(
                 "{open} of its connections are still open; `quorate client list` shows them"
             ));
         }
-        let has_clients = member.kind() != MemberKind::Witness;
-        let text = if has_clients {
-            format!("{} is drained", member.title())
-        } else {
-            format!("{} is a witness, and needs no drain", member.title())
-        };
-        output.result(&text, row_of(member, has_clients))
-    }
-}
-
-impl UndrainArgs {
-    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let output = context.output()?;
-        output.check_rows()?;
-        let mut collector = collector(context)?;
-        let view = overview::view(&mut collector).await?;
-        let member = find_member(&view, &self.member)?;
-        undrain(&collector, &view, member).await?;
-        let text = format!("{} is in service", member.title());
-        output.result(&text, row_of(member, false))
-    }
-}
-
-fn row_of(member: &MemberView, is_drained: bool) -> Row<'static> {
-    row![
+        (true, "is drained")
+    };
+    let row = row![
         "name" => member.name.as_str(),
         "id" => Cell::member(member.id),
         "drained" => is_drained,
-    ]
+    ];
+    output.result(&format!("{} {state}", member.title()), row)
 }
