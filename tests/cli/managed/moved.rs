@@ -1,6 +1,6 @@
 //! Members whose addresses have all changed, and copies that only look like them.
 
-use std::process::Command;
+use std::{ops::Range, process::Command};
 
 use super::group::Group;
 use crate::common::{
@@ -77,6 +77,32 @@ async fn members_take_over_the_urls_of_each_other() {
     group.wipe(0);
     group.start(0..1);
     group.check(3).await;
+}
+
+/// Regression: each update waited for the URL of another member, so none was made.
+#[tokio::test]
+async fn members_only_exchange_their_urls() {
+    let mut group = Group::running(5, 5, &[]).await;
+    let ids = group.check(5).await;
+    // The leader stays where it is, and all links to it are made anew.
+    group.cluster.move_leader(0).await;
+    exchange_urls(&mut group, 1..3).await;
+    exchange_urls(&mut group, 0..5).await;
+    assert_eq!(group.check(5).await, ids);
+}
+
+/// Gives each of these members the URL of the next one, and waits until the member list is right.
+async fn exchange_urls(group: &mut Group, range: Range<usize>) {
+    let members = &mut group.cluster.members[range.clone()];
+    let mut ports: Vec<_> = members.iter().map(|it| it.peer_port).collect();
+    ports.rotate_left(1);
+    move_to(members, ports);
+    group.start(range);
+    for member in &group.cluster.members {
+        let row = format!("{}, {},", member.name, member.peer_url());
+        let list = async || attempt(&group.cluster, &["member", "list"]).await.1;
+        wait_until(&row, async || list().await.contains(&row)).await;
+    }
 }
 
 #[tokio::test]

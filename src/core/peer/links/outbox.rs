@@ -223,7 +223,7 @@ impl Outbox {
     }
 
     /// Returns the members that advertise other URLs than the cluster knows, for the member `to`.
-    pub(crate) fn moved_members(&self, to: u64) -> Vec<wire::MovedMember> {
+    pub fn moved_members(&self, to: u64) -> Vec<wire::MovedMember> {
         let known = self.known.lock();
         let moved = known
             .callers

@@ -4,6 +4,10 @@
 //! fails if they have moved too. The list then supplies further URLs to try. With `--join`, the
 //! leader also writes them into the member list.
 //!
+//! No two members may have the same URL there. So if members have exchanged their URLs, one of them
+//! first gets an *interim URL*: its new one, with a zero before the port. That frees its old URL and
+//! leads to the right process, and any leader can continue from there.
+//!
 //! A copy of a data directory has the ids of its original, so a list must not lead to one:
 //!
 //! - With `--join`, the process must have the secret, advertise the URL, and list this member.
@@ -88,12 +92,19 @@ async fn follow_join_list(
     let urls = participant.link.listed();
     let listed = members.iter().filter(|it| overlap(&it.peer_urls, &urls));
     in_place.extend(listed.map(|member| member.id));
-    in_place.retain(|id| server.is_connected_to(*id));
+    let is_interim = |id| members.iter().any(|it| it.id == id && has_interim_url(it));
+    in_place.retain(|&id| server.is_connected_to(id) && !is_interim(id));
     let (settled, sought): (Vec<_>, Vec<_>) =
         members.iter().partition(|it| in_place.contains(&it.id));
     let is_settled = |url: &String| settled.iter().any(|it| it.peer_urls.contains(url));
     let has_lost_link = sought.iter().any(|it| !server.is_connected_to(it.id));
-    if sought.is_empty() || urls.iter().all(is_settled) || !(has_lost_link || server.is_leader()) {
+    let may_have_moved = !sought.is_empty() && !urls.iter().all(is_settled);
+    let must_ask = if server.is_leader() {
+        may_have_moved || is_any_url_taken_over(machine, participant, &members)
+    } else {
+        may_have_moved && has_lost_link
+    };
+    if !must_ask {
         return Ok(());
     }
 
@@ -119,15 +130,52 @@ async fn follow_join_list(
     let voters = server.voter_ids();
     let is_found = |id: &&u64| in_place.contains(id) || places.contains_key(id);
     let is_quorum_found = voters.iter().filter(is_found).count() >= quorum(voters.len());
-    for moved in moved {
-        let is_free = !members
-            .iter()
-            .any(|it| overlap(&it.peer_urls, &moved.peer_urls));
-        if is_free && is_quorum_found && server.is_leader() {
-            update_member_list(server, moved).await;
+    for update in next_updates(&members, moved) {
+        if is_quorum_found && server.is_leader() {
+            update_member_list(server, update).await;
         }
     }
     Ok(())
+}
+
+/// Whether a member advertises a URL that the member list gives to another one.
+fn is_any_url_taken_over(machine: &Machine, participant: &Participant, members: &[Member]) -> bool {
+    let own = machine.server.identity.member_id;
+    let others = machine.outbox.moved_members(own).into_iter();
+    let mut advertised = others
+        .map(|it| (it.id, it.peer_urls))
+        .chain([(own, participant.peer_urls.clone())]);
+    advertised.any(|(id, urls)| {
+        let mut owners = members.iter().filter(|it| overlap(&it.peer_urls, &urls));
+        owners.any(|owner| owner.id != id)
+    })
+}
+
+/// Returns the updates that the member list accepts now.
+fn next_updates(members: &[Member], mut moved: Vec<Moved>) -> Vec<Moved> {
+    let blocks = |owner: &Member, it: &Moved| overlap(&owner.peer_urls, &it.peer_urls);
+    let waits_for_moved = |it: &Moved| moved.iter().any(|other| blocks(&other.member, it));
+    if moved.iter().all(waits_for_moved) {
+        moved.truncate(1);
+        for url in moved.iter_mut().flat_map(|it| &mut it.peer_urls) {
+            *url = interim_url(url);
+        }
+    } else {
+        moved.retain(|it| !members.iter().any(|owner| blocks(owner, it)));
+    }
+    moved
+}
+
+fn interim_url(url: &str) -> String {
+    match url.rsplit_once(':') {
+        Some((address, port)) => format!("{address}:0{port}"),
+        None => url.to_owned(),
+    }
+}
+
+fn has_interim_url(member: &Member) -> bool {
+    let mut ports = member.peer_urls.iter().filter_map(|it| it.rsplit_once(':'));
+    ports.any(|(_, port)| port.starts_with('0'))
 }
 
 /// Returns the peer URLs of the members that run at `urls` and list this member, by their ids.
