@@ -13,7 +13,8 @@ use quorate_tools::{
 
 use crate::cmd::support::error::{CliError, Kind, note};
 
-/// Refuses a switch after which the listed members could found a second cluster.
+/// Refuses a switch after which the listed members could found a second cluster. The leader
+/// would refuse only the step that goes too far.
 pub(super) async fn check_before(
     client: &Client,
     view: &View,

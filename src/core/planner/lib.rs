@@ -9,8 +9,10 @@
 //! | [`plan()`] | decides the next step |
 //! | [`view_after`] | predicts the cluster after a step |
 //! | [`stop::Stop`] | decides whether a member may stop |
+//! | [`lists::is_outgrown`] | decides whether a list of `--join` omits too many voters |
 
 mod goal;
+pub mod lists;
 mod plan;
 mod predict;
 pub mod stop;

@@ -308,6 +308,7 @@ impl From<ChangeError> for Status {
             ChangeError::Unavailable(error) => error.into(),
             ChangeError::Unhealthy => ApiError::Unhealthy.into(),
             ChangeError::LearnerNotReady => ApiError::LearnerNotReady.into(),
+            ChangeError::ListOutgrown(_) => Self::failed_precondition(format!("quorate: {error}")),
             ChangeError::NotLeader => {
                 Self::new(Code::Unavailable, ApiError::NotLeader.code_and_text().1)
             }

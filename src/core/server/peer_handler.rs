@@ -166,7 +166,11 @@ impl Inbound for PeerHandler {
                 Err(ChangeError::Refused(Refusal::NotEnoughStarted)) => Verdict::NotEnoughStarted,
                 Err(ChangeError::Refused(Refusal::MemberNotFound)) => Verdict::MemberNotFound,
                 Err(ChangeError::Unavailable(error)) => return Err(status(error)),
-                Err(error @ (ChangeError::Refused(_) | ChangeError::Unhealthy)) => {
+                Err(
+                    error @ (ChangeError::Refused(_)
+                    | ChangeError::Unhealthy
+                    | ChangeError::ListOutgrown(_)),
+                ) => {
                     return Err(tonic::Status::unavailable(error.to_string()));
                 }
             })

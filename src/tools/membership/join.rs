@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_client::{Client, Code, Error, call};
-use quorate_planner::view::{MemberView, View};
+use quorate_planner::{
+    lists::is_outgrown,
+    view::{MemberView, View},
+};
 use quorate_proto::storage::{DescribeJoinRequest, JoinStatus};
 
 /// The remedy for each result of [`stale_lists`].
@@ -79,22 +82,17 @@ pub fn stale_lists(view: &View, status: &JoinStatus) -> Vec<String> {
 }
 
 /// Returns the names of the members whose lists are too short for a switch to `full_voters`.
-///
-/// After a loss of data, listed members found a new cluster. So the voters that a list omits must
-/// not be a quorum.
 pub fn lists_outgrown_by(view: &View, status: &JoinStatus, full_voters: &[u64]) -> Vec<String> {
     let named = view
         .members
         .iter()
         .filter(|it| full_voters.contains(&it.id));
-    let voters: Vec<_> = named.chain(view.witness()).collect();
+    let voters = named.chain(view.witness());
+    let voters: Vec<_> = voters.map(|it| it.peer_urls.as_slice()).collect();
     let mut owners = Vec::new();
     for list in &status.lists {
-        let is_listed = |it: &MemberView| it.peer_urls.iter().any(|url| list.urls.contains(url));
-        let unlisted = voters.iter().filter(|it| !is_listed(it)).count();
         if let Some(owner) = view.get(list.member)
-            && is_listed(owner)
-            && 2 * unlisted > voters.len()
+            && is_outgrown(&list.urls, &owner.peer_urls, &voters)
         {
             owners.push(owner.name.clone());
         }

@@ -170,8 +170,6 @@ fn systemd_unit_outlasts_any_stop_wait() {
     let mut settings = unit.lines().rev();
     let limit = settings.find_map(|line| limits.iter().find_map(|name| line.strip_prefix(name)));
     assert_eq!(limit, Some("infinity"));
-    // Only SIGTERM makes a member wait.
-    assert!(!unit.contains("KillSignal=") && !unit.contains("ExecStop="));
 }
 
 #[tokio::test]

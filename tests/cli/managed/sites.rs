@@ -5,6 +5,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_client::{Client, Options, call};
+use quorate_proto::{etcdserverpb::MemberListRequest, storage::SwitchMemberRequest};
 use quorate_storage::{
     backend::{Durable, Table, table::meta},
     data_dir::{DataDir, notes::LastRun},
@@ -12,7 +14,7 @@ use quorate_storage::{
 
 use super::group::Group;
 use crate::common::{
-    Clients, Member,
+    Clients, DEADLINE, Member,
     remedies::{advised, attempt, fault, refused_step, step},
     storage::raise_corrupt,
     wait_until,
@@ -121,6 +123,31 @@ async fn switch_to_an_unlisted_standby_is_refused() {
     let far = group.at(2).name.clone();
     let switch = ["member", "switch", &far];
     refused_step(&group.cluster, &switch, "would list too few of the voters").await;
+
+    // Regression: only the command checked the lists.
+    let mut clients = Clients::to(&group.at(0).endpoint()).await;
+    let listed = clients.cluster.member_list(MemberListRequest::default());
+    let members = listed.await.unwrap().into_inner().members;
+    let names = [2, 0, 1].map(|at| group.at(at).name.clone());
+    let take_step = async |name: &str, votes| {
+        let member = members.iter().find(|it| it.name == name).unwrap().id;
+        let leader = group.cluster.members[group.cluster.leader().await].endpoint();
+        let options = Options {
+            request_timeout: DEADLINE,
+            ..Options::new(&[leader])
+        };
+        let client = Client::new(options).unwrap();
+        let request = SwitchMemberRequest { member, votes };
+        call!(client, AtMostOnce, storage.switch_member(request)).await
+    };
+    for (name, votes) in [(&names[0], true), (&names[1], false)] {
+        wait_until("the step", async || take_step(name, votes).await.is_ok()).await;
+    }
+    wait_until("the refusal", async || {
+        let refusal = take_step(&names[2], false).await.unwrap_err();
+        refusal.to_string().contains("would list too few")
+    })
+    .await;
 
     group.list(3);
     let succeeds = async || attempt(&group.cluster, &switch).await.0 == 0;

@@ -100,7 +100,9 @@ impl Newcomer {
             let mut survey = self.participant.survey(own, listed).await;
             self.add_invitations(&mut survey);
             let decision = self.with_founding_ban(decide(&survey), &survey.own.listed);
-            // This is kept, because the leader removes the old member before it adds this one.
+            // This is kept, because the leader removes the old member before it adds this one. After
+            // a restart in between, the flags decide the role. That is an ordinary addition with
+            // all its checks, and `member switch` corrects the role.
             if let Some(cluster_id) = switched_in(&survey) {
                 self.state.lock().switched_in = Some(cluster_id);
             }

@@ -40,6 +40,12 @@ pub enum ChangeError {
     /// Only the leader knows the progress of learners.
     #[error("not leader")]
     NotLeader,
+    /// The list of `--join` on the member with this id is too short for a switch of sites.
+    #[error(
+        "member {0:x} would list too few of the voters, and could found a second cluster after a \
+         loss of data; put the peer URLs of both sites in its --join or --join-file"
+    )]
+    ListOutgrown(u64),
 }
 
 /// What a new member is.

@@ -48,7 +48,9 @@ pub(super) fn check_founders_stay_a_majority(
         let unlisted = urls.filter(|urls| !overlap(urls, &member.listed)).count();
         let is_founder = overlap(&member.peer_urls, &member.listed);
         let adds_unlisted = !overlap(&new.peer_urls, &member.listed);
-        if is_founder && adds_unlisted && unlisted >= member.listed.len() {
+        let is_outgrown = unlisted >= member.listed.len()
+            || (will_vote(new, cluster_id) && is_outvoted(&member.listed, kept));
+        if is_founder && adds_unlisted && is_outgrown {
             return Err(format!(
                 "{} would list too few of the members, and could found a second cluster after a \
                  loss of data; add {} to its --join or --join-file",
@@ -57,4 +59,24 @@ pub(super) fn check_founders_stay_a_majority(
         }
     }
     Ok(())
+}
+
+/// Whether the voters that a list omits are a quorum with one more. Listed standbys do not outweigh
+/// them, and a switch of sites can leave many of those.
+fn is_outvoted(list: &[String], members: &[&KnownMember]) -> bool {
+    let count = |is_listed: bool, is_standby: bool| {
+        let matches = |it: &&&KnownMember| {
+            let kind = MemberKind::now(it.id, it.is_switched);
+            overlap(&it.peer_urls, list) == is_listed && (kind == MemberKind::Standby) == is_standby
+        };
+        members.iter().filter(matches).count()
+    };
+    let unlisted_voters = count(false, false) + 1;
+    let listed_standbys = count(true, true);
+    unlisted_voters + listed_standbys > list.len()
+}
+
+fn will_vote(new: &Report, cluster_id: u64) -> bool {
+    let is_switched = new.newcomer().and_then(|it| it.switched_in) == Some(cluster_id);
+    MemberKind::now(new.id, is_switched) != MemberKind::Standby
 }

@@ -8,6 +8,7 @@ use quorate_proto::{MemberKind, peer::CurrentQuery};
 use quorate_state::membership::Membership;
 
 use super::{
+    admitting::check_founders_stay_a_majority,
     entering::{Decision, Entry, decide},
     leaderless::{Diagnosis, diagnose},
     leading::{Change, Leader},
@@ -176,6 +177,29 @@ fn newcomer_does_not_displace_an_added_member_of_another_kind() {
         })
     };
     assert_eq!(changes(&[reserving(1), reserving(2), newcomer(3)], &[]), []);
+}
+
+/// Regression: listed standbys counted against unlisted voters, which could thus become a quorum.
+#[test]
+fn unlisted_voters_do_not_outgrow_the_listed_ones_after_a_switch() {
+    let admits = |standbys: &[u64], new: &Report| {
+        let known = |id| KnownMember {
+            id,
+            peer_urls: vec![url(id)],
+            is_switched: standbys.contains(&id),
+            ..KnownMember::default()
+        };
+        let members = [1, 2, 3, 4].map(known);
+        check_founders_stay_a_majority(&survey(&[healthy(1)]), 7, &members.each_ref(), new).is_ok()
+    };
+    let standby = Report {
+        id: MemberKind::Standby.id_from(5),
+        ..newcomer(5)
+    };
+    assert!(admits(&[3], &newcomer(5)));
+    assert!(!admits(&[2, 3], &newcomer(5)));
+    assert!(admits(&[2, 3, 4], &newcomer(5)));
+    assert!(admits(&[2, 3], &standby));
 }
 
 #[test]
