@@ -1,16 +1,16 @@
 //! Opens the files of each release, as `docs/compatibility.md` promises.
 //!
 //! `data/releases/make.py` has made the files, and has recorded the release's answers about their
-//! content. This build must give the same answers. It may add fields to them. The folder `layout-9`
-//! is from a build before 0.1.0, with format 7.
+//! content. This build must give the same answers. It may add fields to them.
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{fs, path::Path};
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::common::{
-    Cluster, Member, ServerCommand,
-    blocking::{make_dir, quorate, run},
+    Cluster, Member,
+    blocking::{make_dir, quorate},
+    fixtures::{check_answers, includes, unpack},
 };
 
 const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/data/releases");
@@ -89,59 +89,4 @@ async fn check_releases(prepare: impl Fn(&Path, &Member)) {
 /// Like [`unpack`], for a release such as `0.1.0`.
 pub fn unpack_release(version: &str) -> Cluster {
     unpack(&Path::new(RELEASES).join(version))
-}
-
-/// Prepares a cluster of one member, and unpacks the files of a release into its folder.
-fn unpack(release: &Path) -> Cluster {
-    let cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
-    let archive = release.join("files.tar.gz");
-    let folder = cluster.dir().to_str().unwrap();
-    run(
-        Path::new("tar"),
-        &["-xzf", archive.to_str().unwrap(), "-C", folder],
-    );
-    cluster
-}
-
-fn check_answers(release: &Path, member: &Member) {
-    let endpoints = format!("--endpoints={}", member.endpoint());
-    let ask = |line: &str| -> Value {
-        let mut words = vec![
-            endpoints.as_str(),
-            "--dial-timeout=60s",
-            "--command-timeout=60s",
-        ];
-        words.extend(line.split(' '));
-        serde_json::from_str(&quorate(&words)).unwrap()
-    };
-    let text = fs::read_to_string(release.join("answers.json")).unwrap();
-    let answers: BTreeMap<String, Value> = serde_json::from_str(&text).unwrap();
-    assert!(!answers.is_empty());
-    for (line, recorded) in answers {
-        let found = ask(&line);
-        assert!(
-            includes(&found, &recorded),
-            "{}: `{line}` printed\n{found}\ninstead of\n{recorded}",
-            release.display()
-        );
-    }
-    let written = ask("--user=root:fixture put /last again --prev-kv -w json");
-    assert_eq!(written["prev_kv"]["version"], 1);
-}
-
-/// Whether `found` equals `recorded`, except for additional fields.
-fn includes(found: &Value, recorded: &Value) -> bool {
-    match (found, recorded) {
-        (Value::Object(found), Value::Object(recorded)) => recorded
-            .iter()
-            .all(|(name, old)| found.get(name).is_some_and(|new| includes(new, old))),
-        (Value::Array(found), Value::Array(recorded)) => {
-            found.len() == recorded.len()
-                && found
-                    .iter()
-                    .zip(recorded)
-                    .all(|(new, old)| includes(new, old))
-        }
-        _ => found == recorded,
-    }
 }

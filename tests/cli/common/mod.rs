@@ -16,7 +16,7 @@
 //! | `auth`, `tls`, `certificate_users`, `issued` | members with users and certificates |
 //! | `http`, `http_1_proxy` | requests over HTTP/1.1, and a proxy that takes nothing else |
 //! | `installers` | checks of log lines and of the peer port |
-//! | `storage`, `migration`, `old_layouts` | data for the tests of these subjects |
+//! | `storage`, `migration`, `old_layouts`, `fixtures` | data for the tests of these subjects |
 //! | `remedies` | follows the advice of errors |
 //! | `faults` | fault injection, load and checkers |
 //! | `faulty_store` | an object store with the faults of real ones |
@@ -40,6 +40,7 @@ pub mod doctor;
 mod environment;
 pub mod faults;
 pub mod faulty_store;
+pub mod fixtures;
 #[cfg(target_os = "linux")]
 pub mod frozen_thread;
 pub mod http;

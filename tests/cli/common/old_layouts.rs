@@ -16,6 +16,9 @@ use serde_json::Value;
 
 use super::{Cluster, Member, ServerCommand, blocking, migration::text};
 
+/// The [fixtures](super::fixtures) of the layouts 3, 6 and 9, each in a folder with that name.
+pub const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/data/old-layouts");
+
 const ARCHIVE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tests/cli/data/layout-8.tar.gz"

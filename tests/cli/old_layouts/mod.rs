@@ -9,15 +9,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_storage::data_dir::{StoredIdentity, read_identity, write_identity};
+use quorate_storage::data_dir::{StoredIdentity, read_any_identity, write_identity};
 
 use crate::common::{
     Member,
     blocking::{make_dir, quorate},
+    fixtures::{self, with_killed_directory},
     migration::text,
-    old_layouts::{ask, check_answers, check_keys, unpack, with_directories},
+    old_layouts::{FIXTURES, ask, check_answers, check_keys, unpack, with_directories},
     remedies::{advised, refusal, refused_step},
-    sites::Sites,
 };
 
 /// Returns the contents of all files below a folder.
@@ -127,56 +127,58 @@ async fn backup_of_layout_8_is_restored() {
     check_answers(&cluster, &cluster.members[0]);
 }
 
-/// A witness of layout 9 differs from today's only in that number.
+/// The snapshot is from the build that the refusal names, which was started on that directory.
 #[tokio::test]
-async fn witness_of_layout_9_is_converted() {
-    let mut sites = Sites::start(2, "--witness").await;
-    let witness = &mut sites.remote;
-    witness.kill();
-    let identity = read_identity(&witness.data_dir).unwrap().unwrap();
-    let old = StoredIdentity {
-        layout: 9,
-        ..identity.clone()
-    };
-    write_identity(&witness.data_dir, &old).unwrap();
-    sites.restart([2]).await;
-    assert_eq!(
-        read_identity(&sites.remote.data_dir).unwrap(),
-        Some(identity)
-    );
+async fn layouts_3_and_6_are_refused_and_restored_from_a_snapshot() {
+    for layout in ["3", "6"] {
+        let fixture = Path::new(FIXTURES).join(layout);
+        let mut cluster = with_killed_directory(&fixture);
+        let dir = cluster.dir().to_owned();
+        let member = &mut cluster.members[0];
+        let error = refusal_without_change(member).await;
+        assert!(
+            error.contains("`git checkout 53c63525 && cargo build --release`"),
+            "{error}"
+        );
+        assert!(error.contains("quorate snapshot save old.db`"), "{error}");
+        assert_eq!(
+            error.contains("raised the format"),
+            layout == "3",
+            "{error}"
+        );
+
+        fs::remove_dir_all(&member.data_dir).unwrap();
+        let restore = advised(&error, "snapshot restore");
+        make_dir(
+            &[&restore[0], &restore[1], text(&dir.join(&restore[2]))],
+            member,
+        );
+        member.restart().await;
+        fixtures::check_answers(&fixture, member);
+    }
 }
 
-/// The directories have only an identity, in the place where their layout had it. The snapshot is
-/// that of layout 8: all these builds have saved etcd's format.
+/// `tests/external/upgrades/` takes that way.
 #[tokio::test]
-async fn refusal_of_an_older_layout_names_the_way_through_a_snapshot() {
-    let mut cluster = unpack(1);
-    let dir = cluster.dir().to_owned();
-    let member = &mut cluster.members[0];
-    let mut error = String::new();
-    for (layout, folder, commit) in [
-        (3, "", "53c63525"),
-        (6, "member", "53c63525"),
-        (7, "member", "af4e4de6"),
-    ] {
-        let checksum = crc32c::crc32c(format!("{layout} 1 2 m1").as_bytes());
-        let identity = serde_json::json!({
-            "layout": layout, "cluster_id": 1, "member_id": 2, "name": "m1", "checksum": checksum
-        });
-        let folder = member.data_dir.join(folder);
-        fs::create_dir_all(&folder).unwrap();
-        fs::write(folder.join("identity"), identity.to_string()).unwrap();
-        error = refusal_without_change(member).await;
-        assert!(error.contains(&format!("git checkout {commit}")), "{error}");
-        assert_eq!(error.contains("raised the format"), layout == 3, "{error}");
-        fs::remove_dir_all(&member.data_dir).unwrap();
-    }
+async fn refusal_of_layout_9_names_the_release_that_converts_it() {
+    let mut cluster = with_killed_directory(&Path::new(FIXTURES).join("9"));
+    let error = refusal_without_change(&mut cluster.members[0]).await;
+    assert!(error.contains("0.1.0 (commit f0e917de)"), "{error}");
+}
 
-    let restore = advised(&error, "snapshot restore");
-    let snapshot = dir.join(&restore[2]);
-    fs::rename(dir.join("snapshot.db"), &snapshot).unwrap();
-    make_dir(&[&restore[0], &restore[1], text(&snapshot)], member);
-    member.restart().await;
-    let member = &cluster.members[0];
-    check_keys(&cluster, &ask(member, "get --prefix / -w json"));
+#[tokio::test]
+async fn refusal_of_layout_7_names_its_own_commit() {
+    let mut cluster = with_directories(&["stopped/m1"]);
+    let member = &mut cluster.members[0];
+    let identity = read_any_identity(&member.data_dir).unwrap().unwrap();
+    write_identity(
+        &member.data_dir,
+        &StoredIdentity {
+            layout: 7,
+            ..identity
+        },
+    )
+    .unwrap();
+    let error = refusal_without_change(member).await;
+    assert!(error.contains("git checkout af4e4de6"), "{error}");
 }

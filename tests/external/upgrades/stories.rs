@@ -13,8 +13,10 @@ use crate::{
         auth::{log_in, range, with_token},
         blocking,
         command::{Running, output, stdout},
+        fixtures::{check_answers, with_killed_directory},
         http,
         migration::{facts, text, write_randomly},
+        old_layouts::FIXTURES,
         wait_until,
     },
     manual::scripts::kill_at_each_step,
@@ -73,6 +75,18 @@ async fn wait_for_status(cluster: &Cluster, text: &str) {
 #[tokio::test]
 async fn script_of_the_manual_upgrades_and_rolls_back() {
     kill_at_each_step("upgrade", Some(&previous_release().await)).await;
+}
+
+/// The remedy in the refusal of that layout.
+#[tokio::test]
+async fn previous_release_converts_layout_9() {
+    let fixture = Path::new(FIXTURES).join("9");
+    let mut cluster = with_killed_directory(&fixture);
+    switch_all(&mut cluster, &previous_release().await).await;
+    let has_raised = async || cluster.members[0].log_text().contains("raised the format");
+    wait_until("the format is raised", has_raised).await;
+    switch_all(&mut cluster, &current()).await;
+    check_answers(&fixture, &cluster.members[0]);
 }
 
 #[tokio::test]
