@@ -9,12 +9,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use http_body_util::BodyExt;
 use quorate_storage::data_dir::{StoredIdentity, read_any_identity, write_identity};
 
 use crate::common::{
     Member,
     blocking::{make_dir, quorate},
     fixtures::{self, with_killed_directory},
+    http,
     migration::text,
     old_layouts::{FIXTURES, ask, check_answers, check_keys, unpack, with_directories},
     remedies::{advised, refusal, refused_step},
@@ -148,13 +150,21 @@ async fn layouts_3_and_6_are_refused_and_restored_from_a_snapshot() {
         );
 
         fs::remove_dir_all(&member.data_dir).unwrap();
-        let restore = advised(&error, "snapshot restore");
-        make_dir(
-            &[&restore[0], &restore[1], text(&dir.join(&restore[2]))],
-            member,
-        );
+        let mut restore = advised(&error, "snapshot restore");
+        restore[2] = dir.join(&restore[2]).display().to_string();
+        let restore: Vec<_> = restore.iter().map(String::as_str).collect();
+        make_dir(&restore, member);
         member.restart().await;
         fixtures::check_answers(&fixture, member);
+        // The build of layout 3 would have saved this directory of the HTTP keys API as a key.
+        let request = ::http::Request::get("/v2/keys/tree/directory")
+            .header("host", "localhost")
+            .header("authorization", "Basic cm9vdDpmaXh0dXJl") // root:fixture
+            .body(String::new());
+        let response = http::send(&member.endpoint(), request.unwrap()).await;
+        let node = response.into_body().collect().await.unwrap().to_bytes();
+        let node = String::from_utf8_lossy(&node);
+        assert!(node.contains(r#""dir":true"#), "{node}");
     }
 }
 

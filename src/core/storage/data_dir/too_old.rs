@@ -20,11 +20,13 @@ pub(super) fn remedy(layout: u32) -> String {
                 .into();
         }
     };
+    // A write after the snapshot would be lost. Without one, the revision and the history can stay.
     format!(
         "nothing was changed. In Quorate's source, run `git checkout {commit} && cargo build \
-         --release`. Start all members with that build,{wait} run `target/release/quorate snapshot \
-         save old.db`, and stop them. For each member, move its data directory and --wal-dir away, \
-         and run this program's `quorate snapshot restore old.db` with the member's --data-dir, \
-         --name, --initial-cluster and --initial-advertise-peer-urls"
+         --release`. Stop all clients. Start all members with that build,{wait} run \
+         `target/release/quorate snapshot save old.db`, and stop them. For each member, move its \
+         data directory and --wal-dir away, and run this program's `quorate snapshot restore old.db \
+         --keep-revision` with the member's --data-dir, --name, --initial-cluster and \
+         --initial-advertise-peer-urls"
     )
 }
