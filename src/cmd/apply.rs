@@ -78,7 +78,7 @@ pub(crate) struct Args {
     prune: bool,
 
     /// Let --prune remove everything of an empty part or prefix
-    #[arg(long, requires = "prune")]
+    #[arg(long, requires = "prune", conflicts_with = "export")]
     allow_empty: bool,
 
     /// Show the values of the keys that differ; they may be secret
@@ -163,7 +163,9 @@ impl Args {
 
     fn print(&self, output: &Output, differences: &[Difference]) -> Result<(), CliError> {
         if !output.has_layout() {
-            return (differences.iter()).try_for_each(|it| self.print_text(output, it));
+            return differences
+                .iter()
+                .try_for_each(|it| self.print_text(output, it));
         }
         let mut list = output.list();
         for difference in differences {

@@ -19,8 +19,9 @@ pub(super) fn scalar(bytes: &(impl AsRef<[u8]> + ?Sized)) -> String {
     let Ok(text) = str::from_utf8(bytes.as_ref()) else {
         return format!("!!binary {}", BASE64_STANDARD.encode(bytes));
     };
+    let is_harmless = |c: char| c.is_ascii_alphanumeric() || "/_.-".contains(c);
     let is_plain = text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '/')
-        && (text.chars()).all(|c| c.is_ascii_alphanumeric() || "/_.-".contains(c))
+        && text.chars().all(is_harmless)
         && !RESERVED.iter().any(|word| word.eq_ignore_ascii_case(text));
     if is_plain {
         return text.to_owned();

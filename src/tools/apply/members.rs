@@ -206,7 +206,10 @@ fn predict(mut view: View, goal: &Goal, number: u64) -> Result<View, Obstacle> {
         }
     }
     if let Some(new) = goal.new_member()
-        && let Some(added) = (view.members.iter_mut()).find(|it| it.id == new.unassigned_id())
+        && let Some(added) = view
+            .members
+            .iter_mut()
+            .find(|it| it.id == new.unassigned_id())
     {
         added.id = new.kind.id_from(number);
     }

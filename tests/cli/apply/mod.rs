@@ -107,9 +107,8 @@ async fn key_that_changes_after_the_plan_is_kept() {
 async fn second_run_adds_no_entry_to_the_log() {
     let cluster = Cluster::single().await;
     let client = client(&cluster);
-    let name = cluster.members[0].peer_url();
     let exported = stdout(&mut quorate(&cluster.endpoints(), &["apply", "--export"])).await;
-    assert!(exported.contains(&name));
+    assert!(exported.contains(&cluster.members[0].peer_url()));
     let text = exported.replace(
         "# end",
         "users: {a: {write: [/a/]}}\nquotas: {/a/: {keys: 5}}\nrates: {a: 9}\nkeys: {/a/: {b: c}}\n# end",

@@ -19,6 +19,10 @@ const SPARE_BYTES: usize = 16 << 20;
 /// What a node counts against that limit, besides its text.
 const NODE_BYTES: usize = 32;
 
+/// What `!!` stands for.
+const STANDARD_TAGS: &str = "tag:yaml.org,2002:";
+const UNKNOWN_TAG: &str = "only the tags !!str and !!binary are known; put a text with ! in quotes";
+
 pub(super) struct Node {
     pub place: Place,
     pub value: Value,
@@ -123,14 +127,13 @@ impl Tree<'_> {
     }
 }
 
-const UNKNOWN_TAG: &str = "only the tags !!str and !!binary are known; put a text with ! in quotes";
-
 fn is_end(event: &Event<'_>) -> bool {
     matches!(event, Event::SequenceEnd { .. } | Event::MappingEnd { .. })
 }
 
 fn scalar(text: &str, is_plain: bool, tag: Option<&Tag>, place: &Place) -> Result<Value> {
-    match tag.map(Tag::core_suffix) {
+    let name = tag.map(|tag| tag.suffix_in_namespace(STANDARD_TAGS));
+    match name.as_ref().map(Option::as_deref) {
         None if is_plain && matches!(text, "" | "~" | "null" | "Null" | "NULL") => Ok(Value::Null),
         None if is_plain && text == "<<" => {
             Err(place.invalid("merges with << are not supported; write the entries out"))
