@@ -8,7 +8,12 @@ use std::{
 
 use quorate_net::clock;
 use quorate_proto::storage::{ClientSelection, ListLeasesRequest};
-use quorate_tools::activity::{Listing, clients, leases, locks::locks};
+use quorate_tools::activity::{
+    Listing,
+    clients::{self, Clients},
+    leases,
+    locks::locks,
+};
 use quorate_tools::reason::Reason;
 
 use super::support::{
@@ -18,7 +23,7 @@ use super::support::{
     key,
     output::{Output, Row, row},
     rows::{
-        clients::{connection_row, connections_summary, watcher_row},
+        clients::{connection_row, connections_summary, refused_row, refused_summary, watcher_row},
         leases::{contender_row, lease_row, summary},
     },
 };
@@ -28,9 +33,9 @@ use super::support::{
 pub(crate) enum Verb {
     /// List the connections of all members; first those with unread responses, then the busiest
     ///
-    /// The user of a connection is that of its last call. The exit code is 1 if a member does not
-    /// answer.
-    List(ListArgs),
+    /// The user of a connection is that of its last call. A note names the clients that were refused
+    /// in the last 10 minutes. The exit code is 1 if a member does not answer.
+    List(ConnectionArgs),
     /// List the watchers of all members, those with the largest lag first
     ///
     /// The lag counts the revisions of the store that a watcher has not passed yet. The exit code
@@ -74,6 +79,19 @@ pub(crate) struct ListArgs {
 }
 
 #[derive(Clone, Debug, clap::Args)]
+pub(crate) struct ConnectionArgs {
+    #[command(flatten)]
+    list: ListArgs,
+    /// List refused TLS handshakes and logins instead, the latest first
+    ///
+    /// Each member keeps 256 rows until it restarts. The name in a refused certificate is not
+    /// verified. The name of an unknown user is not kept, because it may be a password. `doctor`
+    /// causes refusals when it tests the ports.
+    #[arg(long)]
+    refused: bool,
+}
+
+#[derive(Clone, Debug, clap::Args)]
 pub(crate) struct LeaseArgs {
     /// Only leases with a key that has this prefix
     prefix: Option<OsString>,
@@ -99,7 +117,7 @@ impl Verb {
         let output = context.output()?;
         output.check_rows()?;
         match self {
-            Self::List(args) => args.list_connections(context, &output).await,
+            Self::List(args) => args.list(context, &output).await,
             Self::Watches(args) => args.list_watchers(context, &output).await,
             Self::Leases(args) => args.list(context, &output).await,
             Self::Locks(args) => args.list(context, &output).await,
@@ -143,27 +161,42 @@ impl Selection {
     }
 }
 
-impl ListArgs {
-    async fn list_connections(&self, context: &Context, output: &Output) -> Result<(), CliError> {
-        let request = self.selection.request()?;
+impl ConnectionArgs {
+    async fn list(&self, context: &Context, output: &Output) -> Result<(), CliError> {
+        let ListArgs { selection, limit } = &self.list;
+        let request = selection.request()?;
         let members = each_member::find(context).await?;
-        let listing = clients::connections(&members, &request)
+        let Clients {
+            connections,
+            refused,
+        } = clients::list(&members, &request)
             .await
             .map_err(own_call_error)?;
-        if let Some(summary) = connections_summary(&listing.items).filter(|_| !output.has_layout())
-        {
-            note(summary);
-        }
         let now = clock::unix_millis();
+        let with_details = output.has_layout();
+        if self.refused {
+            return print(output, &refused, *limit, "refusals", |(member, one)| {
+                refused_row(member, one, now, with_details)
+            });
+        }
+        if !with_details {
+            let summaries = [
+                connections_summary(&connections.items),
+                refused_summary(&refused.items, now),
+            ];
+            summaries.into_iter().flatten().for_each(note);
+        }
         print(
             output,
-            &listing,
-            self.limit,
+            &connections,
+            *limit,
             "connections",
-            |(member, one)| connection_row(member, one, now, output.has_layout()),
+            |(member, one)| connection_row(member, one, now, with_details),
         )
     }
+}
 
+impl ListArgs {
     async fn list_watchers(&self, context: &Context, output: &Output) -> Result<(), CliError> {
         let request = self.selection.request()?;
         let members = each_member::find(context).await?;

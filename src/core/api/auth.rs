@@ -26,7 +26,7 @@ use quorate_security::{audit::Change, users::passwords::Passwords};
 use quorate_server::{
     ServerHandle,
     api_error::{ApiError, unexpected_reply},
-    login::{IssuedToken, Login, LoginError, authenticate, hash_password},
+    login::{IssuedToken, LoginError, authenticate, hash_password},
 };
 use quorate_state::{
     apply::{Command, Reply},
@@ -164,11 +164,7 @@ impl AuthService {
             None => Change::default(),
         };
         let server = self.server.clone();
-        let login = Login {
-            name,
-            password,
-            source: credentials.source(),
-        };
+        let login = credentials.login(name, password);
         let logging_in = async move { authenticate(&server, login).await.map_err(Status::from) };
         let IssuedToken { token, revision } = audited::run(
             &self.server,

@@ -193,6 +193,7 @@ impl Opener {
     /// Does the TLS handshake and checks the caller's address. Returns `None` if either fails.
     async fn open(self: Arc<Self>, accepted: Accepted, mut half_open: HalfOpen) -> Option<Opened> {
         let remote = accepted.remote;
+        let refusals = accepted.refusals.clone();
         let checks_address = accepted
             .tls
             .as_ref()
@@ -214,6 +215,8 @@ impl Opener {
             let check = self.check_caller(&certificate, address.ip(), &mut half_open);
             if let Err(reason) = check.await {
                 self.warn_rejected(remote, &reason);
+                let caller = refusals.of(remote, Arc::clone(&certificate.common_name));
+                caller.count("", &reason);
                 // The caller takes an orderly end for a rejection. This fails if it has gone.
                 let _ = tokio::time::timeout(self.limits.half_open_timeout, io.shutdown()).await;
                 return None;

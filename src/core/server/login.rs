@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::InternalAuthenticateRequest;
 use quorate_security::users::{
-    Authenticator, Provider,
+    Authenticator, ClientRefusals, Provider,
     failed_logins::LoginKey,
     jwt::{LoginStamp, SignError},
     passwords::{LoginPassword, PasswordError, StoredUser},
@@ -41,6 +41,7 @@ pub struct Login {
     pub name: String,
     pub password: String,
     pub source: Source,
+    pub refusals: ClientRefusals,
 }
 
 /// The token that a login returns.
@@ -180,28 +181,16 @@ async fn author_of(server: &ServerHandle, token: &str) -> Result<Author, LoginEr
 /// error.
 pub async fn authenticate(server: &ServerHandle, login: Login) -> Result<IssuedToken, LoginError> {
     server.linearizable().await?;
-    let Login {
-        name,
-        password,
-        source,
-    } = login;
-    let login_key = LoginKey::new(&name, source);
-    let password = LoginPassword::new(password);
-    let (mut claimed, mut revision) = stored_password(server, &name)?;
+    let (attempt, name) = Attempt::of(login);
+    let (mut claimed, mut revision) = attempt.stored_password(server, &name)?;
     // The name is freed early, because clients may send long names and this call can wait long.
     drop(name);
-    let passwords = &server.auth.passwords;
     for _ in 0..ATTEMPTS_MAX {
-        let checking = passwords.is_right(&server.clock, &login_key, &password, claimed.clone());
-        let is_right = with_hash_timeout(server, checking).await?;
-        let name = match claimed {
-            Some(user) if is_right => user.name,
-            _ => return Err(AuthRefusal::AuthFailed.into()),
-        };
+        let name = attempt.check(server, claimed).await?;
         match token_for(server, &name, revision).await {
             // The users have changed since the password was read, so it is checked again.
             Err(LoginError::Refused(AuthRefusal::OldRevision)) => {
-                (claimed, revision) = stored_password(server, &name)?;
+                (claimed, revision) = attempt.stored_password(server, &name)?;
             }
             token => return token,
         }
@@ -215,46 +204,75 @@ pub async fn authenticate(server: &ServerHandle, login: Login) -> Result<IssuedT
 /// # Errors
 /// Those of [`authenticate`].
 pub async fn verify_password(server: &ServerHandle, login: Login) -> Result<Author, LoginError> {
-    let Login {
-        name,
-        password,
-        source,
-    } = login;
-    let login_key = LoginKey::new(&name, source);
-    let password = LoginPassword::new(password);
-    let (claimed, revision) = stored_password(server, &name)?;
-    let passwords = &server.auth.passwords;
-    let checking = passwords.is_right(&server.clock, &login_key, &password, claimed);
-    let is_right = with_hash_timeout(server, checking).await?;
-    if is_right {
-        Ok(Author {
-            user: name,
-            revision,
-        })
-    } else {
-        Err(AuthRefusal::AuthFailed.into())
-    }
+    let (attempt, name) = Attempt::of(login);
+    let (claimed, revision) = attempt.stored_password(server, &name)?;
+    let user = attempt.check(server, claimed).await?;
+    Ok(Author { user, revision })
 }
 
-/// Returns the user's password hash, `None` for an unknown user, and the auth revision at which
-/// it was read.
-fn stored_password(
-    server: &ServerHandle,
-    name: &str,
-) -> Result<(Option<StoredUser>, u64), AuthRefusal> {
-    let store = server.state.auth.read();
-    if !store.is_enabled() {
-        return Err(AuthRefusal::NotEnabled);
+/// A login whose password is being checked. It counts each refusal.
+struct Attempt {
+    key: LoginKey,
+    password: LoginPassword,
+    refusals: ClientRefusals,
+}
+
+impl Attempt {
+    /// Returns the attempt and the name that it claims.
+    fn of(login: Login) -> (Self, String) {
+        let attempt = Self {
+            key: LoginKey::new(&login.name, login.source),
+            password: LoginPassword::new(login.password),
+            refusals: login.refusals,
+        };
+        (attempt, login.name)
     }
-    match store.user(name) {
-        Some(user) if user.has_no_password() => Err(AuthRefusal::NoPasswordUser),
-        user => {
-            let claimed = user.map(|user| StoredUser {
-                name: name.to_owned(),
-                hash: user.password_hash().to_vec(),
-            });
-            Ok((claimed, store.revision()))
+
+    /// Returns the user's password hash, `None` for an unknown user, and the auth revision at which
+    /// it was read.
+    fn stored_password(
+        &self,
+        server: &ServerHandle,
+        name: &str,
+    ) -> Result<(Option<StoredUser>, u64), AuthRefusal> {
+        let store = server.state.auth.read();
+        if !store.is_enabled() {
+            return Err(AuthRefusal::NotEnabled);
         }
+        match store.user(name) {
+            Some(user) if user.has_no_password() => {
+                self.refusals.count(name, "the user has no password");
+                Err(AuthRefusal::NoPasswordUser)
+            }
+            user => {
+                let claimed = user.map(|user| StoredUser {
+                    name: name.to_owned(),
+                    hash: user.password_hash().to_vec(),
+                });
+                Ok((claimed, store.revision()))
+            }
+        }
+    }
+
+    /// Returns the name of the user if the password is right.
+    async fn check(
+        &self,
+        server: &ServerHandle,
+        claimed: Option<StoredUser>,
+    ) -> Result<String, LoginError> {
+        let name = claimed.as_ref().map(|user| user.name.clone());
+        let passwords = &server.auth.passwords;
+        let checking = passwords.is_right(&server.clock, &self.key, &self.password, claimed);
+        let failed = LoginError::from(AuthRefusal::AuthFailed);
+        let (reason, error) = match (with_hash_timeout(server, checking).await, &name) {
+            (Ok(true), Some(name)) => return Ok(name.clone()),
+            (Ok(_), Some(_)) => ("wrong password", failed),
+            (Ok(_), None) => ("unknown user", failed),
+            (Err(busy @ LoginError::Unavailable(_)), _) => ("too many logins", busy),
+            (Err(error), _) => return Err(error),
+        };
+        self.refusals.count(&name.unwrap_or_default(), reason);
+        Err(error)
     }
 }
 

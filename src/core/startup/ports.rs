@@ -18,6 +18,7 @@ use quorate_listener::{
     http::origins::AllowedOrigins, limits::connection_limits::ConnectionLimits, requests::Serves,
     traces::Traces,
 };
+use quorate_net::accept::RefusedClients;
 use quorate_peer::{
     self as peer, Outbox,
     join::{JoinPage, serve_newcomer},
@@ -42,6 +43,7 @@ pub(crate) struct BoundPorts {
     metrics: Vec<Listener>,
     /// Empty until [`Self::bind_peers`].
     peers: Vec<Listener>,
+    refused: RefusedClients,
 }
 
 /// The metrics and traces of a member, and the function that changes its log level.
@@ -130,10 +132,12 @@ impl BoundPorts {
     ) -> Result<Self, ServeError> {
         let has_http_ports = !config.listen_client_http.is_empty();
         let holder = Holder::new(config, waiting.clone());
-        let bind = |urls: &[ListenUrl], flag| {
+        let refused = RefusedClients::default();
+        let bind = |urls: &[ListenUrl], flag, port| {
             let tls = member_tls.clients.as_ref();
             let mut listeners = Listener::bind_all(urls, flag, "", tls, config)?;
             for listener in &mut listeners {
+                listener.socket.refusals = refused.at_port(port);
                 listener.held = Some(holder.hold(listener.socket.clone(), runtime));
             }
             Ok::<_, ServeError>(listeners)
@@ -143,20 +147,25 @@ impl BoundPorts {
         } else {
             Serves::GrpcAndHttp
         };
-        let grpc = bind(&config.listen_client, "listen-client-urls")?
+        let grpc = bind(&config.listen_client, "listen-client-urls", "client")?
             .into_iter()
             .map(|listener| (listener, serves));
-        let http = bind(&config.listen_client_http, "listen-client-http-urls")?;
+        let http = bind(
+            &config.listen_client_http,
+            "listen-client-http-urls",
+            "client",
+        )?;
         let clients: Vec<_> = grpc
             .chain(http.into_iter().map(|listener| (listener, Serves::Http)))
             .collect();
-        let metrics = bind(&config.listen_metrics, "listen-metrics-urls")?;
+        let metrics = bind(&config.listen_metrics, "listen-metrics-urls", "metrics")?;
         log_listening(clients.iter().map(|(listener, _)| listener).chain(&metrics));
         let ports = Self {
             waiting,
             clients,
             metrics,
             peers: Vec::new(),
+            refused,
         };
         fill_in_ports(&mut config.advertise_client_urls, &ports.grpc_urls());
         Ok(ports)
@@ -178,6 +187,9 @@ impl BoundPorts {
             member_tls.peers.as_ref(),
             config,
         )?;
+        for listener in &mut self.peers {
+            listener.socket.refusals = self.refused.at_port("peer");
+        }
         log_listening(&self.peers);
         let peer_urls: Vec<_> = self
             .peers
@@ -272,6 +284,7 @@ impl BoundPorts {
             ConnectionLimits::new(config, Arc::clone(&member.server.memory().budget))
                 .with_traces(config, monitoring.traces.clone())
                 .with_threads(&runtimes.clients);
+        connections.refused = self.refused;
         connections.requests_ended = Some(serving.requests_ended.clone());
         serving.connections = Some(connections.clone());
         jobs.spawn(connections.enforce_limits().boxed());

@@ -5,7 +5,8 @@ use std::cmp::Reverse;
 
 use quorate_client::Error;
 use quorate_proto::storage::{
-    ClientConnection, ClientSelection, ClientWatcher, SlowRequest, SlowRequestsRequest,
+    ClientConnection, ClientSelection, ClientWatcher, RefusedClient, SlowRequest,
+    SlowRequestsRequest,
 };
 
 use super::listing::Listing;
@@ -14,32 +15,51 @@ use crate::{
     cluster::members::{Members, Replies},
 };
 
-/// Lists connections: first those with unread responses, then those with the most calls.
+/// The clients that members serve, and those that they have refused.
+pub struct Clients {
+    /// First those with unread responses, then those with the most calls.
+    pub connections: Listing<(String, ClientConnection)>,
+    /// The last refusal comes first.
+    pub refused: Listing<(String, RefusedClient)>,
+}
+
+/// Lists connections and refused clients.
 ///
 /// # Errors
 /// All members refuse the call, for example because they run etcd.
-pub async fn connections(
-    members: &Members,
-    selection: &ClientSelection,
-) -> Result<Listing<(String, ClientConnection)>, Error> {
-    let replies = ask_each!(members, Idempotent, storage.list_clients(*selection)).await?;
-    let mut listing = merge(replies, |reply| (reply.connections, reply.connection_count));
-    listing
+pub async fn list(members: &Members, selection: &ClientSelection) -> Result<Clients, Error> {
+    let mut replies = ask_each!(members, Idempotent, storage.list_clients(*selection)).await?;
+    let mut refused = merge(&mut replies, |reply| {
+        let count = reply.refused.len() as u64;
+        (&mut reply.refused, count)
+    });
+    refused
+        .items
+        .sort_by_key(|(_, one)| Reverse(one.last_millis));
+    let mut connections = merge(&mut replies, |reply| {
+        (&mut reply.connections, reply.connection_count)
+    });
+    connections
         .items
         .sort_by_key(|(_, one)| Reverse((one.unread_bytes, one.calls)));
-    Ok(listing)
+    Ok(Clients {
+        connections,
+        refused,
+    })
 }
 
 /// Lists watchers, those with the largest lag first.
 ///
 /// # Errors
-/// As [`connections`].
+/// As [`list`].
 pub async fn watchers(
     members: &Members,
     selection: &ClientSelection,
 ) -> Result<Listing<(String, ClientWatcher)>, Error> {
-    let replies = ask_each!(members, Idempotent, storage.list_clients(*selection)).await?;
-    let mut listing = merge(replies, |reply| (reply.watchers, reply.watcher_count));
+    let mut replies = ask_each!(members, Idempotent, storage.list_clients(*selection)).await?;
+    let mut listing = merge(&mut replies, |reply| {
+        (&mut reply.watchers, reply.watcher_count)
+    });
     listing.items.sort_by_key(|(_, one)| Reverse(one.lag));
     Ok(listing)
 }
@@ -47,13 +67,13 @@ pub async fn watchers(
 /// Lists the slow requests that the members remember, the oldest first.
 ///
 /// # Errors
-/// As [`connections`].
+/// As [`list`].
 pub async fn slow_requests(members: &Members) -> Result<Listing<(String, SlowRequest)>, Error> {
     let request = SlowRequestsRequest {};
-    let replies = ask_each!(members, Idempotent, storage.slow_requests(request)).await?;
-    let mut listing = merge(replies, |reply| {
+    let mut replies = ask_each!(members, Idempotent, storage.slow_requests(request)).await?;
+    let mut listing = merge(&mut replies, |reply| {
         let count = reply.requests.len() as u64;
-        (reply.requests, count)
+        (&mut reply.requests, count)
     });
     listing.items.sort_by_key(|(_, one)| one.end_millis);
     Ok(listing)
@@ -62,7 +82,7 @@ pub async fn slow_requests(members: &Members) -> Result<Listing<(String, SlowReq
 /// Closes connections. Returns their number, and a sentence for each member that has not answered.
 ///
 /// # Errors
-/// As [`connections`].
+/// As [`list`].
 pub async fn close(
     members: &Members,
     selection: &ClientSelection,
@@ -72,18 +92,21 @@ pub async fn close(
     Ok((closed, replies.problems))
 }
 
-/// Joins the lists of the members. `split` returns the items of a reply and their full count.
-fn merge<R, T>(replies: Replies<R>, split: fn(R) -> (Vec<T>, u64)) -> Listing<(String, T)> {
+/// Takes a list out of each reply, and joins them. `split` returns the items of a reply and their full count.
+fn merge<R, T>(
+    replies: &mut Replies<R>,
+    split: fn(&mut R) -> (&mut Vec<T>, u64),
+) -> Listing<(String, T)> {
     let mut listing = Listing {
         items: Vec::new(),
         count: 0,
-        problems: replies.problems,
+        problems: replies.problems.clone(),
     };
-    for (member, reply) in replies.received {
+    for (member, reply) in &mut replies.received {
         let (items, count) = split(reply);
         listing
             .items
-            .extend(items.into_iter().map(|item| (member.clone(), item)));
+            .extend(items.drain(..).map(|item| (member.clone(), item)));
         listing.count += count;
     }
     listing

@@ -5,7 +5,7 @@
 //! | `metrics` | every metric changes when its event happens |
 //! | `traces` | spans that arrive at a collector |
 //! | `logs` | slow requests, and changes of the log level |
-//! | `clients`, `holders`, `top`, `slow_requests` | the commands that name a client |
+//! | `clients`, `refused`, `holders`, `top`, `slow_requests` | the commands that name a client |
 //! | `absent_members` | what the others report about a member that does not answer |
 //! | `tenants` | the rate of a user, and its share beside others |
 //! | `overload` | which requests wait, and which are refused |
@@ -16,6 +16,7 @@ mod holders;
 mod logs;
 mod metrics;
 mod overload;
+mod refused;
 mod slow_requests;
 mod tenants;
 mod top;

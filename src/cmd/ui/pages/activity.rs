@@ -75,7 +75,9 @@ pub(super) async fn connections(
     source: &Source,
     selection: &ClientSelection,
 ) -> Result<Page, Error> {
-    let listing = clients::connections(&*source.members().await?, selection).await?;
+    let listing = clients::list(&*source.members().await?, selection)
+        .await?
+        .connections;
     Ok(connections_page(&listing, unix_millis()))
 }
 

@@ -1,6 +1,6 @@
 //! Lists and closes the connections of this member's clients, for `quorate client`.
 
-use std::{cmp::Reverse, collections::HashMap, sync::Arc};
+use std::{cmp::Reverse, collections::HashMap, net::SocketAddr, sync::Arc};
 
 use bytes::Bytes;
 use quorate_listener::{
@@ -9,6 +9,7 @@ use quorate_listener::{
 };
 use quorate_proto::storage::{
     ClientConnection, ClientSelection, ClientWatcher, CloseClientsResponse, ListClientsResponse,
+    RefusedClient,
 };
 use quorate_security::audit::Change;
 use quorate_server::{Cost, ResponseSize, ServerHandle};
@@ -26,8 +27,8 @@ const LISTED_CONNECTIONS_MAX: usize = 10_000;
 /// Bytes of a key in a response.
 const KEY_BYTES_MAX: usize = 256;
 
-/// Serves `ListClients`: describes the selected connections and their watchers. The connection that
-/// asks is left out.
+/// Serves `ListClients`: describes the selected connections, their watchers, and the refused
+/// clients. The connection that asks is left out.
 pub(crate) async fn list(
     WatchService { server, hub, .. }: &WatchService,
     credentials: &RequestCredentials,
@@ -67,7 +68,10 @@ pub(crate) async fn list(
 
     connections.sort_unstable_by_key(|it| Reverse((it.unread_bytes, it.calls)));
     connections.truncate(LISTED_CONNECTIONS_MAX);
+    let mut refused = own.limits.refused.list();
+    refused.retain(|client| is_refused_selected(client, &selection));
     let response = ListClientsResponse {
+        refused,
         connections,
         watchers,
         connection_count: selected.len() as u64,
@@ -119,6 +123,19 @@ fn is_selected(
     selection: &ClientSelection,
 ) -> bool {
     !Arc::ptr_eq(usage, &own.usage) && usage.client.is_selected_by(selection, &usage.user())
+}
+
+/// Only the host of a refused client is known, so the port of a selected address does not count.
+fn is_refused_selected(client: &RefusedClient, selection: &ClientSelection) -> bool {
+    let ClientSelection { address, user } = selection;
+    let with_port = address.parse::<SocketAddr>().map(|it| it.ip());
+    let host = match with_port.or_else(|_| address.parse()) {
+        Ok(host) => host.to_canonical().to_string(),
+        Err(_) => address.clone(),
+    };
+    let names = [&client.user, &client.certificate, &client.host];
+    let has_name = user.is_empty() || names.iter().any(|name| *name == cut_name(user));
+    has_name && (host.is_empty() || host == client.host)
 }
 
 fn describe_connection(usage: &ConnectionUsage) -> ClientConnection {

@@ -18,11 +18,11 @@ use quorate_listener::{
 use quorate_net::tls::PeerCertificate;
 use quorate_proto::metadata::{CAUSE, UNDO};
 use quorate_runtime::background::spawn_task;
-use quorate_security::users::{Caller, Source};
+use quorate_security::users::Caller;
 use quorate_server::{
     Account, Charge, Cost, Permit, ServerHandle, Subject, Unavailable, Writer,
     api_error::ApiError,
-    login::{Credentials, identify},
+    login::{Credentials, Login, identify},
 };
 use quorate_state::{
     auth::{AuthStore, Author},
@@ -405,11 +405,14 @@ impl RequestCredentials {
         }
     }
 
-    /// Returns the client's address in the form under which failed logins are counted.
-    pub fn source(&self) -> Source {
-        match &self.connection {
-            Some(connection) => connection.source,
-            None => Source::default(),
+    /// Describes a login of this client.
+    pub fn login(&self, name: String, password: String) -> Login {
+        let connection = self.connection();
+        Login {
+            name,
+            password,
+            source: connection.map_or_default(|it| it.source),
+            refusals: connection.map_or_default(ConnectionInfo::refusals),
         }
     }
 

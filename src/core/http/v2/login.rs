@@ -7,10 +7,7 @@
 use base64::{Engine, prelude::BASE64_STANDARD};
 use http::{header::AUTHORIZATION, request::Parts};
 use quorate_security::audit::Change;
-use quorate_server::{
-    ServerHandle,
-    login::{Login, verify_password},
-};
+use quorate_server::{ServerHandle, login::verify_password};
 use quorate_state::auth::{Author, GUEST};
 
 use super::{
@@ -31,11 +28,7 @@ pub(crate) async fn log_in(
     let author = match basic_credentials(head)? {
         Some((name, password)) => {
             let change = Change::login(&name);
-            let login = Login {
-                name,
-                password,
-                source: credentials.source(),
-            };
+            let login = credentials.login(name, password);
             let verify = async { Ok(verify_password(server, login).await?) };
             audited::check(server, &credentials, || change, verify).await?
         }

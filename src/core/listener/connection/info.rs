@@ -4,7 +4,7 @@ use std::{fmt, future::Future, pin::Pin, sync::Arc};
 
 use http::Extensions;
 use parking_lot::Mutex;
-use quorate_net::tls::PeerCertificate;
+use quorate_net::{accept::ClientRefusals, tls::PeerCertificate};
 use quorate_security::users::Source;
 use quorate_server::metrics::Metrics;
 use tokio_util::sync::CancellationToken;
@@ -33,6 +33,16 @@ pub struct ConnectionInfo {
     pub certificate: Option<PeerCertificate>,
     pub metrics: Arc<Metrics>,
     pub limits: ConnectionLimits,
+}
+
+impl ConnectionInfo {
+    /// Returns the counter for the refused logins of this client.
+    pub fn refusals(&self) -> ClientRefusals {
+        // The address of a Unix socket is no IP address.
+        let remote = self.address.parse().ok();
+        let port = self.limits.refused.at_port("client");
+        port.of(remote, Arc::clone(&self.usage.client.certificate))
+    }
 }
 
 impl fmt::Debug for ConnectionInfo {

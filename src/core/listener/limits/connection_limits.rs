@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use futures_util::FutureExt;
 use quorate_config::{ServerConfig, Share};
 use quorate_net::{
-    accept::{ConnectionTask, RejectionLog, Slots},
+    accept::{ConnectionTask, RefusedClients, RejectionLog, Slots},
     http_limits::ping_interval,
     log_limiter::LogLimiter,
     tls::accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
@@ -59,6 +59,8 @@ pub struct ConnectionLimits {
     pub ping_timeout: Duration,
     pub decompression: DecompressionBudget,
     pub rejections: Arc<RejectionLog>,
+    /// The refused handshakes and logins at all ports of the member.
+    pub refused: RefusedClients,
     pub handshakes: Arc<Handshakes>,
     pub hosts: Arc<HostWhitelist>,
     pub connections: Arc<Connections>,
@@ -119,6 +121,7 @@ impl ConnectionLimits {
             ping_timeout: config.grpc_keepalive_timeout,
             decompression,
             rejections: Arc::default(),
+            refused: RefusedClients::default(),
             reports: Arc::new(CallReports::new(
                 config.warning_unary_request_duration,
                 config.warning_apply_duration,

@@ -9,9 +9,11 @@ use std::{
 
 use tokio::net::{TcpListener, UnixListener};
 
+use super::refused::PortRefusals;
 use crate::tls::{
     ServerTls, Socket, Stream,
     accept::{HalfOpen, HandshakeError, Handshakes},
+    claimed_name::with_claimed_name,
 };
 
 /// A listening TCP or Unix socket. The last clone closes it, and removes the file of a Unix socket.
@@ -22,6 +24,8 @@ pub struct Listener {
     pub tls: Option<Arc<ServerTls>>,
     /// Whether a port with TLS also accepts connections without it.
     pub allows_plain: bool,
+    /// Counts the handshakes that fail.
+    pub refusals: PortRefusals,
 }
 
 enum ListeningSocket {
@@ -37,6 +41,8 @@ pub struct Accepted {
     pub remote: Option<SocketAddr>,
     /// The TLS settings of the listener.
     pub tls: Option<Arc<ServerTls>>,
+    /// That of the listener.
+    pub refusals: PortRefusals,
     allows_plain: bool,
 }
 
@@ -69,6 +75,7 @@ impl Listener {
             socket: Arc::new(socket),
             tls: None,
             allows_plain: false,
+            refusals: PortRefusals::default(),
         }
     }
 
@@ -85,6 +92,7 @@ impl Listener {
             socket,
             remote,
             tls: self.tls.clone(),
+            refusals: self.refusals.clone(),
             allows_plain: self.allows_plain,
         };
         match &*self.socket {
@@ -126,7 +134,7 @@ impl Accepted {
         Ok(self)
     }
 
-    /// Does the TLS handshake if the listener has TLS.
+    /// Does the TLS handshake if the listener has TLS, and counts a refusal.
     ///
     /// # Errors
     /// The handshake failed, or reached a limit of `handshakes`.
@@ -148,9 +156,15 @@ impl Accepted {
                 Arc::new(config)
             }
         };
-        handshakes
-            .open(half_open, self.socket, self.allows_plain, &tls, config)
-            .await
+        let opening = handshakes.open(half_open, self.socket, self.allows_plain, &tls, config);
+        let (opened, name) = with_claimed_name(opening).await;
+        if let Err(error) = &opened
+            && !matches!(error, HandshakeError::Gone)
+        {
+            let client = self.refusals.of(self.remote, name.unwrap_or_default());
+            client.count("", &error.to_string());
+        }
+        opened
     }
 }
 

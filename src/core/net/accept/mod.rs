@@ -12,11 +12,13 @@
 mod acceptor;
 mod bind;
 mod listener;
+mod refused;
 mod rejections;
 mod slots;
 
 pub use acceptor::{Acceptor, ConnectionTask};
 pub use bind::bind_tcp;
 pub use listener::{Accepted, Listener, Offer, remote_name};
+pub use refused::{ClientRefusals, PortRefusals, RefusedClients};
 pub use rejections::{RejectionLog, protocol_violation};
 pub use slots::Slots;

@@ -33,6 +33,7 @@ pub mod authority;
 mod certificate;
 mod chain;
 pub mod check;
+pub(crate) mod claimed_name;
 mod client;
 pub mod connect;
 mod expiry;

@@ -15,6 +15,7 @@ use webpki::RawPublicKeyEntity;
 
 use super::{
     certificate::{PeerCertificate, Purpose, ValidityPeriod, public_key_of},
+    claimed_name::note_rejected,
     handshake_error::RuleViolation,
     revoked::Revoked,
     trust::Trust,
@@ -169,15 +170,17 @@ impl ClientCertVerifier for ClientVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         let algorithms = self.provider.signature_verification_algorithms.all;
-        self.trust.verify_chain(
+        let chain = self.trust.verify_chain(
             leaf,
             intermediates,
             Purpose::ClientAuth,
             now,
             ValidityPeriod::Enforced,
             algorithms,
-        )?;
-        self.rules.check(leaf, intermediates)?;
+        );
+        chain
+            .and_then(|()| self.rules.check(leaf, intermediates))
+            .inspect_err(|_| note_rejected(leaf))?;
         Ok(ClientCertVerified::assertion())
     }
 

@@ -27,6 +27,7 @@ pub(crate) mod token_expiry;
 pub use authenticator::Provider;
 pub use authenticator::{AuthSetupError, Authenticator, RandomNumbers};
 pub use options::{AuthConfig, JwtConfig, TokenConfig};
+pub use quorate_net::accept::ClientRefusals;
 pub use source::Source;
 
 pub use super::audit::{AuditTarget, Caller};
