@@ -1,4 +1,4 @@
-//! When revisions were made, by whom and why.
+//! When revisions were made, by whom and why, and what has happened to the cluster.
 //!
 //! etcd, a cluster in etcd mode and Quorate 0.1 keep no such record. The functions return `None`
 //! for them.
@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::history::{
-    FindRevisionRequest, FindRevisionResponse, Origin, ReadOriginsRequest,
+    FindRevisionRequest, FindRevisionResponse, ListEventsRequest, ListEventsResponse, Origin,
+    ReadOriginsRequest,
 };
 use tonic::Code;
 
@@ -54,6 +55,18 @@ pub async fn find_revision(
 ) -> Result<Option<FindRevisionResponse>, Error> {
     let request = FindRevisionRequest { millis };
     if_implemented(Box::pin(call!(client, Idempotent, history.find_revision(request))).await)
+}
+
+/// Lists the events of the cluster that have a higher number. It needs no quorum.
+///
+/// # Errors
+/// Those of [`Client::call`]. It needs the role root, and a finished upgrade.
+pub async fn list_events(
+    client: &Client,
+    after_number: u64,
+) -> Result<Option<ListEventsResponse>, Error> {
+    let request = ListEventsRequest { after_number };
+    if_implemented(Box::pin(call!(client, Idempotent, history.list_events(request))).await)
 }
 
 fn if_implemented<T>(answer: Result<T, Error>) -> Result<Option<T>, Error> {

@@ -51,6 +51,7 @@ mod edit;
 mod elect;
 mod endpoint;
 mod etcdutl;
+mod events;
 mod export;
 mod find;
 mod gateway;

@@ -29,8 +29,8 @@ pub use quorate_security::users::{
 };
 pub use quorate_server::{
     ApplyTask, Assembly, BackendFiles, BackendSnapshotSource, Defragmentation, Flushing, Identity,
-    NewStateFile, OnDisk, Parts, Progress, ServerHandle, StoreHistory, SweepProgress, Waiting,
-    Wake,
+    Initiator, NewStateFile, OnDisk, Parts, Progress, ServerHandle, StoreHistory, SweepProgress,
+    Waiting, Wake,
     api_error::{ApiError, PREFIX_QUOTA_EXCEEDED},
     consensus::{
         group_writer::{GroupWriter, Persisted, StartWriter},

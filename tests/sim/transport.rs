@@ -50,7 +50,7 @@ pub(crate) enum LeaderRequest {
         oneshot::Sender<Result<Vec<i64>, tonic::Status>>,
     ),
     PromoteMember(
-        u64,
+        wire::Promotion,
         oneshot::Sender<Result<wire::PromoteVerdict, tonic::Status>>,
     ),
     Hash(
@@ -174,9 +174,11 @@ impl LeaderLink for SimulatedTransport {
     fn promote_member(
         &self,
         leader: u64,
-        id: u64,
+        promotion: wire::Promotion,
         _: Option<String>,
     ) -> LeaderFuture<wire::PromoteVerdict> {
-        self.call(leader, |reply| LeaderRequest::PromoteMember(id, reply))
+        self.call(leader, |reply| {
+            LeaderRequest::PromoteMember(promotion, reply)
+        })
     }
 }

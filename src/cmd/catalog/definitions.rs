@@ -146,7 +146,7 @@ fn commands(personality: Personality) -> Command {
     let root = extensions::without_commands(&root, |name| {
         [
             "shell", "doctor", "status", "du", "top", "slow", "client", "quota", "backup", "ui",
-            "context", "apply",
+            "context", "apply", "events",
         ]
         .contains(&name)
             || KeyVerb::has_subcommand(name)

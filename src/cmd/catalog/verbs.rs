@@ -7,9 +7,9 @@ use futures_util::future::{LocalBoxFuture, ready};
 
 use crate::cmd::{
     alarm, apply, auth, backup, cas, check, compaction, completion, cp, defrag, del, diff,
-    discovery, doctor, downgrade, du, edit, elect, endpoint, export, find, get, import, lease,
-    lock, log, ls, make_mirror, member, migrate, move_leader, mv, options, put, quota, revert,
-    role, slow, snapshot, status,
+    discovery, doctor, downgrade, du, edit, elect, endpoint, events, export, find, get, import,
+    lease, lock, log, ls, make_mirror, member, migrate, move_leader, mv, options, put, quota,
+    revert, role, slow, snapshot, status,
     support::{args::global::Global, context::Context, error::CliError},
     top, tree, txn, ui, upgrade, user, version, wait, watch,
 };
@@ -55,6 +55,7 @@ pub(crate) enum Verb {
     Du(du::Args),
     Top(top::Args),
     Slow(slow::Args),
+    Events(events::Args),
     #[command(subcommand)]
     Client(crate::cmd::client::Verb),
     #[command(subcommand)]
@@ -143,6 +144,7 @@ pub(crate) fn dispatch(verb: Verb, context: &Context) -> LocalBoxFuture<'_, Resu
         Verb::Du(args) => Box::pin(args.run(context)),
         Verb::Top(args) => Box::pin(args.run(context)),
         Verb::Slow(args) => Box::pin(args.run(context)),
+        Verb::Events(args) => Box::pin(args.run(context)),
         Verb::Client(verb) => Box::pin(verb.run(context)),
         Verb::Quota(verb) => Box::pin(verb.run(context)),
         Verb::Apply(args) => Box::pin(args.run(context)),

@@ -20,7 +20,8 @@ const GROUPS: &[(&str, &[&str])] = &[
     (
         "Examine a cluster",
         &[
-            "ui", "status", "doctor", "endpoint", "du", "top", "slow", "client", "check", "bench",
+            "ui", "status", "doctor", "events", "endpoint", "du", "top", "slow", "client", "check",
+            "bench",
         ],
     ),
     (

@@ -5,12 +5,11 @@ use std::{
     hash::{BuildHasher, RandomState},
 };
 
-use quorate_proto::history::Requester;
 use quorate_tools::{keys::history::Revision, reason::Reason};
 
 use crate::cmd::support::{
     error::{CliError, Kind, note},
-    rows::origin::requester_text,
+    rows::origin::is_named,
 };
 
 #[derive(Clone)]
@@ -92,13 +91,4 @@ impl Selection {
         }
         Ok(())
     }
-}
-
-/// Whether a name is a part of an author, or the whole as the list shows it.
-fn is_named(requester: &Requester, name: &str) -> bool {
-    let certificate = name.strip_prefix("CN=").unwrap_or(name);
-    requester.user == name
-        || requester.address == name
-        || (requester.certificate == certificate && !certificate.is_empty())
-        || requester_text(Some(requester)) == name
 }

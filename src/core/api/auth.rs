@@ -165,7 +165,8 @@ impl AuthService {
         };
         let server = self.server.clone();
         let login = credentials.login(name, password);
-        let logging_in = async move { authenticate(&server, login).await.map_err(Status::from) };
+        let logging_in =
+            |_| async move { authenticate(&server, login).await.map_err(Status::from) };
         let IssuedToken { token, revision } = audited::run(
             &self.server,
             credentials,

@@ -9,13 +9,14 @@ use quorate_proto::{
         MemberPromoteRequest, MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse,
         MemberUpdateRequest, MemberUpdateResponse,
     },
+    history::Requester,
     metadata::{ALL, CLIENT_URLS, SWITCHED, VOTERS, WAS_REMOVED},
-    peer::PromoteVerdict,
+    peer::{PromoteVerdict, Promotion},
     storage::{SwitchMemberRequest, SwitchMemberResponse},
 };
 use quorate_security::audit::Change;
 use quorate_server::{
-    ChangeError, ServerHandle, Unavailable,
+    ChangeError, Initiator, ServerHandle, Unavailable,
     api_error::ApiError,
     members::{
         changes::{NewRole, add_member, promote_member_here, remove_member},
@@ -138,9 +139,11 @@ impl ClusterService {
         request: MemberRemoveRequest,
     ) -> Result<MemberRemoveResponse, Status> {
         let MemberRemoveRequest { id } = request;
-        let change = || Change::of("member remove", format!("{id:x}"));
+        let change = || Change::of_member("member remove", id);
         let server = self.server.clone();
-        let removing = async move { remove_member(&server, id).await.map_err(Status::from) };
+        let removing = move |requester| async move {
+            Ok(remove_member(&server, id, Initiator::Client(requester)).await?)
+        };
         audited::run(
             &self.server,
             credentials,
@@ -172,15 +175,15 @@ impl ClusterService {
         request: MemberPromoteRequest,
     ) -> Result<MemberPromoteResponse, Status> {
         let MemberPromoteRequest { id } = request;
-        let change = || Change::of("member promote", format!("{id:x}"));
+        let change = || Change::of_member("member promote", id);
         let service = self.clone();
         let token = credentials.token().map(str::to_owned);
-        let promoting = async move {
+        let promoting = move |requester| async move {
             let limit = service.server.config.request_timeout();
             let promoted = service
                 .server
                 .clock
-                .timeout(limit, service.promote_at_leader(id, token))
+                .timeout(limit, service.promote_at_leader(id, requester, token))
                 .await;
             promoted
                 .unwrap_or(Err(ChangeError::Unavailable(Unavailable::Timeout)))
@@ -214,9 +217,11 @@ impl ClusterService {
         } else {
             "member switch to standby"
         };
-        let change = || Change::of(name, format!("{member:x}"));
+        let change = || Change::of_member(name, member);
         let server = self.server.clone();
-        let switching = async move { Ok(switch_member(&server, member, votes).await?) };
+        let switching = move |requester| async move {
+            Ok(switch_member(&server, member, votes, Initiator::Client(requester)).await?)
+        };
         let is_root = credentials.require_current_root(&self.server);
         audited::run(&self.server, credentials, change, is_root, switching).await?;
         Ok(SwitchMemberResponse {})
@@ -224,7 +229,12 @@ impl ClusterService {
 
     /// Promotes the learner here if this member leads, or else asks the leader. Repeats that until
     /// a leader has decided.
-    async fn promote_at_leader(&self, id: u64, token: Option<String>) -> Result<(), ChangeError> {
+    async fn promote_at_leader(
+        &self,
+        id: u64,
+        requester: Requester,
+        token: Option<String>,
+    ) -> Result<(), ChangeError> {
         if self
             .server
             .members()
@@ -234,11 +244,16 @@ impl ClusterService {
             return Err(Refusal::from(SitesRefusal::StandbyPromoted).into());
         }
         loop {
-            match promote_member_here(&self.server, id).await {
+            let initiator = Initiator::Client(requester.clone());
+            match promote_member_here(&self.server, id, initiator).await {
                 Err(ChangeError::NotLeader) => {}
                 verdict => return verdict,
             }
-            let promote = |leader| self.leader.promote_member(leader, id, token.clone());
+            let promotion = Promotion {
+                id,
+                requester: Some(requester.clone()),
+            };
+            let promote = |leader| self.leader.promote_member(leader, promotion, token.clone());
             if let Some(answer) = self.server.call_leader(promote).await {
                 match answer {
                     Ok(PromoteVerdict::Promoted) => {
@@ -288,7 +303,9 @@ pub async fn add_as(
     let check = async { check_peer_urls(peer_urls).ok_or(ApiError::InvalidMemberUrls.into()) };
     let urls = audited::check(server, credentials, change, check).await?;
     let adder = server.clone();
-    let adding = async move { add_member(&adder, urls, role).await.map_err(Status::from) };
+    let adding = move |requester| async move {
+        Ok(add_member(&adder, urls, role, Initiator::Client(requester)).await?)
+    };
     let is_root = credentials.require_current_root(server);
     let member = audited::run(server, credentials, change, is_root, adding).await?;
     Ok(MemberAddResponse {

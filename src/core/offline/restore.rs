@@ -225,6 +225,7 @@ fn build(
         log_start,
         term: log_start.term,
         keeps_retired: false,
+        event: Some("restore"),
     };
     directory.build(write_data, &mut |_| Ok(()))
 }

@@ -70,7 +70,7 @@ pub trait Inbound: Send + Sync + 'static {
     /// # Errors
     /// If the change is not committed in time, or is refused for a reason that has no verdict. A
     /// member that is not the leader returns a verdict.
-    fn promote_member(&self, id: u64) -> LeaderFuture<wire::PromoteVerdict>;
+    fn promote_member(&self, promotion: wire::Promotion) -> LeaderFuture<wire::PromoteVerdict>;
     /// Returns a hash of this member's data, after it has applied all acknowledged writes.
     ///
     /// # Errors

@@ -376,10 +376,10 @@ impl Peer for PeerService {
 
     async fn promote_member(
         &self,
-        request: Request<wire::MemberId>,
+        request: Request<wire::Promotion>,
     ) -> Result<Response<wire::PromoteReply>, Status> {
         self.admit(request.metadata())?;
-        let verdict = self.inbound.promote_member(request.into_inner().id).await?;
+        let verdict = self.inbound.promote_member(request.into_inner()).await?;
         Ok(Response::new(wire::PromoteReply {
             verdict: verdict.into(),
         }))

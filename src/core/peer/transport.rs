@@ -119,7 +119,7 @@ impl LeaderLink for NoPeers {
     fn promote_member(
         &self,
         _: u64,
-        _: u64,
+        _: wire::Promotion,
         _: Option<String>,
     ) -> LeaderFuture<wire::PromoteVerdict> {
         no_links()

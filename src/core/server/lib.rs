@@ -21,6 +21,7 @@
 //! | [`leases`], [`members`] | | expiry and renewal of leases; changes of membership |
 //! | [`history`] | | what follows when two processes have different histories |
 //! | [`join`] | | with `--join`: founding, joining, replacing and stopping without an operator |
+//! | [`notices`] | | proposes the events that no other entry shows |
 //! | [`metrics`] | | what `/metrics` reports |
 //!
 //! Requests of clients run on tokio's workers. They start at [`ServerHandle`], and [`login`]
@@ -61,6 +62,7 @@ mod linearizable;
 pub mod login;
 pub mod members;
 pub mod metrics;
+pub mod notices;
 mod peer_handler;
 mod proposals;
 mod read_only;
@@ -108,6 +110,7 @@ pub use self::{
     },
     metrics::stages::{Stage, Stages, Subject},
     peer_handler::PeerHandler,
+    proposals::Initiator,
     unavailable::Unavailable,
     waiting::{Reason, Waiting},
 };

@@ -15,7 +15,6 @@ use quorate_peer::{
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, is_witness, peer as wire};
 use quorate_raft::AppliedState;
 use quorate_raft::LogStore;
-use quorate_security::audit::Change;
 use quorate_state::{alarm::AlarmKind, apply::Command, auth::Author, refusal::Refusal};
 
 use super::{
@@ -30,6 +29,7 @@ use super::{
         current,
         removal::RemovalConfirmations,
     },
+    proposals::Initiator,
     unavailable::Unavailable,
 };
 
@@ -150,16 +150,14 @@ impl Inbound for PeerHandler {
         })
     }
 
-    fn promote_member(&self, id: u64) -> LeaderFuture<wire::PromoteVerdict> {
+    fn promote_member(&self, promotion: wire::Promotion) -> LeaderFuture<wire::PromoteVerdict> {
         use wire::PromoteVerdict as Verdict;
         let server = self.server.clone();
         Box::pin(async move {
-            Ok(match promote_member_here(&server, id).await {
-                Ok(()) => {
-                    let change = Change::of("member promote", format!("{id:x}"));
-                    server.audit_own_change(Some(change)).await;
-                    Verdict::Promoted
-                }
+            let initiator = Initiator::Forwarded(promotion.requester.unwrap_or_default());
+            let promoted = promote_member_here(&server, promotion.id, initiator).await;
+            Ok(match promoted {
+                Ok(()) => Verdict::Promoted,
                 Err(ChangeError::NotLeader) => Verdict::NotLeader,
                 Err(ChangeError::LearnerNotReady) => Verdict::LearnerNotReady,
                 Err(ChangeError::Refused(Refusal::MemberNotLearner)) => Verdict::MemberNotLearner,

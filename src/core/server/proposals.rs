@@ -9,14 +9,16 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use prost::Message;
-use quorate_proto::etcdserverpb::{AlarmRequest, alarm_request::AlarmAction};
+use quorate_proto::{
+    etcdserverpb::{AlarmRequest, alarm_request::AlarmAction},
+    history::Requester,
+};
 use quorate_runtime::clock;
-use quorate_security::{audit::Change, users::Caller};
 use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, MemoryLimit, Proposal, Reply},
     auth::Author,
-    history::{Stamp, requester},
+    history::Stamp,
     membership::{Feature, Member, MemberChange, Operation},
     refusal::Refusal,
 };
@@ -33,6 +35,17 @@ use super::{
     metrics::stages::Stage,
     unavailable::Unavailable,
 };
+
+/// Who has asked for a change of membership.
+#[derive(Clone, Debug)]
+pub enum Initiator {
+    /// A job of this member.
+    Own,
+    /// A client of this member.
+    Client(Requester),
+    /// A client of another member, which has passed the request on.
+    Forwarded(Requester),
+}
 
 impl ServerHandle {
     /// Returns the number of proposals that wait for their outcome.
@@ -107,8 +120,12 @@ impl ServerHandle {
                     peer_urls: update.peer_ur_ls,
                     ..Member::default()
                 };
-                return Box::pin(self.propose_change(MemberChange::new(Operation::Update, member)))
-                    .await;
+                let change = MemberChange::new(Operation::Update, member);
+                let initiator = match writer.client {
+                    Some(_) => Initiator::Client(writer.requester(user)),
+                    None => Initiator::Own,
+                };
+                return Box::pin(self.propose_change(change, initiator)).await;
             }
             match self.state.adapt_to_etcd(&mut author, &mut command) {
                 Ok(ranges) => nested = ranges,
@@ -133,7 +150,8 @@ impl ServerHandle {
             _ => self.memory_limit(),
         };
         let (encode, extension_len) = {
-            let stamp = self.stamp(user, writer);
+            let has_stamp = self.has_history() || begins_history(&command);
+            let stamp = has_stamp.then(|| self.stamp(writer.requester(user), writer.is_undo));
             (
                 Proposal::prepare(author, &command, memory_limit, stamp.as_ref()),
                 Proposal::extension_len(memory_limit, stamp.as_ref()),
@@ -158,9 +176,12 @@ impl ServerHandle {
             self.check_size(data.len() - extension_len)?;
             self.node.queue_proposal(id, data)
         };
-        let mut outcome = self
-            .outcome_of(permit, reserved_bytes, writer, enqueue)
-            .await?;
+        let memory = ReplyMemory {
+            account: Arc::clone(writer.memory.unwrap_or(self.memory())),
+            reserved_bytes,
+            is_for_client: writer.client.is_some(),
+        };
+        let mut outcome = self.outcome_of(permit, memory, writer, enqueue).await?;
         if let Err(Refusal::Memory(reason)) = outcome {
             self.report_lack_of_memory(reason);
         }
@@ -174,24 +195,17 @@ impl ServerHandle {
         Ok(outcome)
     }
 
-    /// Returns the stamp for an entry that is proposed now. `None` until the cluster records them.
-    pub(crate) fn stamp(&self, user: &str, writer: Writer<'_>) -> Option<Stamp> {
-        if !self.state.members.read().has(Feature::History) {
-            return None;
-        }
-        let client = writer.client;
-        let (certificate, host) = client.map_or(("", ""), |it| (&*it.certificate, &*it.host));
-        Some(Stamp {
-            millis: self.known_cluster_millis().unwrap_or(0),
-            requester: requester(user, certificate, host),
-            is_undo: writer.is_undo,
-        })
+    /// Whether entries have stamps.
+    fn has_history(&self) -> bool {
+        self.state.members.read().has(Feature::History)
     }
 
-    /// Writes a change to the audit log that this member has made without a client's request.
-    pub async fn audit_own_change(&self, change: Option<Change>) {
-        if let (Some(audit), Some(change)) = (self.auth.audit(), change) {
-            audit.record(&Caller::default(), &change, "ok").await;
+    /// Returns the stamp for an entry that is proposed now.
+    fn stamp(&self, requester: Requester, is_undo: bool) -> Stamp {
+        Stamp {
+            millis: self.known_cluster_millis().unwrap_or(0),
+            requester,
+            is_undo,
         }
     }
 
@@ -199,6 +213,7 @@ impl ServerHandle {
     pub(super) async fn propose_change(
         &self,
         mut change: MemberChange,
+        initiator: Initiator,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         // To consensus, 0 means "no member". It accepts no such entry in its log.
         if change.step().member() == 0 {
@@ -208,6 +223,18 @@ impl ServerHandle {
         change.learners_max = self.config.max_learners as u64;
         // etcd checks the quorum only before it proposes a change.
         change.strict = self.config.strict_reconfig_check && !as_etcd;
+        let memory = ReplyMemory {
+            account: Arc::clone(self.memory()),
+            reserved_bytes: 0,
+            is_for_client: matches!(initiator, Initiator::Client(_)),
+        };
+        if self.has_history() {
+            let requester = match initiator {
+                Initiator::Own => Requester::default(),
+                Initiator::Client(requester) | Initiator::Forwarded(requester) => requester,
+            };
+            change.stamp = self.stamp(requester, false).encode_to_vec().into();
+        }
         let enqueue = |id| {
             change.proposal = id;
             if as_etcd {
@@ -217,22 +244,19 @@ impl ServerHandle {
             self.check_size(context.len())?;
             self.node.queue_change(id, change.step(), context)
         };
-        self.outcome_of(None, 0, Writer::default(), enqueue).await
+        self.outcome_of(None, memory, Writer::default(), enqueue)
+            .await
     }
 
     /// Registers a request, queues its proposal with `enqueue`, and waits for the outcome.
     async fn outcome_of(
         &self,
         permit: Option<WritePermit>,
-        reserved_bytes: usize,
+        memory: ReplyMemory,
         writer: Writer<'_>,
         enqueue: impl FnOnce(u64) -> Result<(), Unavailable>,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         Stage::Replicate.begin();
-        let memory = ReplyMemory {
-            account: Arc::clone(writer.memory.unwrap_or(self.memory())),
-            reserved_bytes,
-        };
         let Some((id, mut delivery)) =
             self.admission
                 .pending_requests
@@ -356,4 +380,10 @@ impl ServerHandle {
             );
         }
     }
+}
+
+/// Whether the command turns the history on. It has a stamp already, so that the upgrade has an event.
+/// A member of the previous release skips that field.
+fn begins_history(command: &Command) -> bool {
+    matches!(command, Command::Format(change) if change.format >= Feature::History.format())
 }

@@ -14,7 +14,6 @@ use quorate_proto::{
         AuthUserGrantRoleRequest,
     },
 };
-use quorate_security::audit::Change;
 use quorate_server::{ServerHandle, login::hash_password};
 use quorate_state::{
     apply::Command,
@@ -90,13 +89,7 @@ async fn propose(server: &ServerHandle, command: AuthCommand) -> Result<(), Stri
     let command = Command::Auth(command);
     loop {
         match server.propose(command.clone()).await {
-            Ok(Ok(reply)) => {
-                server
-                    .audit_own_change(Change::done(&command, &reply))
-                    .await;
-                return Ok(());
-            }
-            Ok(Err(Refusal::Auth(AuthRefusal::UserExists | AuthRefusal::RoleExists))) => {
+            Ok(Ok(_) | Err(Refusal::Auth(AuthRefusal::UserExists | AuthRefusal::RoleExists))) => {
                 return Ok(());
             }
             // Another member has finished first.

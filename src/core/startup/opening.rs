@@ -20,7 +20,7 @@ use quorate_runtime::{background::return_free_memory_now, blocking::spawn_blocki
 use quorate_server::{Identity, Waiting};
 use quorate_state::{
     apply::{Applier, EtcdSettings, SharedState, read_applied},
-    membership::{Member, Membership},
+    membership::{Feature, Member, Membership},
 };
 use quorate_storage::{
     backend::{Backend, BackendError, Durable, Lmdb, index::check_last_record},
@@ -146,10 +146,13 @@ fn open_or_create(
             return Err(ServeError::StillForced);
         }
         let durable = Arc::clone(&member.state.store.backend().state().durable);
-        force_new_cluster(Arc::clone(&durable), member.log.as_ref(), member_id)?;
+        let removed = force_new_cluster(Arc::clone(&durable), member.log.as_ref(), member_id)?;
         if !config.keeps_forced_revision {
             raise_forced_revision(Arc::clone(&durable), member.log.as_ref(), last)?;
             (member.state, member.applier) = load(config, durable)?;
+        }
+        if !removed.is_empty() || !config.keeps_forced_revision {
+            note_forced_cluster(&member.state, &removed);
         }
     }
     tracing::info!(
@@ -160,6 +163,20 @@ fn open_or_create(
         "opened data directory"
     );
     Ok(member)
+}
+
+/// Leaves the text for the event of `--force-new-cluster`. Its removals have no time, and so no events.
+fn note_forced_cluster(state: &SharedState, removed: &[u64]) {
+    if !state.members.read().has(Feature::History) {
+        return;
+    }
+    let ids: Vec<_> = removed.iter().map(|id| format!("{id:x}")).collect();
+    let text = if ids.is_empty() {
+        "force new cluster".to_owned()
+    } else {
+        format!("force new cluster: without {}", ids.join(", "))
+    };
+    state.events.write().note_recovery(text);
 }
 
 /// Opens a directory that has an identity.

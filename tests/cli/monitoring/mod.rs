@@ -6,12 +6,14 @@
 //! | `traces` | spans that arrive at a collector |
 //! | `logs` | slow requests, and changes of the log level |
 //! | `clients`, `refused`, `holders`, `top`, `slow_requests` | the commands that name a client |
+//! | `events` | what has happened to the cluster |
 //! | `absent_members` | what the others report about a member that does not answer |
 //! | `tenants` | the rate of a user, and its share beside others |
 //! | `overload` | which requests wait, and which are refused |
 
 mod absent_members;
 mod clients;
+mod events;
 mod holders;
 mod logs;
 mod metrics;

@@ -566,8 +566,8 @@ impl Cluster {
                     let answer = inbound.hash(scope).await;
                     Box::new(move || drop(reply.send(answer)))
                 }
-                LeaderRequest::PromoteMember(id, reply) => {
-                    let answer = inbound.promote_member(id).await;
+                LeaderRequest::PromoteMember(promotion, reply) => {
+                    let answer = inbound.promote_member(promotion).await;
                     Box::new(move || drop(reply.send(answer)))
                 }
                 LeaderRequest::LeaseTimeToLive(id, keys, reply) => {

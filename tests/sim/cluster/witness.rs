@@ -3,7 +3,7 @@
 //!
 //! A witness syncs before it responds. So a crash between the two is the loss of a message.
 
-use quorate_core::internals::{NewRole, add_member, message_type};
+use quorate_core::internals::{Initiator, NewRole, add_member, message_type};
 use quorate_proto::{peer as wire, storage::PreferredLeaders};
 use quorate_raft::{LogPoint, Witness, WitnessState};
 use quorate_state::apply::Command;
@@ -185,7 +185,8 @@ impl Cluster {
         let process = self.members[asked].process.as_mut();
         if let Some(process) = process.filter(|it| it.serves_clients()) {
             let server = process.assembly.server.clone();
-            let adding = async move { add_member(&server, vec![peer_url], role).await };
+            let adding =
+                async move { add_member(&server, vec![peer_url], role, Initiator::Own).await };
             // The next check shows the outcome.
             process.pool.spawn(async { drop(adding.await) });
             self.settle(asked);

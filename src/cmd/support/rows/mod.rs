@@ -4,6 +4,7 @@
 //! units for programs; it is printed if a format is requested.
 
 pub(crate) mod clients;
+pub(crate) mod events;
 pub(crate) mod findings;
 pub(crate) mod keys;
 pub(crate) mod leases;

@@ -39,10 +39,14 @@ impl Form {
 
 /// Returns the time of an origin.
 pub(crate) fn time_in(form: Form, origin: Option<&Origin>, zone: &TimeZone) -> Cell {
-    match origin {
-        None => form.unknown(),
-        Some(origin) if form == Form::Table => short_time_text(origin.millis, zone).into(),
-        Some(origin) => time_cell(origin.millis),
+    origin.map_or_else(|| form.unknown(), |it| millis_in(form, it.millis, zone))
+}
+
+/// Returns a time in milliseconds since 1970.
+pub(super) fn millis_in(form: Form, millis: u64, zone: &TimeZone) -> Cell {
+    match form {
+        Form::Table => short_time_text(millis, zone).into(),
+        Form::Plain | Form::Data => time_cell(millis),
     }
 }
 
@@ -79,7 +83,7 @@ pub(crate) fn origin_text(origin: &Origin, zone: &TimeZone) -> String {
 }
 
 /// Like [`time_text`], without the date of today.
-fn short_time_text(millis: u64, zone: &TimeZone) -> String {
+pub(super) fn short_time_text(millis: u64, zone: &TimeZone) -> String {
     let text = time_text(millis, zone);
     let today = format!("{} ", zone.to_datetime(Timestamp::now()).date());
     text.strip_prefix(&today).unwrap_or(&text).to_owned()
@@ -118,6 +122,15 @@ pub(crate) fn requester_text(requester: Option<&Requester>) -> String {
         (only, "") | ("", only) => only.to_owned(),
         (name, address) => format!("{name}@{address}"),
     }
+}
+
+/// Whether a name is a part of an author, or the whole as the list shows it.
+pub(crate) fn is_named(requester: &Requester, name: &str) -> bool {
+    let certificate = name.strip_prefix("CN=").unwrap_or(name);
+    requester.user == name
+        || requester.address == name
+        || (requester.certificate == certificate && !certificate.is_empty())
+        || requester_text(Some(requester)) == name
 }
 
 /// Returns the parts of an author for programs. Those that it lacks are null.

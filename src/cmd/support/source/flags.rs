@@ -20,6 +20,7 @@ const READERS: &[&str] = &[
     "log",
     "diff",
     "export",
+    "events",
     "user get",
     "user list",
     "role get",

@@ -1,19 +1,22 @@
 //! The pages about the cluster as a whole: the overview, and the findings of `doctor`.
 
-use std::{cmp::Reverse, pin::pin, time::Duration};
+use std::{cell::RefCell, cmp::Reverse, pin::pin, time::Duration};
 
 use futures_util::StreamExt;
-use quorate_client::{Error, gotext::human_bytes};
+use jiff::tz::TimeZone;
+use quorate_client::{Error, gotext::human_bytes, history::list_events};
+use quorate_proto::history::{ClusterEvent, EventKind};
 use quorate_tools::{
     cluster::{overview, view::View},
     doctor::{Finding, Hashing, examine_all},
 };
+use tokio::time::sleep;
 
 use super::display::Display;
 use crate::cmd::{
     support::{
         output::Decode,
-        rows::{findings::finding_row, members},
+        rows::{events::event_text, findings::finding_row, members},
     },
     ui::{
         monitor::{History, Sample, Source},
@@ -21,16 +24,53 @@ use crate::cmd::{
     },
 };
 
+/// The events on the page Home, and the pause between two requests for them.
+const EVENTS_MAX: usize = 3;
+const EVENTS_PAUSE: Duration = Duration::from_secs(2);
+
 pub(super) async fn follow_home(source: &Source, display: &Display) -> Result<(), Error> {
-    let mut states = pin!(source.states());
-    while let Some(state) = states.next().await {
-        if let Some(problem) = state.problem {
-            display.send(Err(problem)).await;
-        } else if let Some(members) = &state.members {
-            display.show(home_page(&members.view, &state.history)).await;
+    let events = RefCell::new(Vec::new());
+    let showing = async {
+        let mut states = pin!(source.states());
+        while let Some(state) = states.next().await {
+            if let Some(problem) = state.problem {
+                display.send(Err(problem)).await;
+            } else if let Some(members) = &state.members {
+                let page = home_page(&members.view, &state.history);
+                let page = with_events(page, &events.borrow());
+                display.show(page).await;
+            }
         }
+    };
+    // A member without a quorum answers slowly, which must not delay the list of members.
+    tokio::select! {
+        () = showing => Err(Error::Other("the console ends".into())),
+        never = follow_events(source, &events) => match never {},
     }
-    Err(Error::Other("the console ends".into()))
+}
+
+/// Keeps the latest events, apart from compactions. The rest of the page reports a cluster that does
+/// not answer, and must also work for etcd and for users other than root.
+async fn follow_events(source: &Source, latest: &RefCell<Vec<ClusterEvent>>) -> ! {
+    let mut seen = 0;
+    loop {
+        if let Ok(Some(reply)) = list_events(&source.client(), seen).await {
+            let mut latest = latest.borrow_mut();
+            latest.retain(|event| event.number <= reply.last_number);
+            let events = reply.events.into_iter();
+            latest.extend(events.filter(|event| event.kind() != EventKind::Compaction));
+            let older = latest.len().saturating_sub(EVENTS_MAX);
+            latest.drain(..older);
+            seen = reply.last_number;
+        }
+        sleep(EVENTS_PAUSE).await;
+    }
+}
+
+fn with_events(page: Page, events: &[ClusterEvent]) -> Page {
+    let zone = TimeZone::system();
+    let lines = events.iter().map(|event| event_text(event, &zone));
+    lines.fold(page, |page, line| page.note(&line))
 }
 
 pub(super) async fn doctor(source: &Source) -> Result<Page, Error> {

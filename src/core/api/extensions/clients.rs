@@ -89,7 +89,7 @@ pub(crate) async fn close(
     let subject = format!("address={} user={}", selection.address, selection.user);
     let change = || Change::of("close connections", subject.clone());
     let caller = credentials.clone();
-    let closing = async move { close_selected(connection_of(&caller)?, &selection) };
+    let closing = |_| async move { close_selected(connection_of(&caller)?, &selection) };
     let is_root = credentials.require_root(server);
     audited::run(server, credentials, change, is_root, closing).await
 }

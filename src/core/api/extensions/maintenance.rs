@@ -5,7 +5,9 @@ use quorate_proto::{
     storage::{AreCurrentRequest, AreCurrentResponse, DrainRequest, DrainResponse},
 };
 use quorate_security::audit::Change;
-use quorate_server::{ServerHandle, api_error::ApiError, members::current::ask_leader};
+use quorate_server::{
+    ServerHandle, api_error::ApiError, members::current::ask_leader, notices::announce_maintenance,
+};
 use tonic::Status;
 
 use super::clients::connection_of;
@@ -21,8 +23,15 @@ pub(crate) async fn drain(
     if server.node.drain().borrow().is_on() == is_drained {
         is_root.await?;
     } else {
-        let change = || Change::plain(if is_drained { "drain" } else { "undrain" });
-        let setting = set_drained(server.clone(), is_drained);
+        let operation = if is_drained { "drain" } else { "undrain" };
+        let own = server.identity.member_id;
+        let change = move || Change::of_member(operation, own);
+        let drained = server.clone();
+        let setting = move |requester| async move {
+            set_drained(&drained, is_drained).await?;
+            announce_maintenance(&drained, &change(), requester);
+            Ok(())
+        };
         audited::run(server, credentials, change, is_root, setting).await?;
     }
     let connections = &connection_of(credentials)?.limits.connections;
@@ -52,7 +61,7 @@ pub(crate) async fn are_current(
 }
 
 /// Begins or ends the drain, and waits until consensus has noticed.
-async fn set_drained(server: ServerHandle, is_on: bool) -> Result<(), Status> {
+async fn set_drained(server: &ServerHandle, is_on: bool) -> Result<(), Status> {
     let mut drain = server.node.drain();
     server.node.set_drained(is_on);
     let noticed = async { drain.wait_for(|it| it.is_on() == is_on).await.is_ok() };

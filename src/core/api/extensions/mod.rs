@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`activity`] | activity by prefix, slow requests, and the users of leases |
 //! | [`clients`] | list and close connections |
+//! | [`events`] | what has happened to the cluster |
 //! | [`maintenance`] | drains, and the test before a stop |
 //! | [`origins`] | when, by whom and why revisions were made |
 //! | [`quotas`] | usage and quotas of prefixes, and rates of users |
@@ -12,6 +13,7 @@
 
 pub(crate) mod activity;
 pub(crate) mod clients;
+pub(crate) mod events;
 pub(crate) mod maintenance;
 pub(crate) mod members;
 pub(crate) mod origins;

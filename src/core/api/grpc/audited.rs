@@ -19,6 +19,7 @@ use futures_util::{
     future::{BoxFuture, Either},
 };
 use prost::Message;
+use quorate_proto::history::Requester;
 use quorate_security::{audit::Change, users::Caller};
 use quorate_server::{ServerHandle, Stage, Stages, Unavailable, api_error::ApiError};
 use quorate_state::{
@@ -145,18 +146,24 @@ pub async fn propose_for_verdict(
         .unwrap_or(Err(Unavailable::StoppedInProgress))
 }
 
-/// Checks a request that has no command, and runs it. `check` returns the caller.
+/// Checks a request that has no command, and runs it. `check` returns the caller, whose name
+/// in the history `work` gets.
 ///
 /// # Errors
 /// Those of `check` and `work`.
-pub(crate) async fn run<T: Send + 'static>(
+pub(crate) async fn run<T, F>(
     server: &ServerHandle,
     credentials: &RequestCredentials,
     change: impl Fn() -> Change,
     check: impl Future<Output = Result<Caller, Status>>,
-    work: impl Future<Output = Result<T, Status>> + Send + 'static,
-) -> Result<T, Status> {
+    work: impl FnOnce(Requester) -> F,
+) -> Result<T, Status>
+where
+    T: Send + 'static,
+    F: Future<Output = Result<T, Status>> + Send + 'static,
+{
     let caller = self::check(server, credentials, &change, check).await?;
+    let work = work(credentials.writer().requester(&caller.author.user));
     if server.auth.audit().is_none() {
         return work.await;
     }

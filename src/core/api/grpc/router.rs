@@ -39,7 +39,7 @@ use crate::{
     auth::AuthService as Auth,
     cluster::ClusterService as Cluster,
     coordination::{LocalClient, election, lock},
-    extensions::{activity, clients, maintenance, members, origins, quotas},
+    extensions::{activity, clients, events, maintenance, members, origins, quotas},
     health::HealthCheck,
     kv::{range::range, range_stream::range_stream, tree, txn::txn, writes},
     lease::LeaseService as Lease,
@@ -234,6 +234,7 @@ static METHODS: &[Method] = methods! {
     "quorate.history.History" {
         "ReadOrigins"          Standbys Reads keys!(Call::Brief, origins::read);
         "FindRevision"         Standbys Reads call!(Lasting, server, origins::find);
+        "ListEvents"           All      Reads call!(Lasting, server, events::list);
     }
     "grpc.health.v1.Health" {
         "Check"                Voters Acts  health;

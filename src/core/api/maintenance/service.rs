@@ -14,6 +14,7 @@ use quorate_server::{
     ServerHandle,
     api_error::{ApiError, read_result, unexpected_reply},
     commit_check::cannot_commit,
+    notices::announce_maintenance,
 };
 use quorate_state::{
     apply::{Command, Reply},
@@ -188,7 +189,7 @@ impl MaintenanceService {
         let change = || Change::plain("defragment");
         let server = self.server.clone();
         // As a task, it continues when the client stops waiting.
-        let defragmenting = async move {
+        let defragmenting = |_| async move {
             spawn_task(server.defragment())
                 .await
                 .map_err(|_| Status::unavailable("quorate: the member is stopping"))?
@@ -278,8 +279,13 @@ impl MaintenanceService {
         credentials: &RequestCredentials,
         MoveLeaderRequest { target_id: target }: MoveLeaderRequest,
     ) -> Result<MoveLeaderResponse, Status> {
-        let change = || Change::of("move leader", format!("{target:x}"));
-        let transfer = transfer_leadership(self.server.clone(), target);
+        let change = move || Change::of_member("move leader", target);
+        let server = self.server.clone();
+        let transfer = move |requester| async move {
+            transfer_leadership(server.clone(), target).await?;
+            announce_maintenance(&server, &change(), requester);
+            Ok(())
+        };
         audited::run(
             &self.server,
             credentials,

@@ -152,12 +152,18 @@ pub(super) fn rebuild_in_steps(
         let revision = first_revision(data.revision()?)?;
         Ok((FirstState { data, revision }, revision.revision))
     };
+    let event = format!(
+        "recover from cluster {:x}",
+        rebuilt.facts.identity.cluster_id
+    );
     let directory = NewDirectory {
         paths: &wanted.to,
         cluster: &cluster,
         log_start: survivor.log_state.last,
         term: survivor.log_state.hard_state.term,
         keeps_retired: true,
+        // The history came with the same format as the raise.
+        event: (!lacks_revision_raise).then_some(event.as_str()),
     };
     rebuilt.revision = Some(directory.build(write_data, done)?);
     Ok(rebuilt)

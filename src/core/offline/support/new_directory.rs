@@ -57,6 +57,9 @@ pub(crate) struct NewDirectory<'a> {
     pub term: u64,
     /// Whether retired members stay out. A restore admits them, because it waits for all listed ones.
     pub keeps_retired: bool,
+    /// The operation for the first event of the cluster, such as `restore`. `None` if the cluster
+    /// records no events for the time being.
+    pub event: Option<&'a str>,
 }
 
 /// A state file that is not in use yet.
@@ -140,7 +143,11 @@ impl NewDirectory<'_> {
             let store = Arc::clone(&first.data.state) as _;
             Origins::edit(&store, |origins| origins.forget_before(main))?;
         }
-        let is_raised = main > first.data.revision()?;
+        let data_revision = first.data.revision()?;
+        let is_raised = main > data_revision;
+        let event = self
+            .event
+            .map(|operation| format!("{operation}: data of revision {data_revision}"));
         let revision = main.to_le_bytes();
         state.commit(&mut |batch| {
             if is_raised {
@@ -153,6 +160,12 @@ impl NewDirectory<'_> {
                 batch.put(Table::Member, &member.id.to_be_bytes(), &member.encode())?;
             }
             batch.delete(Table::Meta, meta::PREFERRED_LEADERS)?;
+            match &event {
+                Some(text) => {
+                    batch.put(Table::Meta, meta::UNANNOUNCED_RECOVERY, text.as_bytes())?
+                }
+                None => batch.delete(Table::Meta, meta::UNANNOUNCED_RECOVERY)?,
+            }
             batch.put(Table::Meta, meta::APPLIED, &encode_applied(&applied))?;
             batch.put(Table::Meta, meta::CURRENT_REVISION, &revision)?;
             if is_compacted {

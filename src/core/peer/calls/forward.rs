@@ -66,20 +66,16 @@ impl LeaderLink for Outbox {
     fn promote_member(
         &self,
         leader: u64,
-        id: u64,
+        promotion: wire::Promotion,
         token: Option<String>,
     ) -> LeaderFuture<wire::PromoteVerdict> {
         if let Some(etcd) = self.etcd(leader) {
             return Box::pin(async move {
-                bounded(etcd.promote(id, token).map_ok(Response::new)).await
+                bounded(etcd.promote(promotion.id, token).map_ok(Response::new)).await
             });
         }
         let client = self.client(leader);
-        Box::pin(async move {
-            Ok(bounded(client?.promote_member(wire::MemberId { id }))
-                .await?
-                .verdict())
-        })
+        Box::pin(async move { Ok(bounded(client?.promote_member(promotion)).await?.verdict()) })
     }
 }
 

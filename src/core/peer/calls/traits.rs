@@ -41,7 +41,7 @@ pub trait LeaderLink: Send + Sync + 'static {
     fn promote_member(
         &self,
         leader: u64,
-        id: u64,
+        promotion: wire::Promotion,
         token: Option<String>,
     ) -> LeaderFuture<wire::PromoteVerdict>;
 }

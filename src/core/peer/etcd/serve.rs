@@ -17,7 +17,7 @@ use quorate_proto::{
     etcdserverpb::{
         LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveResponse, ResponseHeader,
     },
-    peer::{self as wire, PromoteVerdict},
+    peer::{self as wire, PromoteVerdict, Promotion},
 };
 use quorate_runtime::clock;
 use quorate_state::membership::Member;
@@ -250,7 +250,15 @@ impl EtcdService {
     }
 
     async fn promote(&self, id: u64) -> Result<(), Refusal> {
-        let verdict: PromoteVerdict = self.inbound.promote_member(id).await.map_err(failure)?;
+        let promotion = Promotion {
+            id,
+            requester: None,
+        };
+        let verdict: PromoteVerdict = self
+            .inbound
+            .promote_member(promotion)
+            .await
+            .map_err(failure)?;
         for (refusal, status, text) in PROMOTE_REFUSALS {
             if refusal == verdict {
                 return Err((status, text.into()));

@@ -12,17 +12,21 @@ async fn promote_request_reaches_the_leader() {
     let two = Member::start(2).await;
     introduce(&[&one, &two]);
     two.connected_to(1).await;
+    let of = |id| wire::Promotion {
+        id,
+        requester: None,
+    };
     assert_eq!(
-        two.outbox.promote_member(1, 7, None).await.unwrap(),
+        two.outbox.promote_member(1, of(7), None).await.unwrap(),
         wire::PromoteVerdict::Promoted
     );
     assert_eq!(
-        two.outbox.promote_member(1, 13, None).await.unwrap(),
+        two.outbox.promote_member(1, of(13), None).await.unwrap(),
         wire::PromoteVerdict::LearnerNotReady
     );
     assert_eq!(
         two.outbox
-            .promote_member(9, 7, None)
+            .promote_member(9, of(7), None)
             .await
             .unwrap_err()
             .code(),

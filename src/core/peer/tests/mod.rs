@@ -235,9 +235,9 @@ impl Inbound for Recorder {
         self.0.lock().history.clone()
     }
 
-    fn promote_member(&self, id: u64) -> LeaderFuture<wire::PromoteVerdict> {
+    fn promote_member(&self, promotion: wire::Promotion) -> LeaderFuture<wire::PromoteVerdict> {
         Box::pin(async move {
-            Ok(if id == 13 {
+            Ok(if promotion.id == 13 {
                 wire::PromoteVerdict::LearnerNotReady
             } else {
                 wire::PromoteVerdict::Promoted

@@ -190,7 +190,7 @@ impl Peer for UnresponsivePeer {
 
     async fn promote_member(
         &self,
-        _: Request<wire::MemberId>,
+        _: Request<wire::Promotion>,
     ) -> Result<Response<wire::PromoteReply>, Status> {
         Err(Status::unimplemented("deaf"))
     }

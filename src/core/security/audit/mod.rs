@@ -6,22 +6,20 @@
 //! - A request is logged even if its client disconnects before the response.
 //! - A line that cannot be written is reported in the server's log, and the server continues. The
 //!   next line starts on a new line.
-//! - Each member also logs the changes of users and members that were requested elsewhere, when it
-//!   applies them. These lines have the `index` of their log entry.
+//! - Each member also logs the changes of users and members that none of its clients has
+//!   requested, when it applies them. These lines have the `index` of their log entry.
 //! - A stopping server writes all queued lines first.
 //!
-//! [`change`] describes the change in a line, [`mod@file`] writes the lines.
+//! [`Change`] describes the change in a line, [`mod@file`] writes the lines.
 
-mod change;
 mod file;
 
 use std::{io, path::PathBuf, sync::Arc, thread};
 
-pub use change::Change;
 use quorate_escape::escape_controls;
-use quorate_raft::Committed;
 use quorate_runtime::clock;
-use quorate_state::{apply::Applied, auth::Author};
+pub use quorate_state::apply::Change;
+use quorate_state::auth::Author;
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
@@ -64,6 +62,9 @@ struct Line<'a> {
     address: &'a str,
     #[serde(flatten)]
     change: &'a Change,
+    /// The index of the log entry, for a change that was not requested at this member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    index: Option<u64>,
     /// `ok`, or the error text.
     verdict: &'a str,
 }
@@ -139,7 +140,7 @@ impl AuditLog {
 
     /// Logs a change and its result. Waits for capacity in the queue.
     pub async fn record(&self, caller: &Caller, change: &Change, verdict: &str) {
-        let text = line(caller, change, verdict);
+        let text = line(caller, change, None, verdict);
         // A line larger than the whole queue takes all of its capacity.
         let kib =
             u32::try_from((text.len() / 1024 + 1).min(KIB_MAX)).expect("it is at most KIB_MAX");
@@ -149,18 +150,15 @@ impl AuditLog {
         self.send(text, capacity);
     }
 
-    /// Logs the change of users or members in an entry that was applied, if it has one.
-    pub fn record_applied(&self, entry: &Committed, applied: &Applied) {
-        let Some((author, change)) = Change::of_applied(entry, applied) else {
-            return;
-        };
+    /// Logs the change of users or members in the entry that was applied at `index`.
+    pub fn record_applied(&self, index: u64, author: Author, change: &Change) {
         let caller = Caller {
             author,
             address: None,
         };
         match Arc::clone(&self.capacity_for_applied).try_acquire_owned() {
-            Ok(capacity) => self.send(line(&caller, &change, "ok"), capacity),
-            Err(_) => tracing::error!(index = entry.index, "a line of the audit log is lost"),
+            Ok(capacity) => self.send(line(&caller, change, Some(index), "ok"), capacity),
+            Err(_) => tracing::error!(index, "a line of the audit log is lost"),
         }
     }
 
@@ -175,12 +173,13 @@ impl AuditLog {
     }
 }
 
-fn line(caller: &Caller, change: &Change, verdict: &str) -> Vec<u8> {
+fn line(caller: &Caller, change: &Change, index: Option<u64>, verdict: &str) -> Vec<u8> {
     let line = Line {
         unix_millis: clock::unix_millis(),
         user: &caller.author.user,
         address: caller.address.as_deref().unwrap_or_default(),
         change,
+        index,
         verdict,
     };
     let json = serde_json::to_string(&line).expect("strings and numbers have a JSON form");

@@ -284,7 +284,7 @@ impl ApplyLoop {
         for entry in entries {
             // A proposal reads for its response only if its client waits at this member.
             let mut memory = None;
-            let applied = applier.apply(entry, |id| {
+            let mut applied = applier.apply(entry, |id| {
                 memory = self.pending_requests.memory_of(id);
                 let budget = memory.as_ref().map(|memory| {
                     let stored_keys = self.flush.stored_keys();
@@ -294,11 +294,13 @@ impl ApplyLoop {
                 });
                 budget.map_or(Reads::NONE, Reads::within)
             })?;
-            // A request that waits here writes its own line.
-            if let Some(audit) = self.auth.audit()
-                && self.pending_requests.memory_of(applied.id).is_none()
+            if let Some(audited) = applied.audited.take()
+                && let Some(audit) = self.auth.audit()
+                && !self.pending_requests.has_client(applied.id)
             {
-                audit.record_applied(entry, &applied);
+                // The request of a client that waits here writes its own line.
+                let (author, change) = *audited;
+                audit.record_applied(entry.index, author, &change);
             }
             let finished = self.clock.now();
             if let Some(operation) = applied.operation {

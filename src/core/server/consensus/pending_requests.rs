@@ -66,6 +66,8 @@ pub struct ReplyMemory {
     pub account: Arc<Account>,
     /// The bytes that the request has charged in advance.
     pub reserved_bytes: usize,
+    /// Whether the reply is for a client of this member, rather than for a job or another member.
+    pub is_for_client: bool,
 }
 
 /// Requests that wait for their proposal to be applied here. Admission limits their number.
@@ -130,6 +132,11 @@ impl PendingRequests {
             .get(id)
             .filter(|request| !request.reply.is_closed())
             .map(|request| request.memory.clone())
+    }
+
+    /// Whether the request of a client waits for this proposal.
+    pub(crate) fn has_client(&self, id: u64) -> bool {
+        self.memory_of(id).is_some_and(|it| it.is_for_client)
     }
 
     /// Delivers outcomes. Ids without a waiting request are ignored.
@@ -243,6 +250,7 @@ mod tests {
         ReplyMemory {
             account: MemoryBudget::with_limits(1, 1).account(),
             reserved_bytes: 0,
+            is_for_client: true,
         }
     }
 

@@ -16,7 +16,6 @@ use parking_lot::Mutex;
 use quorate_peer::join::{KnownMember, MemberReport, Query, Report, Standing, Stopping};
 use quorate_proto::storage::{JoinList, JoinStatus, WaitingProcess};
 use quorate_raft::LogStore;
-use quorate_security::audit;
 use quorate_state::membership::{Feature, Member, MemberChange, Operation};
 
 use super::{
@@ -35,6 +34,7 @@ use crate::{
         changes::{ChangeError, change_members, check_remaining_voters, promote_member_here},
         current::ask_leader,
     },
+    proposals::Initiator,
     waiting::Waiting,
 };
 
@@ -333,17 +333,15 @@ impl Manager {
             Change::Remove(id) => (Operation::Remove, with_id(id)),
             Change::Promote(id) => (Operation::Promote, with_id(id)),
         };
-        let audited = audit::Change::of_members(operation, &member);
         if operation == Operation::Remove {
             check_remaining_voters(&self.server, member.id).await?;
         }
         if operation == Operation::Promote {
-            promote_member_here(&self.server, member.id).await?;
+            promote_member_here(&self.server, member.id, Initiator::Own).await
         } else {
-            change_members(&self.server, MemberChange::new(operation, member)).await?;
+            let change = MemberChange::new(operation, member);
+            change_members(&self.server, change, Initiator::Own).await
         }
-        self.server.audit_own_change(audited).await;
-        Ok(())
     }
 
     /// Records which members are silent, and returns those that count as down.

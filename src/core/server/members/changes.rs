@@ -13,7 +13,7 @@ use quorate_state::{
 };
 
 use super::current::{are_current, without};
-use crate::{handle::ServerHandle, unavailable::Unavailable};
+use crate::{handle::ServerHandle, proposals::Initiator, unavailable::Unavailable};
 
 /// How long a member must have been connected to count as connected. Source: etcd 3.7,
 /// `server/etcdserver/server.go`.
@@ -65,6 +65,7 @@ pub async fn add_member(
     server: &ServerHandle,
     peer_urls: Vec<String>,
     role: NewRole,
+    initiator: Initiator,
 ) -> Result<Member, ChangeError> {
     let (kind, is_learner) = match role {
         NewRole::Voter => (MemberKind::Full, false),
@@ -102,7 +103,8 @@ pub async fn add_member(
         is_learner,
         ..Member::default()
     };
-    change_members(server, MemberChange::new(Operation::Add, member.clone())).await?;
+    let change = MemberChange::new(Operation::Add, member.clone());
+    change_members(server, change, initiator).await?;
     Ok(member)
 }
 
@@ -110,7 +112,11 @@ pub async fn add_member(
 ///
 /// # Errors
 /// See [`ChangeError`].
-pub async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
+pub async fn remove_member(
+    server: &ServerHandle,
+    id: u64,
+    initiator: Initiator,
+) -> Result<(), ChangeError> {
     check_witness_keeps_voters(server, id)?;
     if server.config.strict_reconfig_check {
         check_removal(server, id)?;
@@ -130,7 +136,7 @@ pub async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), ChangeE
         },
     );
     change.retires = true;
-    let outcome = change_members(server, change).await;
+    let outcome = change_members(server, change, initiator).await;
     // If this member removes itself, it may be stopped before it has applied the removal. That is a
     // success.
     let stopped = outcome == Err(ChangeError::Unavailable(Unavailable::StoppedInProgress));
@@ -265,8 +271,12 @@ pub(super) async fn move_leadership_from(
 ///
 /// # Errors
 /// [`ChangeError::NotLeader`] if this member does not lead. See [`ChangeError`] for the others.
-pub async fn promote_member_here(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
-    let promoted = promote_learner(server, id).await;
+pub async fn promote_member_here(
+    server: &ServerHandle,
+    id: u64,
+    initiator: Initiator,
+) -> Result<(), ChangeError> {
+    let promoted = promote_learner(server, id, initiator).await;
     match promoted {
         Ok(()) => server.metrics.learner_promote_successes.inc(),
         Err(ChangeError::NotLeader) => {}
@@ -281,7 +291,11 @@ pub async fn promote_member_here(server: &ServerHandle, id: u64) -> Result<(), C
 
 /// Promotes a learner that has at least `READY_TENTHS` tenths of the log, and has applied most of
 /// that. Fails on a follower.
-async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
+async fn promote_learner(
+    server: &ServerHandle,
+    id: u64,
+    initiator: Initiator,
+) -> Result<(), ChangeError> {
     check_promotion(server, id).await?;
     let change = MemberChange::new(
         Operation::Promote,
@@ -290,7 +304,7 @@ async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeErr
             ..Member::default()
         },
     );
-    change_members(server, change).await
+    change_members(server, change, initiator).await
 }
 
 /// Checks on the leader that a learner is ready to vote.
@@ -332,6 +346,7 @@ pub(super) async fn check_promotion(server: &ServerHandle, id: u64) -> Result<()
 pub(crate) async fn change_members(
     server: &ServerHandle,
     change: MemberChange,
+    initiator: Initiator,
 ) -> Result<(), ChangeError> {
     // A change that goes to a stalled leader is lost, and is never proposed again. A read follows
     // the leadership, so it ends when a leader answers. For a member that is cut off, the proposal
@@ -340,6 +355,6 @@ pub(crate) async fn change_members(
         Ok(()) | Err(Unavailable::NoLeader) => {}
         Err(unavailable) => return Err(unavailable.into()),
     }
-    server.propose_change(change).await??;
+    server.propose_change(change, initiator).await??;
     Ok(())
 }

@@ -25,7 +25,7 @@ pub async fn decide_versions(server: &ServerHandle, rounds: Rounds) {
 }
 
 /// Whether this member leads, and has applied an entry of its own term.
-fn is_current_leader(server: &ServerHandle) -> bool {
+pub(crate) fn is_current_leader(server: &ServerHandle) -> bool {
     server.is_leader() && server.progress.term() == server.node.status().term
 }
 

@@ -12,14 +12,19 @@ use super::{
     },
     current::are_current,
 };
-use crate::handle::ServerHandle;
+use crate::{handle::ServerHandle, proposals::Initiator};
 
 /// Makes a standby a voter if `votes` is set, or else a full voter a standby.
 ///
 /// # Errors
 /// [`ChangeError::NotLeader`] if a follower is asked for a new voter. See [`ChangeError`] for the
 /// others.
-pub async fn switch_member(server: &ServerHandle, id: u64, votes: bool) -> Result<(), ChangeError> {
+pub async fn switch_member(
+    server: &ServerHandle,
+    id: u64,
+    votes: bool,
+    initiator: Initiator,
+) -> Result<(), ChangeError> {
     // A member of an older release would stop at the entry.
     server.linearizable().await?;
     server.state.members.read().check_switch(id, votes)?;
@@ -42,7 +47,7 @@ pub async fn switch_member(server: &ServerHandle, id: u64, votes: bool) -> Resul
         id,
         ..Member::default()
     };
-    change_members(server, MemberChange::new(operation, member)).await
+    change_members(server, MemberChange::new(operation, member), initiator).await
 }
 
 /// Refuses a step by which a list of `--join` comes to omit a quorum. If a list does so already, the

@@ -24,7 +24,6 @@ use std::{
 use futures_util::future::join_all;
 use quorate_peer::join::{Query, Report};
 use quorate_proto::{etcdserverpb::MemberUpdateRequest, peer::ClusterQuery};
-use quorate_security::audit::Change;
 use quorate_server::{
     Rounds, ServerHandle,
     join::{
@@ -34,7 +33,7 @@ use quorate_server::{
 };
 use quorate_state::{
     apply::Command,
-    membership::{Member, Operation, quorum},
+    membership::{Member, quorum},
 };
 
 use super::machine::Machine;
@@ -314,11 +313,7 @@ async fn update_member_list(server: &ServerHandle, Moved { member, peer_urls }: 
         id: member.id,
         peer_ur_ls: peer_urls.clone(),
     });
-    let member = Member {
-        peer_urls,
-        ..member
-    };
-    let (name, urls) = (&member.name, &member.peer_urls);
+    let (name, urls) = (&member.name, &peer_urls);
     match server.propose(command).await {
         Ok(Ok(_)) => {
             tracing::info!(
@@ -326,8 +321,6 @@ async fn update_member_list(server: &ServerHandle, Moved { member, peer_urls }: 
                 ?urls,
                 "updated the peer URLs of a member that has moved"
             );
-            let change = Change::of_members(Operation::Update, &member);
-            server.audit_own_change(change).await;
         }
         Ok(Err(error)) => tracing::warn!(name, ?urls, %error, "the new peer URLs were refused"),
         Err(error) => tracing::warn!(name, %error, "the new peer URLs may not be saved yet"),

@@ -22,6 +22,7 @@ use quorate_server::{
         expiry::expire_leases,
     },
     members::{cluster_version::decide_versions, preference::prefer_leaders, standby::measure_lag},
+    notices::announce_leadership,
     request_timeouts::expire_requests,
     rounds::{
         Period::{self, Every, Second, Setting},
@@ -78,6 +79,8 @@ jobs! {
         "notices that the cluster has a leader but commits nothing";
     "versions": Leader, Second, decide_versions(Server),
         "decides the cluster version, and the first format";
+    "election event": Leader, Second, announce_leadership(Server),
+        "records its election, and a recovery before that, among the events";
     "preferred leader": Member, Second, prefer_leaders(Server),
         "returns leadership to a preferred member";
     "standby lag": Standby, Every(Duration::from_millis(200)), measure_lag(Server),

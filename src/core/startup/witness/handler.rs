@@ -268,7 +268,7 @@ impl Inbound for WitnessHandler {
         refuse()
     }
 
-    fn promote_member(&self, _id: u64) -> LeaderFuture<wire::PromoteVerdict> {
+    fn promote_member(&self, _promotion: wire::Promotion) -> LeaderFuture<wire::PromoteVerdict> {
         refuse()
     }
 

@@ -17,7 +17,7 @@ use super::{
     alarms,
     command::Command,
     etcd_mode::EtcdSettings,
-    kv, leases, members,
+    events, kv, leases, members,
     memory_limit::MemoryLimit,
     outcome::{Applied, Effect, OpReply, Reply},
     proposal::{Proposal, UnknownCommand},
@@ -27,8 +27,8 @@ use super::{
 };
 use crate::{
     auth::{AuthCommand, Author, has_keys},
-    history::time::Position,
-    membership::{FormatChange, MemberChange, Membership, Operation},
+    history::{Stamp, time::Position},
+    membership::{Feature, FormatChange, MemberChange, Membership, Operation},
     mvcc::{RevisionChanges, RevisionRaise, WriteTxn, WriterDisk},
     refusal::Refusal,
     tree::TreeWrite,
@@ -203,7 +203,7 @@ impl Applier {
     }
 
     /// Applies a proposal. Then it updates the prefix quotas and TTLs of the keys that it changed, and
-    /// records the origin of its revision.
+    /// records the origin of its revision, and its event.
     fn proposal(
         &mut self,
         proposal: &Proposal,
@@ -220,13 +220,7 @@ impl Applier {
         let origins = Arc::clone(&self.state.origins);
         let _changing = origins.begin_change();
         let before = self.state.store.current_revision();
-        let at = Position {
-            event: 0,
-            revision: before + 1,
-        };
-        let stamped = origin
-            .as_ref()
-            .map(|stamp| (stamp, origins.advance_time(stamp.millis, at)));
+        let event_kind = events::kind_of(&self.state, command);
         let mut done = self.command(command, author, *memory_limit, entry, reads)?;
         if done.outcome.is_err()
             && let Some(writes) = self.state.writes_despite_refusal(command)
@@ -248,14 +242,37 @@ impl Applier {
         } else if !matches!(command, Command::RaiseRevision(_)) {
             assert_eq!(added, 0, "a command that changes no key adds no revision");
         }
+        let stamped = self.advance_time(origin.as_ref(), before);
         if let Some((stamp, millis)) = stamped.filter(|_| added > 0) {
             let cause = command.cause(stamp.is_undo);
             origins.add(before + added, millis, &stamp.requester, cause);
+        }
+        if let Some(kind) = event_kind {
+            let origin = stamped.map(|(stamp, millis)| (millis, &stamp.requester));
+            let change = events::record_command(&self.state, (kind, command), &done, origin);
+            done.audited = change.map(|change| Box::new((author.clone(), change)));
         }
 
         done.id = *id;
         done.operation = Some(command.name());
         Ok(done)
+    }
+
+    /// Takes the stamp of an entry that was applied after `revision`, and adds the time to store.
+    ///
+    /// The entry that raises the format has a stamp, but may have no effect. The previous release must
+    /// then still be able to read the state.
+    fn advance_time<'s>(
+        &self,
+        stamp: Option<&'s Stamp>,
+        revision: i64,
+    ) -> Option<(&'s Stamp, u64)> {
+        let stamp = stamp.filter(|_| self.state.members.read().has(Feature::History))?;
+        let at = Position {
+            event: self.state.events.read().last_number() + 1,
+            revision: revision + 1,
+        };
+        Some((stamp, self.state.origins.advance_time(stamp.millis, at)))
     }
 
     /// Checks the author's permission for a command, with the two exceptions of etcd mode.
@@ -357,7 +374,7 @@ impl Applier {
             Command::Format(change) => self.raise_format(change),
             Command::PreferLeaders(wanted) => Ok(members::prefer_leaders(&self.state, wanted)),
             Command::RaiseRevision(raise) => self.raise_revision(*raise),
-            Command::Nothing => Ok(Applied::nothing()),
+            Command::Nothing | Command::Notice(_) => Ok(Applied::nothing()),
             Command::EndEtcdMode => {
                 self.state
                     .members
@@ -616,6 +633,14 @@ impl Applier {
                 members.removed().all(|id| members.get(id).is_none()),
                 "the id of a removed member never returns"
             );
+        }
+        if applied.outcome.is_ok() {
+            let stamp = Stamp::decode(change.stamp.clone()).ok();
+            let stamp = stamp.as_ref().filter(|_| !change.stamp.is_empty());
+            let stamped = self.advance_time(stamp, self.state.store.current_revision());
+            let origin = stamped.map(|(stamp, millis)| (millis, &stamp.requester));
+            let described = events::record_member_change(&self.state, &change, origin);
+            applied.audited = described.map(|it| Box::new((Author::default(), it)));
         }
         applied.id = change.proposal;
         applied.effects.push(Effect::ConfChange {

@@ -26,7 +26,7 @@ use super::super::{
     membership::{Feature, FormatChange},
     tree::{Action, TreeWrite},
 };
-use crate::{mvcc::RevisionRaise, prefix_quota::PrefixQuotaChange};
+use crate::{history::Notice, mvcc::RevisionRaise, prefix_quota::PrefixQuotaChange};
 
 /// One operation. Values that must be chosen, such as a lease id or the effective TTL, are set
 /// before it is proposed.
@@ -55,6 +55,7 @@ pub enum Command {
     Format(FormatChange),
     PreferLeaders(PreferredLeaders),
     RaiseRevision(RevisionRaise),
+    Notice(Notice),
     /// An entry of etcd that changes nothing, such as a read of users.
     Nothing,
     /// Ends etcd mode.
@@ -102,6 +103,7 @@ impl Command {
             Self::Format(_) => "FormatSet",
             Self::PreferLeaders(_) => "PreferredLeadersSet",
             Self::RaiseRevision(_) => "RevisionRaise",
+            Self::Notice(_) => "Notice",
             Self::Nothing => "Nothing",
             Self::EndEtcdMode => "EtcdModeEnd",
         }
@@ -111,6 +113,7 @@ impl Command {
     pub fn feature(&self) -> Option<Feature> {
         match self {
             Self::RaiseRevision(_) => Some(Feature::RevisionRaise),
+            Self::Notice(_) => Some(Feature::History),
             _ => None,
         }
     }
@@ -170,6 +173,7 @@ impl Command {
             Self::TreeTxn(_) => 20_011,
             Self::PreferLeaders(_) => 20_012,
             Self::RaiseRevision(_) => 20_020,
+            Self::Notice(_) => 20_021,
             Self::Nothing => 1013,
             Self::Downgrade(_) => 1302,
             Self::Auth(command) => auth_tag(command),
@@ -201,6 +205,7 @@ impl Command {
             Self::Format(m) => m,
             Self::PreferLeaders(m) => m,
             Self::RaiseRevision(m) => m,
+            Self::Notice(m) => m,
             Self::Nothing | Self::EndEtcdMode => &(),
             Self::Quota(m) => m,
             Self::Downgrade(m) => m,
@@ -233,6 +238,7 @@ impl Command {
             20_012 => Self::PreferLeaders(Message::decode(body)?),
             // 20,013 and 20,014 are the memory limit and the stamp of a proposal.
             20_020 => Self::RaiseRevision(Message::decode(body)?),
+            20_021 => Self::Notice(Message::decode(body)?),
             // A range, reads of users and roles, and an entry for etcd's tests.
             3 | 1013 | 1102 | 1106 | 1107 | 1202 | 9900 => Self::Nothing,
             1302 => Self::Downgrade(Message::decode(body)?),

@@ -15,9 +15,11 @@
 
 mod alarms;
 mod applier;
+mod change;
 mod command;
 mod compare;
 mod etcd_mode;
+mod events;
 mod key_requests;
 mod kv;
 mod leases;
@@ -36,6 +38,7 @@ mod txn;
 mod v2_request;
 
 pub use applier::{Applier, ClosedGeneration, Fault, decode_applied, encode_applied, read_applied};
+pub use change::Change;
 pub use command::{ClusterOrigin, Command, LeaseExpiry};
 pub use etcd_mode::{EtcdSettings, NestedRanges};
 pub use key_requests::{first_written_key, request_written_keys};

@@ -7,10 +7,12 @@ use quorate_storage::backend::KeyList;
 use super::{
     super::{
         alarm::AlarmKind,
+        auth::Author,
         mvcc::{KvList, RevisionChanges},
         refusal::Refusal,
         tree::TreeReply,
     },
+    change::Change,
     reads::Reads,
 };
 
@@ -26,6 +28,8 @@ pub struct Applied {
     pub read_bytes: usize,
     pub changes: Option<RevisionChanges>,
     pub effects: Vec<Effect>,
+    /// A change of users or members with its author, for the audit log.
+    pub audited: Option<Box<(Author, Change)>>,
 }
 
 /// The reply to a command.
@@ -200,6 +204,7 @@ impl Applied {
             read_bytes: 0,
             changes: None,
             effects: Vec::new(),
+            audited: None,
         }
     }
 
@@ -217,6 +222,7 @@ impl Applied {
             read_bytes: reads.bytes(),
             changes,
             effects: Vec::new(),
+            audited: None,
         }
     }
 
@@ -228,6 +234,7 @@ impl Applied {
             read_bytes: 0,
             changes: None,
             effects,
+            audited: None,
         }
     }
 }

@@ -20,6 +20,7 @@ use quorate_proto::{
         compare::{CompareResult, CompareTarget, TargetUnion},
         request_op::Request,
     },
+    history::EventKind,
     mvccpb::KeyValue,
 };
 use quorate_raft::{Committed, EntryKind};
@@ -29,6 +30,8 @@ use quorate_testing::MemoryStore;
 use super::{
     super::{
         auth::{AuthCommand, Author, TokenIssue},
+        history::{Notice, Stamp, requester},
+        membership::FormatChange,
         mvcc::{Flush, Revision, RevisionChanges, SweepPlan, hash_kv, run_range},
     },
     Applied, Applier, ClosedGeneration, Command, OpReply, Proposal, Reads, Reply, SharedState,
@@ -39,6 +42,8 @@ struct World {
     disk: Arc<MemoryStore>,
     state: SharedState,
     applier: Applier,
+    /// The time for the stamps of entries. They have none until a script sets it.
+    millis: Option<u64>,
 }
 
 impl World {
@@ -50,6 +55,7 @@ impl World {
             disk,
             state,
             applier,
+            millis: None,
         }
     }
 
@@ -166,6 +172,8 @@ impl World {
                 }
             }
             "users" => self.show_users(out),
+            "events" => self.show_events(out),
+            "time" => self.millis = Some(words.next().parse().unwrap()),
             // Enters etcd mode with this cluster version.
             "etcd" => {
                 let mut members = crate::membership::Membership::default();
@@ -173,6 +181,15 @@ impl World {
                 self.state.enter_etcd_mode(&members);
             }
             _ => self.apply(Author::default(), words.command(&verb), out),
+        }
+    }
+
+    fn show_events(&self, out: &mut String) {
+        for event in self.state.events.read().after(0) {
+            let (number, millis, kind) = (event.number, event.millis, event.kind());
+            let user = &event.requester.as_ref().unwrap().user;
+            let text = &event.text;
+            writeln!(out, "  {number} at {millis}, {kind:?} by {user:?}: {text}").unwrap();
         }
     }
 
@@ -216,8 +233,14 @@ impl World {
 
     fn apply(&mut self, author: Author, command: Command, out: &mut String) {
         let index = self.applier.applied().index + 1;
+        let origin = self.millis.map(|millis| Stamp {
+            millis,
+            requester: requester(&author.user, "", ""),
+            is_undo: false,
+        });
         let data = Proposal {
             author,
+            origin,
             ..Proposal::new(index, command)
         }
         .encode();
@@ -375,6 +398,14 @@ impl Words {
                     id: number(),
                     remaining_ttl: number(),
                 }],
+            }),
+            "format" => Command::Format(FormatChange {
+                format: number() as u32,
+                members: Vec::new(),
+            }),
+            "notice" => Command::Notice(Notice {
+                kind: EventKind::from_str_name(&self.next()).unwrap().into(),
+                text: self.rest().join(" "),
             }),
             "alarm" => Command::Alarm(self.alarm()),
             "auth" | "user" | "role" | "login" => Command::Auth(self.auth(verb)),

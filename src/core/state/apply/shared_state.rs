@@ -10,7 +10,7 @@ use super::{
     super::{
         alarm::Alarms,
         auth::{AuthStore, Author, SharedAuth},
-        history::Origins,
+        history::{Events, Origins},
         lease::Lessor,
         membership::{EtcdMode, Membership},
         mvcc::MvccStore,
@@ -29,6 +29,7 @@ use crate::{
 pub struct SharedState {
     pub store: Arc<MvccStore>,
     pub origins: Arc<Origins>,
+    pub events: Arc<RwLock<Events>>,
     pub tree: Arc<Tree>,
     pub lessor: Arc<RwLock<Lessor>>,
     pub members: Arc<RwLock<Membership>>,
@@ -151,6 +152,7 @@ impl SharedState {
         let store = Arc::new(MvccStore::open(backend)?);
         Ok(Self {
             origins: Arc::new(Origins::load(Arc::clone(store.backend()))?),
+            events: Arc::new(RwLock::new(Events::load(disk.as_ref())?)),
             tree: Arc::new(Tree::load(Arc::clone(&store))?),
             lessor: Arc::new(RwLock::new(Lessor::load(disk.as_ref())?)),
             members: Arc::new(RwLock::new(Membership::load(disk.as_ref())?)),
@@ -170,6 +172,7 @@ impl SharedState {
         let alarms = Alarms::load(disk.as_ref())?;
         let quotas = PrefixQuotas::load(disk.as_ref())?;
         let rates = UserRates::load(disk.as_ref())?;
+        let events = Events::load(disk.as_ref())?;
         let auth = AuthStore::load(disk.as_ref())?;
         let received = Arc::new(Backend::open(Arc::clone(&durable))?);
         let tree = Tree::load(Arc::new(MvccStore::open(received)?))?;
@@ -189,6 +192,7 @@ impl SharedState {
         *self.alarms.write() = alarms;
         *self.quotas.write() = quotas;
         *self.rates.write() = rates;
+        *self.events.write() = events;
         Ok(())
     }
 

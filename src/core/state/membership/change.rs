@@ -66,6 +66,9 @@ pub struct MemberChange {
     /// See [`Member::is_switched`]. An added member has it from the one that it replaces.
     #[prost(bool, tag = "105")]
     is_switched: bool,
+    /// An encoded [`Stamp`](crate::history::Stamp). Empty until the cluster has [`Feature::History`].
+    #[prost(bytes = "bytes", tag = "107")]
+    pub stamp: Bytes,
 }
 
 impl MemberChange {

@@ -226,6 +226,12 @@ impl Membership {
         self.members.get(&id)
     }
 
+    /// Returns the name of a member that has started, also after its removal.
+    pub(crate) fn name_of(&self, id: u64) -> Option<&str> {
+        let member = self.members.get(&id).or_else(|| self.removed.get(&id))?;
+        Some(member.name.as_str()).filter(|name| !name.is_empty())
+    }
+
     pub fn len(&self) -> usize {
         self.members.len()
     }

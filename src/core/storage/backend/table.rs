@@ -16,7 +16,7 @@
 //! | tree | `main(8) sub(4)` | a version of a record | directories and TTLs of the v2 API |
 //! | meta | name | see `meta` | |
 //! | origin | `kind(1) block(8)` | when, by whom and why revisions were made | see `state/history` |
-//! | event | see `state/history` | what has happened to the cluster | |
+//! | event | `number(8)` | `history.ClusterEvent` | what has happened to the cluster |
 //!
 //! On disk, each value is followed by a checksum: see `lmdb`.
 //!
@@ -182,6 +182,8 @@ pub mod meta {
     pub const CLUSTER_ORIGIN: &[u8] = b"cluster_origin";
     /// The clusters that this one has replaced, as an encoded `Ancestors` message of `peer.proto`.
     pub const ANCESTORS: &[u8] = b"ancestors";
+    /// The text for the event of a restore or a recovery, until a leader has proposed that.
+    pub const UNANNOUNCED_RECOVERY: &[u8] = b"unannounced_recovery";
     /// Format of the cluster, little-endian u32; absent until an entry raises it.
     pub const FORMAT: &[u8] = b"format";
     /// Present from the conversion of etcd's directory until `quorate migrate finish`.

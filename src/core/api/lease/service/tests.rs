@@ -65,7 +65,7 @@ impl LeaderLink for ManualLink {
     fn promote_member(
         &self,
         _: u64,
-        _: u64,
+        _: wire::Promotion,
         _: Option<String>,
     ) -> LeaderFuture<wire::PromoteVerdict> {
         unreachable!()

@@ -34,7 +34,9 @@ use std::{
 };
 
 use parking_lot::{Mutex, MutexGuard};
+use quorate_proto::history::Requester;
 use quorate_runtime::clock::Clock;
+use quorate_state::history::requester;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
@@ -112,6 +114,14 @@ pub struct ClientIdentity {
 }
 
 impl Writer<'_> {
+    /// Names this client in the history, for a request of `user`.
+    pub fn requester(&self, user: &str) -> Requester {
+        match self.client {
+            Some(client) => requester(user, &client.certificate, &client.host),
+            None => requester(user, "", ""),
+        }
+    }
+
     /// Returns how long a request may wait before it begins. One that began after four fifths of
     /// the client's timeout would end when its client has given up.
     pub fn wait_max(&self, request_timeout: Duration) -> Duration {

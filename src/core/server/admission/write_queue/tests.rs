@@ -267,6 +267,7 @@ fn capacity_is_kept_until_the_outcome_although_the_client_disconnects() {
     let memory = crate::consensus::pending_requests::ReplyMemory {
         account: Arc::clone(server.memory()),
         reserved_bytes: 0,
+        is_for_client: true,
     };
     let pending = &server.admission.pending_requests;
     let (id, client) = pending

@@ -1,30 +1,35 @@
-//! Describes a change for the audit log: the requested operation before it is applied, and its
-//! effect afterwards.
+//! Describes a change for the audit log and for the events of the cluster: the requested operation
+//! before it is applied, and its effect afterwards.
 
 use quorate_proto::{
     etcdserverpb::{
-        CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest,
+        AlarmRequest, CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest,
         alarm_request::AlarmAction, request_op::Request,
     },
     storage::{TreeEntry, WriteTreeRequest, tree_entry::Action},
 };
-use quorate_raft::{Committed, EntryKind};
-use quorate_state::{
+use serde::Serialize;
+
+use super::{
+    command::Command,
+    outcome::{OpReply, Reply, TxnReply},
+};
+use crate::{
     alarm::AlarmKind,
-    apply::{Applied, Command, Effect, OpReply, Proposal, Reply, TxnReply},
-    auth::{AuthCommand, Author},
-    membership::{Member, MemberChange, Operation},
+    auth::AuthCommand,
+    membership::{Member, Membership, Operation},
     prefix_quota::PrefixQuotaChange,
     tree::{TreeReply, TreeWrite, entries::directory_path, path},
 };
-use serde::Serialize;
 
 /// Characters of a login name that are logged; clients may send names of any length.
 const LOGIN_NAME_CHARS_MAX: usize = 256;
 /// Key ranges listed for one request; further ranges are only counted.
 const RANGES_MAX: usize = 256;
+/// Bytes of the subject in a summary, so that a long name does not displace the rest.
+const SUMMARY_SUBJECT_BYTES_MAX: usize = 128;
 
-/// A change as the audit log describes it. It never contains values or passwords.
+/// A change, with the fields of a line of the audit log. It never contains values or passwords.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Change {
     pub operation: &'static str,
@@ -44,9 +49,9 @@ pub struct Change {
     /// Revision of users and roles after the change, which has its own counter.
     #[serde(skip_serializing_if = "Option::is_none")]
     auth_revision: Option<u64>,
-    /// The index of the log entry, for a change that was not requested at this member.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    index: Option<u64>,
+    /// The subject, if it is a member.
+    #[serde(skip)]
+    member: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -77,6 +82,14 @@ impl Change {
             operation,
             subject: Some(subject.into()),
             ..Self::default()
+        }
+    }
+
+    /// Creates a change whose subject is a member.
+    pub fn of_member(operation: &'static str, id: u64) -> Self {
+        Self {
+            member: Some(id),
+            ..Self::of(operation, format!("{id:x}"))
         }
     }
 
@@ -144,18 +157,10 @@ impl Change {
             Command::LeaseGrant(grant) => Self::of("lease grant", lease(grant.id)),
             Command::LeaseRevoke(revoke) => Self::of("lease revoke", lease(revoke.id)),
             Command::Alarm(alarm) if alarm.action() == AlarmAction::Get => return None,
-            Command::Alarm(alarm) if alarm.alarm == AlarmKind::RepairRequested as i32 => {
-                Self::of("member repair", format!("{:x}", alarm.member_id))
+            Command::Alarm(alarm) => Self::alarm(alarm),
+            Command::MemberUpdate(update) => {
+                Self::of_member("member update", update.id).detail(update.peer_ur_ls.join(","))
             }
-            Command::Alarm(alarm) => {
-                Self::of("alarm", format!("{:x}", alarm.member_id)).detail(format!(
-                    "{} {}",
-                    alarm.action().as_str_name(),
-                    alarm.alarm().as_str_name()
-                ))
-            }
-            Command::MemberUpdate(update) => Self::of("member update", format!("{:x}", update.id))
-                .detail(update.peer_ur_ls.join(",")),
             Command::Quota(PrefixQuotaChange { quota, .. }) if !quota.user.is_empty() => {
                 Self::of("quota", format!("user {}", quota.user))
                     .detail(format!("rate {}", quota.rate_max))
@@ -180,6 +185,7 @@ impl Change {
             | Command::ClusterVersion(_)
             | Command::ClusterOrigin(_)
             | Command::RaiseRevision(_)
+            | Command::Notice(_)
             | Command::MemberAttributes(_) => {
                 return None;
             }
@@ -239,7 +245,7 @@ impl Change {
     }
 
     /// Describes a change of members. Returns `None` for the initial members of a cluster.
-    pub fn of_members(operation: Operation, member: &Member) -> Option<Self> {
+    pub(super) fn of_members(operation: Operation, member: &Member) -> Option<Self> {
         let name = match operation {
             Operation::Bootstrap => return None,
             Operation::Add => "member add",
@@ -252,39 +258,41 @@ impl Change {
         let has_urls = matches!(operation, Operation::Add | Operation::Update);
         Some(Self {
             detail: has_urls.then(|| member.peer_urls.join(",")),
-            ..Self::of(name, format!("{:x}", member.id))
+            ..Self::of_member(name, member.id)
         })
     }
 
-    /// Describes an entry that has changed users or members, and returns its author too.
-    pub(super) fn of_applied(entry: &Committed, applied: &Applied) -> Option<(Author, Self)> {
-        let reply = applied.outcome.as_ref().ok()?;
-        let changes_members = |effect| {
-            matches!(
-                effect,
-                &Effect::MembersChanged | &Effect::MemberRemoved { .. }
-            )
+    /// Returns one line for people, such as `role grant permission app: READ [a/, a0)`. A member is
+    /// named as in `members`.
+    pub fn summary(&self, members: &Membership) -> String {
+        let subject = self.subject.as_deref().unwrap_or_default();
+        let subject = &subject[..subject.floor_char_boundary(SUMMARY_SUBJECT_BYTES_MAX)];
+        let head = match self.member.and_then(|id| members.name_of(id)) {
+            Some(name) => format!("{} {name} ({subject})", self.operation),
+            None if subject.is_empty() => self.operation.to_owned(),
+            None => format!("{} {subject}", self.operation),
         };
-        if !matches!(reply, Reply::UsersChanged { .. })
-            && !applied.effects.iter().any(changes_members)
-        {
-            return None;
+        let ranges = self.ranges.iter().map(|range| match &range.range_end[..] {
+            "" => range.key.clone(),
+            end => format!("[{}, {end})", range.key),
+        });
+        let details: Vec<_> = self.detail.iter().cloned().chain(ranges).collect();
+        if details.is_empty() {
+            head
+        } else {
+            format!("{head}: {}", details.join(" "))
         }
-        let (author, mut change) = match entry.kind {
-            EntryKind::Proposal => {
-                let proposal = Proposal::decode(entry.data.clone()).ok()?;
-                (proposal.author, Self::done(&proposal.command, reply)?)
-            }
-            EntryKind::ConfChange => {
-                let change = MemberChange::from_context(&entry.data)?;
-                (
-                    Author::default(),
-                    Self::of_members(change.operation(), &change.member())?,
-                )
-            }
-        };
-        change.index = Some(entry.index);
-        Some((author, change))
+    }
+
+    fn alarm(request: &AlarmRequest) -> Self {
+        let kind = AlarmKind::from_number(request.alarm.cast_unsigned());
+        if kind == Some(AlarmKind::RepairRequested) {
+            return Self::of_member("member repair", request.member_id);
+        }
+        let action = request.action().as_str_name();
+        let name = kind.and_then(AlarmKind::public_type).unwrap_or_default();
+        Self::of_member("alarm", request.member_id)
+            .detail(format!("{action} {}", name.as_str_name()))
     }
 
     /// Describes a write of the HTTP keys API. Deleting a directory also deletes the keys below it.

@@ -4,9 +4,9 @@ use quorate_proto::etcdserverpb::{
     AuthRoleAddRequest, AuthUserAddRequest, DeleteRangeRequest, LeaseRevokeRequest, PutRequest,
     RangeRequest,
 };
-use quorate_state::apply::{DeleteReply, PutReply, RangeReply};
 
 use super::*;
+use crate::apply::{DeleteReply, PutReply, RangeReply};
 
 fn op(request: Request) -> RequestOp {
     RequestOp {
