@@ -87,6 +87,7 @@ impl AppliedLog {
             | Command::EndEtcdMode
             | Command::PreferLeaders(_)
             | Command::MemberAttributes(_)
+            | Command::Notice(_)
             | Command::MemberUpdate(_) => LoggedCommand::Nothing,
         };
         (by, decision)

@@ -19,9 +19,12 @@ use crate::{
 
 /// Returns the selected events as lines of `kind author event`.
 async fn events(cluster: &Cluster, flags: &str) -> Vec<String> {
-    let line = |row: &Value| ["kind", "author", "event"].map(|it| row[it].as_str().unwrap());
+    let line = |row: &Value| {
+        let cells = ["kind", "author", "event"].map(|it| row[it].as_str().unwrap());
+        cells.join(" ")
+    };
     let rows = rows(cluster, format!("events {flags}").trim_end()).await;
-    rows.iter().map(|row| line(row).join(" ")).collect()
+    rows.iter().map(line).collect()
 }
 
 /// Waits for an event whose line begins with `start`, and returns all lines.

@@ -41,7 +41,7 @@ impl ConnectionInfo {
         // The address of a Unix socket is no IP address.
         let remote = self.address.parse().ok();
         let port = self.limits.refused.at_port("client");
-        port.of(remote, Arc::clone(&self.usage.client.certificate))
+        port.of(remote, Arc::clone(&self.usage.client.identity.certificate))
     }
 }
 
