@@ -130,13 +130,14 @@ async fn each_kind_of_write_has_its_cause_and_its_client() {
 
 #[tokio::test]
 async fn members_have_equal_origins_after_a_snapshot_a_restart_and_a_compaction() {
-    let flags = ["--snapshot-count=10", "--snapshot-catchup-entries=1"];
+    let flags = ["--snapshot-catchup-entries=1"];
     let mut cluster = Cluster::stable(3, &flags).await;
     let mut follower = Clients::to(&cluster.endpoints()[0]).await;
     put(&mut follower, "forwarded", "v").await;
     cluster.members[2].kill();
-    let pairs = || (0..100).map(|number| (format!("k{number}"), "v".to_owned()));
-    put_all(&follower, pairs()).await;
+    // A small log is not cut.
+    let pairs = (0..100).map(|number| (format!("k{number}"), "v".repeat(32 << 10)));
+    put_all(&follower, pairs).await;
     let compaction = CompactionRequest {
         revision: 50,
         physical: true,
