@@ -119,6 +119,7 @@ async fn send_together(
             let end = form.send(endpoint).await;
             if let End::Refused(text) = &end {
                 assert!(!text.is_empty(), "a refusal over {}", form.protocol);
+                assert!(!text.contains("panicked"), "{text:.200}");
                 assert!(began.elapsed() < REFUSAL_TIME_MAX, "{text:.200}");
             }
             ends.push(format!("{:.90}", format!("{end:?}")));

@@ -210,7 +210,8 @@ impl Progress {
             Some(next) if chunk.rest.is_none() => {
                 self.from = next;
                 if bytes < self.small_bytes {
-                    self.chunk_keys *= 2;
+                    // With little memory, `bytes_max` ends each chunk before `chunk_keys` does.
+                    self.chunk_keys = 2 * chunk.kvs.len();
                 } else if bytes > self.small_bytes * 4 {
                     self.chunk_keys = (self.chunk_keys / 2).max(1);
                 }
@@ -341,6 +342,33 @@ mod tests {
     use quorate_storage::backend::Generation;
 
     use super::*;
+
+    /// Regression: the number of keys doubled with each chunk that the memory had cut, until it
+    /// overflowed to zero. The stream then sent empty chunks without end.
+    #[test]
+    fn stream_of_many_small_chunks_ends() {
+        const KEYS: usize = 100;
+        // A chunk of this server has about 32 KiB.
+        let value = vec![7; 40_000];
+        let server = isolated_server();
+        let mut disk = WriterDisk::default();
+        for number in 0..KEYS {
+            let mut txn = WriteTxn::begin(&server.state.store, &mut disk);
+            txn.put(&format!("k{number:02}").into(), &value, 0, None);
+            txn.end();
+        }
+        let request = RangeRequest {
+            key: "k".into(),
+            range_end: "l".into(),
+            ..RangeRequest::default()
+        };
+        let mut progress = Progress::begin(&server, &request).unwrap();
+        for chunks in 1..=KEYS {
+            progress.next(&server).unwrap();
+            assert_eq!(progress.sent, chunks);
+        }
+        assert!(progress.is_done);
+    }
 
     /// The client's permission may be revoked while it reads.
     #[tokio::test]
