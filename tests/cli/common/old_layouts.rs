@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::{Cluster, Member, ServerCommand, blocking, migration::text};
 
-/// The [fixtures](super::fixtures) of the layouts 3, 6 and 9, each in a folder with that name.
+/// The [fixtures](super::fixtures) of other layouts, each in a folder with its number.
 pub const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/data/old-layouts");
 
 const ARCHIVE: &str = concat!(

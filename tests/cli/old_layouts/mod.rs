@@ -10,7 +10,6 @@ use std::{
 };
 
 use http_body_util::BodyExt;
-use quorate_storage::data_dir::{StoredIdentity, read_any_identity, write_identity};
 
 use crate::common::{
     Member,
@@ -131,9 +130,13 @@ async fn backup_of_layout_8_is_restored() {
 
 /// The snapshot is from the build that the refusal names, which was started on that directory.
 #[tokio::test]
-async fn layouts_3_and_6_are_refused_and_restored_from_a_snapshot() {
-    for layout in ["3", "6"] {
-        let fixture = Path::new(FIXTURES).join(layout);
+async fn older_layouts_are_refused_and_restored_from_a_snapshot() {
+    let paths = fs::read_dir(FIXTURES).unwrap().map(|it| it.unwrap().path());
+    let with_snapshot: Vec<_> = paths
+        .filter(|it| it.is_dir() && !it.ends_with("9"))
+        .collect();
+    assert!(!with_snapshot.is_empty());
+    for fixture in with_snapshot {
         let mut cluster = with_killed_directory(&fixture);
         let dir = cluster.dir().to_owned();
         let member = &mut cluster.members[0];
@@ -145,7 +148,7 @@ async fn layouts_3_and_6_are_refused_and_restored_from_a_snapshot() {
         assert!(error.contains("quorate snapshot save old.db`"), "{error}");
         assert_eq!(
             error.contains("raised the format"),
-            layout == "3",
+            fixture.ends_with("3"),
             "{error}"
         );
 
@@ -176,19 +179,22 @@ async fn refusal_of_layout_9_names_the_release_that_converts_it() {
     assert!(error.contains("0.1.0 (commit f0e917de)"), "{error}");
 }
 
+/// The directories have only an identity, in the place where their layout had it.
 #[tokio::test]
-async fn refusal_of_layout_7_names_its_own_commit() {
-    let mut cluster = with_directories(&["stopped/m1"]);
+async fn refusal_names_the_commit_for_its_layout() {
+    let mut cluster = unpack(1);
     let member = &mut cluster.members[0];
-    let identity = read_any_identity(&member.data_dir).unwrap().unwrap();
-    write_identity(
-        &member.data_dir,
-        &StoredIdentity {
-            layout: 7,
-            ..identity
-        },
-    )
-    .unwrap();
-    let error = refusal_without_change(member).await;
-    assert!(error.contains("git checkout af4e4de6"), "{error}");
+    for (layout, folder, commit) in [(3, "", "53c63525"), (7, "member", "af4e4de6")] {
+        let checksum = crc32c::crc32c(format!("{layout} 1 2 m1").as_bytes());
+        let identity = serde_json::json!({
+            "layout": layout, "cluster_id": 1, "member_id": 2, "name": "m1", "checksum": checksum
+        });
+        let folder = member.data_dir.join(folder);
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join("identity"), identity.to_string()).unwrap();
+        let error = refusal_without_change(member).await;
+        assert!(error.contains(&format!("git checkout {commit}")), "{error}");
+        assert_eq!(error.contains("raised the format"), layout == 3, "{error}");
+        fs::remove_dir_all(&member.data_dir).unwrap();
+    }
 }
