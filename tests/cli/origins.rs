@@ -135,8 +135,8 @@ async fn members_have_equal_origins_after_a_snapshot_a_restart_and_a_compaction(
     let mut follower = Clients::to(&cluster.endpoints()[0]).await;
     put(&mut follower, "forwarded", "v").await;
     cluster.members[2].kill();
-    // A small log is not cut.
-    let pairs = (0..100).map(|number| (format!("k{number}"), "v".repeat(32 << 10)));
+    // A log of few entries is not cut.
+    let pairs = (0..300).map(|number| (format!("k{number}"), "v".to_owned()));
     put_all(&follower, pairs).await;
     let compaction = CompactionRequest {
         revision: 50,
