@@ -8,7 +8,8 @@ use quorate_raft::Configuration;
 
 use super::{
     command::Command,
-    outcome::{Applied, Effect, Reply},
+    outcome::{Applied, Effect},
+    reply::Reply,
     shared_state::SharedState,
 };
 use crate::{alarm::AlarmKind, membership::quorum, refusal::Refusal};

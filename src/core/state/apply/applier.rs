@@ -19,9 +19,10 @@ use super::{
     etcd_mode::EtcdSettings,
     events, kv, leases, members,
     memory_limit::MemoryLimit,
-    outcome::{Applied, Effect, OpReply, Reply},
+    outcome::{Applied, Effect},
     proposal::{Proposal, UnknownCommand},
     reads::Reads,
+    reply::{OpReply, Reply},
     shared_state::SharedState,
     tree, txn,
 };

@@ -10,10 +10,7 @@ use quorate_proto::{
 };
 
 use super::{
-    change::Change,
-    command::Command,
-    outcome::{Applied, Reply},
-    shared_state::SharedState,
+    change::Change, command::Command, outcome::Applied, reply::Reply, shared_state::SharedState,
 };
 use crate::{
     alarm::AlarmKind,

@@ -15,8 +15,8 @@ use super::{
         mvcc::{Collector, KvList, RangeOptions, Shown, SortBy, View, WriteTxn, decode_record},
         refusal::Refusal,
     },
-    outcome::{DeleteReply, PutReply, RangeReply},
     reads::Reads,
+    reply::{DeleteReply, PutReply, RangeReply},
 };
 use crate::key_range::KeyRange;
 

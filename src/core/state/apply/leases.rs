@@ -6,7 +6,8 @@ use quorate_storage::backend::BackendError;
 use super::{
     etcd_mode::EtcdSettings,
     memory_limit::MemoryLimit,
-    outcome::{Applied, Effect, Reply},
+    outcome::{Applied, Effect},
+    reply::Reply,
     shared_state::SharedState,
 };
 use crate::{

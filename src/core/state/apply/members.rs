@@ -6,7 +6,8 @@ use quorate_proto::{
 };
 
 use super::{
-    outcome::{Applied, Effect, Reply},
+    outcome::{Applied, Effect},
+    reply::Reply,
     shared_state::SharedState,
 };
 use crate::{

@@ -28,6 +28,7 @@ mod memory_limit;
 mod outcome;
 mod proposal;
 mod reads;
+mod reply;
 #[cfg(test)]
 mod row_tests;
 #[cfg(test)]
@@ -44,9 +45,10 @@ pub use etcd_mode::{EtcdSettings, NestedRanges};
 pub use key_requests::{first_written_key, request_written_keys};
 pub use kv::range_options;
 pub use memory_limit::{MemoryLimit, resident_bytes};
-pub use outcome::{Applied, DeleteReply, Effect, OpReply, PutReply, RangeReply, Reply, TxnReply};
+pub use outcome::{Applied, Effect};
 pub use proposal::Proposal;
 pub use reads::Reads;
+pub use reply::{DeleteReply, OpReply, PutReply, RangeReply, Reply, TxnReply};
 pub use shared_state::SharedState;
 pub use txn::{check_txn, run_read_txn};
 pub(crate) use v2_request::V2Request;

@@ -2,18 +2,12 @@
 //! effects for the server.
 
 use quorate_raft::Configuration;
-use quorate_storage::backend::KeyList;
 
 use super::{
-    super::{
-        alarm::AlarmKind,
-        auth::Author,
-        mvcc::{KvList, RevisionChanges},
-        refusal::Refusal,
-        tree::TreeReply,
-    },
+    super::{alarm::AlarmKind, auth::Author, mvcc::RevisionChanges, refusal::Refusal},
     change::Change,
     reads::Reads,
+    reply::{OpReply, Reply},
 };
 
 /// The result of one entry.
@@ -30,101 +24,6 @@ pub struct Applied {
     pub effects: Vec<Effect>,
     /// A change of users or members with its author, for the audit log.
     pub audited: Option<Box<(Author, Change)>>,
-}
-
-/// The reply to a command.
-///
-/// Each `revision` is that of the store right after the command. A revision that was read later
-/// could include writes that were applied after it.
-#[derive(Debug, PartialEq, Eq)]
-pub enum Reply {
-    Op(OpReply),
-    /// The operation was applied, but its reply exceeds the size limit and lacks some of the data.
-    OpTooLarge(OpReply),
-    Compacted {
-        revision: i64,
-    },
-    LeaseGranted {
-        revision: i64,
-        id: i64,
-        ttl_secs: i64,
-    },
-    /// `keys` were deleted with the lease.
-    LeaseRevoked {
-        revision: i64,
-        keys: KeyList,
-    },
-    /// `auth_revision` is the revision of users and roles after the change.
-    UsersChanged {
-        revision: i64,
-        auth_revision: u64,
-    },
-    Alarms {
-        revision: i64,
-        raised: Vec<(AlarmKind, u64)>,
-    },
-    /// A token was issued. Its text ends with `index`.
-    TokenIssued {
-        revision: i64,
-        index: u64,
-    },
-    Tree(Box<TreeReply>),
-    Done,
-}
-
-/// The reply to a key-value operation, alone or as part of a transaction.
-#[derive(Debug, PartialEq, Eq)]
-pub enum OpReply {
-    Range(RangeReply),
-    Put(PutReply),
-    Delete(DeleteReply),
-    Txn(TxnReply),
-}
-
-impl OpReply {
-    /// The revision for the header of the response.
-    pub fn revision(&self) -> i64 {
-        match self {
-            Self::Range(reply) => reply.revision,
-            Self::Put(reply) => reply.revision,
-            Self::Delete(reply) => reply.revision,
-            Self::Txn(reply) => reply.revision,
-        }
-    }
-}
-
-/// The result of a range.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct RangeReply {
-    pub revision: i64,
-    pub kvs: KvList,
-    pub more: bool,
-    pub count: i64,
-}
-
-/// The result of a put.
-#[derive(Debug, PartialEq, Eq)]
-pub struct PutReply {
-    pub revision: i64,
-    /// At most one record.
-    pub previous: KvList,
-}
-
-/// The result of a delete.
-#[derive(Debug, PartialEq, Eq)]
-pub struct DeleteReply {
-    pub revision: i64,
-    pub deleted: i64,
-    pub previous: KvList,
-}
-
-/// The result of a transaction.
-#[derive(Debug, PartialEq, Eq)]
-pub struct TxnReply {
-    /// 0 for a nested transaction, whose header is empty.
-    pub revision: i64,
-    pub succeeded: bool,
-    pub replies: Vec<OpReply>,
 }
 
 /// An event that the server must handle after an entry was applied.

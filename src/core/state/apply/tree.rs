@@ -21,8 +21,8 @@ use super::{
     },
     kv,
     memory_limit::MemoryLimit,
-    outcome::TxnReply,
     reads::Reads,
+    reply::TxnReply,
     shared_state::SharedState,
     txn::{check_txn, run_txn},
 };

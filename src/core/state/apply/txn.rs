@@ -16,8 +16,8 @@ use super::{
     compare::Compares,
     kv,
     memory_limit::MemoryLimit,
-    outcome::{OpReply, TxnReply},
     reads::Reads,
+    reply::{OpReply, TxnReply},
     shared_state::SharedState,
 };
 use crate::prefix_quota::PlannedWrites;

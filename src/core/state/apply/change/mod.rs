@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::{
     command::Command,
-    outcome::{OpReply, Reply, TxnReply},
+    reply::{OpReply, Reply, TxnReply},
 };
 use crate::{
     alarm::AlarmKind,
