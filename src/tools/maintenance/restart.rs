@@ -85,9 +85,19 @@ impl RollingRestart {
         }
 
         self.note(&format!("Running the command for {}", member.title()));
-        let ran = timeout(self.times.timeout, command(&member)).await;
-        let limit = format_duration(self.times.timeout);
-        let ran = ran.unwrap_or_else(|_| Err(format!("it still runs after {limit}")));
+        // The command continues if this run ends. The drain then stays, so that the next run begins
+        // with this member, and stops no other one beside it.
+        let drained = self.drained.take();
+        let ran = match timeout(self.times.timeout, command(&member)).await {
+            Ok(ran) => {
+                self.drained = drained;
+                ran
+            }
+            Err(_) => Err(format!(
+                "it still runs after {}, so a drain of this member stays",
+                format_duration(self.times.timeout)
+            )),
+        };
         ran.map_err(|reason| Trouble::CommandFailed {
             member: member.title(),
             reason,

@@ -2,6 +2,7 @@
 
 use std::process::Stdio;
 
+use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines},
     process::{Child, ChildStderr},
@@ -140,6 +141,21 @@ async fn trouble_keeps_the_drain_of_the_operator() {
     let args = ["member", "restart", "--only=m1", "--", "false"];
     refused_step(&cluster, &args, "has failed").await;
     assert_eq!(status_of(&cluster, "m1").await["drained"], true);
+}
+
+#[tokio::test]
+async fn drain_stays_while_the_command_of_a_stopped_run_continues() {
+    let cluster = Cluster::stable(3, &[]).await;
+    step(&cluster, &["status", "--wait=100s"]).await;
+    let mut stopped = Restart::begin(&cluster, &[]);
+    let (first, _) = stopped.next().await.unwrap();
+    // Waiting would close this pipe, and so end the command.
+    let _input = stopped.child.stdin.take();
+    let id = Pid::from_raw(stopped.child.id().unwrap().cast_signed()).unwrap();
+    kill_process(id, Signal::TERM).unwrap();
+    assert!(!stopped.child.wait().await.unwrap().success());
+    let name = &cluster.members[first].name;
+    assert_eq!(status_of(&cluster, name).await["drained"], true);
 }
 
 #[tokio::test]

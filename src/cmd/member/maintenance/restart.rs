@@ -34,9 +34,9 @@ use crate::cmd::{
 /// MEMBER_ID, MEMBER_HOST (of its peer URL) and MEMBER_KIND (full, witness or standby). Its output
 /// goes to standard error.
 ///
-/// The first trouble ends the run and its drain. The exit code is 1 if COMMAND fails or restarts
-/// nothing, and 7 if a wait expires. Run again, it restarts all members again, and first those
-/// that are down or drained.
+/// The first trouble ends the run and its drain. After a signal or its time limit, COMMAND continues
+/// and the drain stays. The exit code is 1 if COMMAND fails or restarts nothing, and 7 if a wait
+/// expires. Run again, it restarts all members again, and first those that are down or drained.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate member restart [options] -- <COMMAND>...")]
 pub(crate) struct Args {
