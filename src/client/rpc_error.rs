@@ -152,14 +152,20 @@ pub(crate) fn is_timeout(status: &Status) -> bool {
 
 /// Whether the same request would be refused again.
 pub fn is_permanent(status: &Status) -> bool {
-    matches!(
+    let has_permanent_code = matches!(
         status.code(),
         Code::FailedPrecondition
             | Code::InvalidArgument
             | Code::PermissionDenied
             | Code::Unauthenticated
             | Code::Unimplemented
-    )
+    );
+    has_permanent_code || is_from_learner(status)
+}
+
+/// Whether a learner has refused a request that only voters serve. The code of that error varies.
+pub(crate) fn is_from_learner(status: &Status) -> bool {
+    status.message() == "etcdserver: rpc not supported for learner"
 }
 
 /// Whether the server has certainly not processed the request.

@@ -484,8 +484,10 @@ pub(crate) fn create_request(watch: &Watch) -> WatchRequest {
 /// Whether another stream may succeed: the connection was lost, or the member has no leader or is a
 /// learner.
 fn is_retryable(client: &Client, status: &Status) -> bool {
+    if rpc_error::is_from_learner(status) {
+        return client.can_leave_learner(status);
+    }
     rpc_error::is_connection_error(status)
-        || client.can_leave_learner(status)
         || matches!(status.code(), Code::Unavailable | Code::Internal)
 }
 

@@ -406,8 +406,7 @@ impl Client {
 
     /// Whether a learner has refused the request, and another endpoint may serve it.
     pub fn can_leave_learner(&self, status: &Status) -> bool {
-        status.message() == "etcdserver: rpc not supported for learner"
-            && self.has_other_endpoints()
+        rpc_error::is_from_learner(status) && self.has_other_endpoints()
     }
 
     /// Returns the open connection, or connects to the first endpoint that responds, in rounds

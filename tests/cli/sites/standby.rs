@@ -4,6 +4,7 @@ use std::fs;
 
 use quorate_proto::etcdserverpb::{MemberListRequest, MemberPromoteRequest};
 use serde_json::json;
+use tonic::Code;
 
 use super::{keys, offered_recovery, wait_for_metric, write};
 use crate::common::{
@@ -53,6 +54,22 @@ async fn client_url_of_a_standby_is_listed_only_for_operators() {
     ] {
         assert!(step(&sites.cluster, command).await.contains(&standby));
     }
+}
+
+#[tokio::test]
+async fn standby_refuses_streams_so_that_clients_of_go_try_another_member() {
+    let sites = Sites::start(1, "--standby").await;
+    let standby = sites.remote.endpoint();
+    let mut clients = Clients::to(&standby).await;
+    let watch = clients.watch.watch(tokio_stream::pending()).await;
+    assert_eq!(watch.unwrap_err().code(), Code::Unavailable);
+    let renewals = clients.lease.lease_keep_alive(tokio_stream::pending());
+    assert_eq!(renewals.await.unwrap_err().code(), Code::Unavailable);
+
+    // Our own client knows that it has no other member to try.
+    let alone = output(&mut quorate(&[standby], &["watch", "key"])).await;
+    let error = String::from_utf8(alone.stderr).unwrap();
+    assert!(error.contains("not supported for learner"), "{error}");
 }
 
 #[tokio::test]

@@ -281,12 +281,24 @@ impl GrpcRouter {
             || (served_by == ServedBy::Standbys && self.server.is_standby())
     }
 
+    /// Clients may list a standby beside the voters. Go's client repeats a refused unary call at
+    /// another member, but a stream only after `Unavailable`. Source: etcd 3.7, `client/v3/client.go`.
+    fn refusal_of_learner(&self, path: &str) -> Status {
+        let refusal = older_versions::not_for_learner(&self.server);
+        let is_stream = path.ends_with("/Watch") || path.ends_with("/LeaseKeepAlive");
+        if is_stream && self.server.is_standby() {
+            Status::unavailable(refusal.message())
+        } else {
+            refusal
+        }
+    }
+
     /// Passes a call to its handler.
     fn route(&self, request: Request<RequestBody>) -> GrpcFuture {
         let path = request.uri().path();
         let method = Method::find(path);
         if !self.may_serve(method.map_or(ServedBy::Voters, |it| it.served_by)) {
-            return refuse(older_versions::not_for_learner(&self.server));
+            return refuse(self.refusal_of_learner(path));
         }
         let Some(method) = method else {
             return refuse(unknown_method(path));
