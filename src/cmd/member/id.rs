@@ -102,7 +102,7 @@ fn unknown_member(view: &View, who: &str) -> CliError {
 }
 
 /// Points to a member that an unknown name may mean.
-pub(super) fn unstarted_hint(view: &View) -> Option<String> {
+fn unstarted_hint(view: &View) -> Option<String> {
     let unnamed = view.members.iter().find(|member| !member.is_started())?;
     Some(format!(
         "Member {:x} has no name until it has started. Give its id if you mean that one.",

@@ -17,7 +17,7 @@ use quorate_tools::{
 
 use super::{
     guided,
-    id::{find_member, member_id, unstarted_hint},
+    id::{find_member, member_id},
 };
 use crate::cmd::support::{
     args::extensions,
@@ -36,6 +36,7 @@ const GUIDED: &str = "Shows the quorum before and after the removal. A removal t
      would lose the quorum is refused. Leadership is moved away before \
      the leader is removed. The command succeeds if the member was \
      already removed; a name or id that no member ever had is an error. \
+     So is the name of a removed member while another has not started yet. \
      etcd's servers do not know the names of removed members.\n\n\
      With --join, a removed member stays out until `member add` names its \
      peer URLs. Lists that still name it are reported.";
@@ -110,7 +111,9 @@ fn target(cluster: &ClusterStatus, who: &str) -> Result<u64, CliError> {
     let id = u64::from_str_radix(who, 16).ok();
     let id = id.filter(|_| who.len() >= ID_DIGITS_MIN);
     let was_removed = cluster.was_removed.unwrap_or(id.is_some());
-    if view.find(who) != Found::Missing || !was_removed {
+    // The name may have been added again, and a member has none until it has started.
+    let may_be_unstarted = id.is_none() && view.members.iter().any(|it| !it.is_started());
+    if view.find(who) != Found::Missing || !was_removed || may_be_unstarted {
         return find_member(view, who).map(|member| member.id);
     }
     if let Some(id) = id {
@@ -122,8 +125,5 @@ fn target(cluster: &ClusterStatus, who: &str) -> Result<u64, CliError> {
     note(format_args!(
         "no member has the name {who}: it was already removed"
     ));
-    if let Some(hint) = unstarted_hint(view) {
-        note(hint);
-    }
     Ok(guided::FORGOTTEN_ID)
 }

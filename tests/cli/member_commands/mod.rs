@@ -15,7 +15,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::common::{Cluster, DEADLINE, Member, auth, put, wait_for};
+use crate::common::{Cluster, DEADLINE, Member, auth, command::add_member, put, wait_for};
 
 /// Builds a `quorate` command without configuration from the environment.
 fn quorate(endpoints: &[String], args: &[&str]) -> Command {
@@ -330,6 +330,14 @@ async fn removal_that_loses_quorum_is_refused() {
     assert_eq!(json["members"].as_array().map(Vec::len), Some(2));
     let (printed, _) = expect_success(&endpoints, &["member", "remove", "m3"]).await;
     assert_eq!(printed, "Member m3 is not in the cluster\n");
+
+    // The name is added again, and its member has not started.
+    add_member(&cluster, "m3", true).await;
+    let error = expect_failure(&endpoints, &["member", "remove", "m3"], 1).await;
+    assert!(
+        error.contains("has no name until it has started"),
+        "{error}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
