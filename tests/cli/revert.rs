@@ -254,9 +254,9 @@ async fn mistakes_and_compacted_revisions_change_nothing() {
         ("6 --prefix=b", 7, "has changed no key with the prefix"),
         ("--prefix=c --to=5", 7, "no key of revision 5"),
         ("--prefix= --to=4", 128, "Is a variable not set?"),
-        ("--to=4", 128, "--prefix"),
-        ("--all --to=0", 128, "--to"),
-        ("5 --all --to=4", 128, "--to"),
+        ("--to=4", 1, "--prefix"),
+        ("--all --to=0", 1, "--to"),
+        ("5 --all --to=4", 1, "--to"),
     ] {
         let printed = revert(&cluster, &format!("{line} --yes"), code).await;
         assert!(printed.contains(text), "{line}: {printed}");
@@ -278,7 +278,7 @@ async fn user_reverts_only_the_part_that_it_may_write() {
     ];
     auth::enable(clients, &grants).await;
     let as_alice = format!("{made} --yes --user=alice:{PASSWORD}");
-    let list = format!("get --all --keys-only --user=root:{PASSWORD}");
+    let list = format!("get app --from-key --keys-only --user=root:{PASSWORD}");
     let before = run(&cluster, &list).await.unwrap();
 
     for more in ["", " --prefix=app/"] {

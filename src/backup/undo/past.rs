@@ -197,7 +197,7 @@ impl HistoryReader {
             Ok::<_, Error>((id, granted))
         };
         let mut answers = stream::iter(leases)
-            .map(|id| ask(id))
+            .map(ask)
             .buffer_unordered(REQUESTS_AT_A_TIME);
         while let Some((id, granted)) = answers.try_next().await? {
             if let Some(ttl) = granted.or(lease_ttl) {

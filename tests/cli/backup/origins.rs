@@ -45,7 +45,7 @@ async fn keep_origins(format: &str) {
     as_alice("put key before-the-backup").await;
     let process = backup.follow(&cluster.endpoints(), &[&root, format]).await;
     as_alice("del key").await;
-    as_alice("revert 3 --yes").await;
+    as_alice("revert 3 --prefix=key --yes").await;
     process.stop(&backup).await;
     // The next process reads this change afterwards, and saves a second snapshot.
     as_alice("put key between").await;

@@ -125,7 +125,7 @@ pub(crate) fn read_times_as_revisions(line: &mut Line) {
                 Ok(Point::Revision(_))
             );
             if name == old && !is_number {
-                *name = (*new).to_owned();
+                (*new).clone_into(name);
             }
         }
     }

@@ -157,7 +157,8 @@ impl Accepted {
             }
         };
         let opening = handshakes.open(half_open, self.socket, self.allows_plain, &tls, config);
-        let (opened, name) = with_claimed_name(opening).await;
+        // Without the box, the task of each connection would keep the memory of its handshake.
+        let (opened, name) = with_claimed_name(Box::pin(opening)).await;
         if let Err(error) = &opened
             && !matches!(error, HandshakeError::Gone)
         {

@@ -162,7 +162,7 @@ impl NewDirectory<'_> {
             batch.delete(Table::Meta, meta::PREFERRED_LEADERS)?;
             match &event {
                 Some(text) => {
-                    batch.put(Table::Meta, meta::UNANNOUNCED_RECOVERY, text.as_bytes())?
+                    batch.put(Table::Meta, meta::UNANNOUNCED_RECOVERY, text.as_bytes())?;
                 }
                 None => batch.delete(Table::Meta, meta::UNANNOUNCED_RECOVERY)?,
             }

@@ -289,6 +289,7 @@ fn revision_takes_at_most_16_bytes_with_1000_clients() {
 
 #[test]
 #[ignore = "measures the size and the search of 10 million origins"]
+#[expect(clippy::disallowed_methods, reason = "it prints the time of a search")]
 fn time_is_found_among_10_million_revisions() {
     const REVISIONS: i64 = 10_000_000;
     for clients in [1, 500] {
