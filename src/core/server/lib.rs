@@ -21,6 +21,7 @@
 //! | [`leases`], [`members`] | | expiry and renewal of leases; changes of membership |
 //! | [`history`] | | what follows when two processes have different histories |
 //! | [`join`] | | with `--join`: founding, joining, replacing and stopping without an operator |
+//! | [`idle_time`] | | records the time while nothing is written |
 //! | [`notices`] | | proposes the events that no other entry shows |
 //! | [`metrics`] | | what `/metrics` reports |
 //!
@@ -53,6 +54,7 @@ pub mod corruption;
 pub mod disk;
 mod handle;
 pub mod history;
+pub mod idle_time;
 #[cfg(test)]
 #[cfg(feature = "shuttle")]
 mod interleavings;

@@ -14,9 +14,7 @@ use std::{
 
 use quorate_config::AutoCompaction;
 use quorate_proto::etcdserverpb::CompactionRequest;
-use quorate_state::{
-    apply::Command, history::time::STEP_MILLIS_MAX, membership::Feature, refusal::Refusal,
-};
+use quorate_state::{apply::Command, refusal::Refusal};
 
 use crate::{handle::ServerHandle, rounds::Rounds};
 
@@ -28,16 +26,13 @@ const REVISION_INTERVAL: Duration = Duration::from_secs(300);
 const SAMPLES_PER_INTERVAL: u32 = 10;
 /// Compactions by time are at most this far apart.
 const INTERVAL_MAX: Duration = Duration::from_secs(3600);
-/// After this time without an entry, the next round records the time. Rounds are at most as far
-/// apart, so the step stays below [`STEP_MILLIS_MAX`].
-const IDLE_MILLIS_MAX: u64 = STEP_MILLIS_MAX / 3;
+/// Rounds are at most this far apart, so that a leader that often restarts still compacts.
+const ROUND_MAX: Duration = Duration::from_secs(10);
 
 /// Returns the time between two rounds. `None` without automatic compaction.
 pub fn round_interval(server: &ServerHandle) -> Option<Duration> {
     Some(match server.config.auto_compaction? {
-        AutoCompaction::Periodic(period) => {
-            sample_interval(period).min(Duration::from_millis(IDLE_MILLIS_MAX))
-        }
+        AutoCompaction::Periodic(period) => sample_interval(period).min(ROUND_MAX),
         AutoCompaction::Revision(_) => REVISION_INTERVAL,
     })
 }
@@ -70,15 +65,14 @@ async fn by_time(server: &ServerHandle, rounds: Rounds, period: Duration) {
         let now = server.clock.now();
         let sampled = samples.update(now, current);
         let compacted = server.state.store.compact_revision();
-        if server.is_leader() && compacted < current {
-            if now >= next_compaction
-                && let Some(target) = sampled.or_else(|| recorded_before(server, period))
-                && target > compacted
-                && compact(server, target).await
-            {
-                next_compaction = now + period.min(INTERVAL_MAX);
-            }
-            record_idle_time(server).await;
+        if server.is_leader()
+            && compacted < current
+            && now >= next_compaction
+            && let Some(target) = sampled.or_else(|| recorded_before(server, period))
+            && target > compacted
+            && compact(server, target).await
+        {
+            next_compaction = now + period.min(INTERVAL_MAX);
         }
         rounds.wait().await;
     }
@@ -115,20 +109,6 @@ fn recorded_before(server: &ServerHandle, period: Duration) -> Option<i64> {
         (server.on_fault)(error.to_string());
         None
     })
-}
-
-/// Proposes an empty entry if the cluster is idle. Otherwise the idle time would look like a jump of
-/// the clock, and would not count after a restart.
-async fn record_idle_time(server: &ServerHandle) {
-    let records_times = server.state.members.read().has(Feature::History);
-    let last_millis = server.state.origins.last_millis();
-    let is_idle = server.cluster_millis().abs_diff(last_millis) >= IDLE_MILLIS_MAX;
-    if records_times
-        && is_idle
-        && let Err(error) = server.propose_without_effect().await
-    {
-        tracing::debug!(%error, "cannot record the time");
-    }
 }
 
 /// Keeps the last `keep` revisions.

@@ -17,6 +17,7 @@ use quorate_server::{
         space::{disarm_nospace, warn_of_short_space},
     },
     follow_memory,
+    idle_time::record_idle_time,
     leases::{
         checkpoints::{CHECKPOINT_INTERVAL, checkpoint_leases, clear_checkpoints},
         expiry::expire_leases,
@@ -81,6 +82,8 @@ jobs! {
         "decides the cluster version, and the first format";
     "election event": Leader, Second, announce_leadership(Server),
         "records its election, and a recovery before that, among the events";
+    "idle time": Leader, Second, record_idle_time(Server),
+        "records the time while nothing is written, if a pause would mislead";
     "preferred leader": Member, Second, prefer_leaders(Server),
         "returns leadership to a preferred member";
     "standby lag": Standby, Every(Duration::from_millis(200)), measure_lag(Server),
@@ -102,7 +105,7 @@ jobs! {
         "renews the tokens in use; the leader deletes expired ones";
 
     "compaction": Member, COMPACTION_PERIOD, compact_automatically(Server),
-        "samples the revision; the leader compacts, and records idle time";
+        "samples the revision; the leader compacts";
     "space warning": Serving, Second, warn_of_short_space(Server),
         "logs that the space quota or the disk is nearly full";
     "end of NOSPACE": Serving, Second, disarm_nospace(Server),

@@ -133,6 +133,11 @@ impl Origins {
         self.blocks.read().chronology.last_millis()
     }
 
+    /// See [`Chronology::is_undecided`].
+    pub fn is_time_undecided(&self) -> bool {
+        self.blocks.read().chronology.is_undecided()
+    }
+
     /// Returns a copy of the chronology. It covers all times that were read before.
     pub fn chronology(&self) -> Chronology {
         self.blocks.read().chronology.clone()

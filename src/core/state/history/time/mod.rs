@@ -12,7 +12,8 @@
 //! | paused | 10, 11, 900, 901 | 10, 11, 900, 901 |
 //!
 //! After a step back, the new clock is believed: it caps all earlier times. If it later leaps back to
-//! where the old clock was, the old clock is believed again.
+//! where the old clock was, the old clock is believed again. Until that is decided, an idle leader
+//! records the time, so that no quiet period looks like that leap.
 //!
 //! A pause looks like a clock that has jumped ahead. So the *age* of a revision, which automatic
 //! compaction uses, counts no jump at all.
@@ -120,6 +121,12 @@ impl Chronology {
         self.last_millis
     }
 
+    /// Whether a jump forward could still make an earlier clock the believed one.
+    pub fn is_undecided(&self) -> bool {
+        let is_open = |it: &Setback| !it.is_refuted && !it.is_confirmed;
+        self.setbacks.iter().any(is_open)
+    }
+
     /// Returns the time to show for a revision. It never falls from one revision to the next.
     pub fn time_of_revision(&self, revision: i64, stored_millis: u64) -> u64 {
         let earlier = self.setbacks.partition_point(|it| it.revision <= revision);
@@ -191,7 +198,8 @@ impl Setback {
             self.is_refuted = false;
         } else if !self.is_refuted && !self.is_confirmed {
             let size = self.from_millis.abs_diff(self.to_millis);
-            self.is_refuted = stamp.saturating_sub(last) >= size / 2;
+            let step = stamp.saturating_sub(last);
+            self.is_refuted = step > STEP_MILLIS_MAX && step >= size / 2;
             self.is_confirmed = !self.is_refuted;
         }
     }

@@ -101,6 +101,16 @@ fn correction_is_final_when_the_clock_has_caught_up() {
 }
 
 #[test]
+fn small_steps_never_bring_an_earlier_clock_back() {
+    let mut history = History::of_seconds(&[10, 45, 11]);
+    assert!(history.chronology.is_undecided());
+    history.write(31 * SECOND);
+    assert!(!history.chronology.is_undecided());
+    history.write(900 * SECOND);
+    assert_eq!(seconds(history.shown()), [10, 11, 11, 31, 900]);
+}
+
+#[test]
 fn age_counts_no_jump() {
     let history = History::of_seconds(&[100, 110, 9000, 9005, 120, 140]);
     assert_eq!(seconds(history.ages(143 * SECOND)), [38, 28, 28, 23, 23, 3]);
