@@ -114,7 +114,7 @@ async fn transaction_is_shown_and_then_reverted_in_one_revision() {
     let again = revert(&cluster, &format!("{} --yes", last + 1), 0).await;
     assert!(again.contains("undo"), "{again}");
     assert_eq!(contents(clients).await, "a=2 aa=3 c=2");
-    // The keys have new revisions, but again the contents that the transaction has left.
+    // An undo has put the keys back as the transaction has left them.
     revert(&cluster, &format!("{mixed} --prefix=a --yes"), 0).await;
     assert_eq!(contents(clients).await, "a=1 aa=3 c=2");
 }
@@ -142,6 +142,19 @@ async fn keys_that_have_changed_since_need_a_choice() {
     assert_eq!(contents(clients).await, "a=3 c=1");
     revert(&cluster, &format!("{wrong} --yes --overwrite-changed"), 0).await;
     assert_eq!(contents(clients).await, "a=1 b=1 c=1");
+}
+
+#[tokio::test]
+async fn later_write_of_the_same_value_counts_as_a_change() {
+    let cluster = Cluster::single().await;
+    let clients = &mut cluster.clients().await;
+    let first = put(clients, "a", "1").await;
+    txn(clients, [delete_op("a")]).await.unwrap();
+    put(clients, "a", "1").await;
+
+    let stopped = revert(&cluster, &format!("{first} --yes"), 7).await;
+    assert!(stopped.contains("changed since: \"a\""), "{stopped}");
+    assert_eq!(contents(clients).await, "a=1");
 }
 
 #[tokio::test]
@@ -213,6 +226,9 @@ async fn key_keeps_its_lease_and_never_becomes_permanent() {
     put_with_lease(clients, "held", 5).await;
     let moved = put_with_lease(clients, "held", 6).await;
     revert(&cluster, &format!("{moved} --yes"), 0).await;
+    assert_eq!(all_keys(clients).await["held"].lease, 5);
+    let moved = put_with_lease(clients, "held", 6).await;
+    revert(&cluster, &format!("--all --to={} --yes", moved - 1), 0).await;
     assert_eq!(all_keys(clients).await["held"].lease, 5);
 
     let request = LeaseRevokeRequest { id: 5 };

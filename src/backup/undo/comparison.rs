@@ -78,6 +78,7 @@ pub struct Comparison<'a> {
     present: Present<'a>,
     reverted: Option<Reverted>,
     lost_leases: HashSet<i64>,
+    live_leases: HashSet<i64>,
     /// All keys below this one are compared.
     position: Bytes,
     plan: Plan,
@@ -117,6 +118,7 @@ impl<'a> Comparison<'a> {
             present: Present::start(client, &undo.selection, reverted).await?,
             reverted: past.reverted,
             lost_leases: past.lost_leases,
+            live_leases: past.live_leases,
             position: Bytes::new(),
             plan,
             remarks,
@@ -142,6 +144,9 @@ impl<'a> Comparison<'a> {
             } else {
                 None
             };
+            if let Some((reverted, present)) = self.reverted.as_mut().zip(present.as_ref()) {
+                reverted.examine(self.client, present).await?;
+            }
             let saved = self.plan.keys.get(&key)?;
             if let Some(change) = self.decide(&key, present.as_ref(), saved.as_ref())? {
                 self.plan.changes.push(change);
@@ -212,10 +217,11 @@ impl<'a> Comparison<'a> {
             && let Some(saved) = saved
         {
             let is_from_reverted = |it: &Reverted| it.revision == present.mod_revision;
-            let has_reverted_lease = present.lease != saved.lease
-                && self.reverted.as_ref().is_some_and(is_from_reverted);
+            let has_wrong_lease = present.lease != saved.lease
+                && (self.live_leases.contains(&saved.lease)
+                    || self.reverted.as_ref().is_some_and(is_from_reverted));
             if have_same_contents(present, saved)
-                && !has_reverted_lease
+                && !has_wrong_lease
                 && !self.plan.tree.differs(present)
             {
                 return Ok(None);

@@ -34,6 +34,8 @@ pub struct Past {
     pub(super) ttls: BTreeMap<i64, i64>,
     /// The leases that have ended, and whose TTL is unknown. Their keys are not written.
     pub(super) lost_leases: HashSet<i64>,
+    /// The leases that are known to exist still. Their keys return to them.
+    pub(super) live_leases: HashSet<i64>,
     /// If it is set, only what that revision has changed is written back.
     pub(super) reverted: Option<Reverted>,
     /// The part of a sentence that says how to repeat the command for the same state.
@@ -132,6 +134,7 @@ impl Past {
             tree,
             ttls: BTreeMap::new(),
             lost_leases: HashSet::new(),
+            live_leases: HashSet::new(),
             reverted: None,
             rerun,
         }
@@ -200,6 +203,7 @@ impl HistoryReader {
             .map(ask)
             .buffer_unordered(REQUESTS_AT_A_TIME);
         while let Some((id, granted)) = answers.try_next().await? {
+            past.live_leases.extend(granted.map(|_| id));
             if let Some(ttl) = granted.or(lease_ttl) {
                 past.ttls.insert(id, ttl);
             } else {

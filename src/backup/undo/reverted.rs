@@ -1,14 +1,15 @@
 //! What one revision has changed, for `quorate revert REVISION`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use quorate_client::{
     Client, Watch,
     gotext::quote,
+    history::read_origins,
     keys::requests::{self, with_prefix},
 };
-use quorate_proto::mvccpb::KeyValue;
+use quorate_proto::{history::Cause, mvccpb::KeyValue};
 use quorate_tools::keys::{history::History, tree::TreeEntries};
 
 use crate::error::{Error, Result};
@@ -22,6 +23,8 @@ pub(super) struct Reverted {
     pub directories: BTreeSet<Bytes>,
     /// All directories of the prefix at this revision.
     pub tree: TreeEntries,
+    /// Whether each later revision that was examined is an undo.
+    undos: BTreeMap<i64, bool>,
 }
 
 impl Reverted {
@@ -58,6 +61,7 @@ impl Reverted {
             keys,
             directories,
             tree,
+            undos: BTreeMap::new(),
         };
         Ok((reverted, before))
     }
@@ -77,9 +81,29 @@ impl Reverted {
         next.any(|key| key.starts_with(directory))
     }
 
-    /// Whether a key that the revision has changed is still as it has left it. As in git, only the
-    /// contents count. So several revisions can be reverted, the newest first.
+    /// Asks whether an undo has written a present key, if [`Self::has_left`] depends on that.
+    pub(super) async fn examine(&mut self, client: &Client, present: &KeyValue) -> Result<()> {
+        let later = present.mod_revision;
+        if later != self.revision
+            && self.has_left_contents(&present.key, Some(present))
+            && !self.undos.contains_key(&later)
+        {
+            let origins = read_origins(client, [later]).await?.unwrap_or_default();
+            let cause = origins.get(&later).map(|origin| origin.cause());
+            self.undos.insert(later, cause == Some(Cause::Undo));
+        }
+        Ok(())
+    }
+
+    /// Whether a key that the revision has changed is still as it has left it, or an undo has put
+    /// it back so. Thus several revisions can be reverted, the newest first.
     pub(super) fn has_left(&self, key: &Bytes, present: Option<&KeyValue>) -> bool {
+        let is_own =
+            |revision| revision == self.revision || self.undos.get(&revision) == Some(&true);
+        self.has_left_contents(key, present) && present.is_none_or(|kv| is_own(kv.mod_revision))
+    }
+
+    fn has_left_contents(&self, key: &Bytes, present: Option<&KeyValue>) -> bool {
         let left = self.find(key).filter(|kv| kv.version != 0);
         left.map(|kv| (&kv.value, kv.lease)) == present.map(|kv| (&kv.value, kv.lease))
     }
