@@ -162,7 +162,7 @@ async fn events_after(client: &Client, number: u64) -> Result<ListEventsResponse
     list_events(client, number).await?.ok_or_else(|| {
         CliError::new(Kind::Unsupported, "this server records no events").hint(
             "Events are recorded neither by etcd, nor by Quorate 0.1, nor in etcd mode before \
-             `quorate migrate finish`.",
+             `quorate migrate finish`. A proxy with --namespace does not pass them on.",
         )
     })
 }

@@ -222,6 +222,6 @@ pub(crate) fn local_text(millis: Millis) -> String {
 fn no_times() -> CliError {
     CliError::new(Kind::Unsupported, "the times of the revisions are unknown").hint(
         "Give a revision. Times are recorded neither by etcd, nor in etcd mode, nor before \
-         `quorate upgrade finish`.",
+         `quorate upgrade finish`. A restore keeps them only with --keep-revision.",
     )
 }
