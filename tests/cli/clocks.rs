@@ -174,3 +174,29 @@ async fn compaction_survives_a_restart_and_ignores_a_jump() {
         "young history is compacted"
     );
 }
+
+#[tokio::test]
+async fn quiet_period_after_a_correction_does_not_bring_the_wrong_clock_back() {
+    let (cluster, clocks) = start(1).await;
+    let member = &cluster.members[0];
+    clocks[0].shift(35);
+    write(member).await;
+    clocks[0].shift(0);
+    let (revision, time) = timed_write(member).await;
+
+    let index = async || {
+        cluster
+            .clients()
+            .await
+            .status()
+            .await
+            .unwrap()
+            .raft_applied_index
+    };
+    let before = index().await;
+    wait_until("the idle time is recorded", async || index().await > before).await;
+    // For the state machine, this is like a long downtime.
+    clocks[0].shift(3600);
+    write(member).await;
+    assert_eq!(times(member, vec![revision]).await, [time]);
+}
