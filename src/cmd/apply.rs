@@ -12,8 +12,11 @@ use bytes::Bytes;
 use console::{Color, style};
 use quorate_client::gotext::parse_duration;
 use quorate_core::config::parse_url;
+use quorate_proto::MemberKind;
 use quorate_tools::{
     apply::{ApplyError, Change, Difference, Plan, Prune, Reader, State, export},
+    cluster::{status::StatusCollector, view::MemberView},
+    membership::{Goal, NewMember},
     reason::Reason,
 };
 
@@ -212,10 +215,35 @@ impl Args {
             step.run(&mut client).await.map_err(failed)?;
         }
         for goal in plan.members {
-            client = Box::pin(member::reach(client, goal, self.timeout)).await?;
+            let new = goal.new_member().cloned();
+            let reached = Box::pin(member::reach(client.clone(), goal, self.timeout)).await;
+            if let Some(new) = new.filter(|new| reached.is_err() && new.kind == MemberKind::Witness)
+            {
+                Box::pin(self.remove_if_unstarted(&client, &new)).await?;
+            }
+            client = reached?;
         }
         if let Some(step) = plan.preference {
             step.run(&mut client).await.map_err(failed)?;
+        }
+        Ok(())
+    }
+
+    /// A witness counts for the quorum from its addition on, so one that never starts must go.
+    async fn remove_if_unstarted(
+        &self,
+        client: &Client,
+        witness: &NewMember,
+    ) -> Result<(), CliError> {
+        let view = StatusCollector::new(client.clone()).fetch(true).await?.view;
+        let is_added = |it: &&MemberView| it.peer_urls == witness.peer_urls && !it.is_started();
+        if let Some(added) = view.members.iter().find(is_added) {
+            let goal = Goal::Remove {
+                id: added.id,
+                even_if_quorum_is_lost: false,
+            };
+            member::reach(client.clone(), goal, self.timeout).await?;
+            note("The witness has not started, so it was removed again.");
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use super::file_flag;
 use crate::common::{
     Cluster,
     command::{output, quorate, stdout},
-    wait_for,
+    wait_for, wait_until,
 };
 
 #[tokio::test]
@@ -51,4 +51,29 @@ async fn member_is_added_in_two_runs_and_then_replaces_the_first() {
     assert_eq!(changes.len(), 3);
     let check = ["apply", &file, "--prune", "--dry-run"];
     assert_eq!(stdout(&mut quorate(&new_endpoints, &check)).await, "");
+}
+
+#[tokio::test]
+async fn witness_that_does_not_start_is_removed_again() {
+    let cluster = Cluster::stable(3, &[]).await;
+    let endpoints = cluster.endpoints();
+    let run = |args: &[&str]| quorate(&endpoints, &[args, &["--command-timeout=1m"]].concat());
+    stdout(&mut run(&["status", "--wait=100s"])).await;
+    let exported = stdout(&mut run(&["apply", "--export"])).await;
+    let url = cluster.extra_member("far").peer_url();
+    let line = format!("  far: {{peer_urls: ['{url}'], kind: witness}}\n# end");
+    let file = file_flag(&cluster, &exported.replace("# end", &line));
+
+    // The cluster refuses a new member until its members have been connected long enough.
+    wait_until("the witness is added and removed", async || {
+        let waited = output(&mut run(&["apply", &file, "--timeout=3s"])).await;
+        assert_eq!(waited.status.code(), Some(1));
+        let notes = String::from_utf8(waited.stderr).unwrap();
+        notes.contains("so it was removed again")
+    })
+    .await;
+    assert_eq!(
+        stdout(&mut run(&["member", "list"])).await.lines().count(),
+        3
+    );
 }
