@@ -39,7 +39,7 @@ pub(super) fn read(settings: &Settings) -> Result<Option<InitialUsers>, ConfigEr
 
 /// Reads the file, and refuses what a starting member cannot do.
 fn read_state(path: &Path, has_certificates: bool) -> Result<State, ApplyError> {
-    let mut reader = Reader::new(|name| env::var_os(name));
+    let mut reader = Reader::for_initial_users(|name| env::var_os(name));
     reader.add_path(path)?;
     let state = reader.finish();
     if let Some(place) = state.beyond_access() {

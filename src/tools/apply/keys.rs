@@ -65,14 +65,14 @@ async fn puts(client: &Client, state: &State) -> Result<Vec<KeyChange>> {
     let present: Vec<_> = reads.buffered(READS_AT_ONCE).try_concat().await?;
     let mut changes = Vec::new();
     for ((key, stated), found) in state.keys.items.iter().zip(present) {
-        if found.as_ref().is_some_and(|found| found.expires) {
+        if found.expires {
             return Err(stated.place.refused(format_args!(
-                "{} has a lease or a TTL, so a program may own it; delete the key first, or remove \
-                 it from the file",
+                "{} has a lease or a TTL, or its directory has a TTL, so a program may own it; \
+                 delete that first, or remove the key from the file",
                 quote(key)
             )));
         }
-        let old = found.map(|found| found.kv);
+        let old = Some(found.kv).filter(|kv| kv.version != 0);
         if old.as_ref().map(|kv| &kv.value) != Some(&stated.value) {
             let (key, new) = (key.clone(), Some(stated.value.clone()));
             changes.push(KeyChange { key, old, new });
@@ -116,11 +116,16 @@ async fn deletes(
     Ok(permanent.map(delete).collect())
 }
 
-async fn read_exactly(client: &Client, keys: &[Bytes]) -> Result<Vec<Option<Found>>, Error> {
+/// A missing key has the version 0. It would expire too if its directory does.
+async fn read_exactly(client: &Client, keys: &[Bytes]) -> Result<Vec<Found>, Error> {
     let present = read_keys(client, keys, 0).await?;
-    let existing = present.iter().flatten().map(|kv| kv.key.clone()).collect();
-    let tree = TreeEntries::of_keys(client, existing, 0).await?;
-    let found = present.into_iter().map(|kv| Some(Found::new(kv?, &tree)));
+    let tree = TreeEntries::of_keys(client, keys.to_vec(), 0).await?;
+    let missing = |key: &Bytes| KeyValue {
+        key: key.clone(),
+        ..KeyValue::default()
+    };
+    let all = keys.iter().zip(present);
+    let found = all.map(|(key, kv)| Found::new(kv.unwrap_or_else(|| missing(key)), &tree));
     Ok(found.collect())
 }
 

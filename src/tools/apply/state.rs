@@ -49,6 +49,8 @@ pub struct User {
     /// Without one, a user keeps its password, and a new user has none.
     pub password: Option<String>,
     pub roles: BTreeSet<String>,
+    /// Whether the role of its name stands for its own permissions.
+    pub has_own_role: bool,
 }
 
 /// The permissions of a role.

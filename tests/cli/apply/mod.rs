@@ -7,6 +7,7 @@ mod members;
 use std::{collections::BTreeSet, fs, path::Path};
 
 use bytes::Bytes;
+use http_body_util::Empty;
 use quorate_client::{Client, Error, Options, call};
 use quorate_proto::etcdserverpb::{
     AuthRoleGetRequest, AuthUserGetRequest, AuthUserListRequest, StatusRequest,
@@ -17,6 +18,8 @@ use crate::common::{
     Cluster, DEADLINE,
     certificate_users::World,
     command::{output, quorate, stdout},
+    http,
+    remedies::refused_step,
 };
 
 fn client(cluster: &Cluster) -> Client {
@@ -101,6 +104,19 @@ async fn key_that_changes_after_the_plan_is_kept() {
         assert!(matches!(execute(plan).await, Err(Error::Conflict(_))));
         assert_eq!(client.get(key).await.unwrap().unwrap().value, "theirs");
     }
+}
+
+#[tokio::test]
+async fn new_key_in_a_directory_with_a_ttl_is_refused() {
+    let cluster = Cluster::single().await;
+    let request = ::http::Request::put("/v2/keys/app?dir=true&ttl=900");
+    let request = request.body(Empty::<Bytes>::new()).unwrap();
+    let created = http::send(&cluster.members[0].endpoint(), request).await;
+    assert_eq!(created.status(), 201);
+
+    let file = file_flag(&cluster, "keys: {/app/: {colour: blue}}");
+    refused_step(&cluster, &["apply", &file], "its directory has a TTL").await;
+    assert_eq!(client(&cluster).get("/app/colour").await.unwrap(), None);
 }
 
 #[tokio::test]

@@ -57,6 +57,7 @@ impl Comparison<'_> {
         }
         for (name, user) in &self.state.users.items {
             self.check_roles_exist(user, &surplus_roles)?;
+            self.check_own_role_is_free(name, user)?;
             self.change_user(name, user, &mut steps, report)?;
         }
         // This follows the changes of the users, because it revokes the role from all of them.
@@ -140,6 +141,24 @@ impl Comparison<'_> {
             if role != ROOT && !stays && !self.state.roles.items.contains_key(role) {
                 let reason = format!("the role {role} would not exist; add it to the part roles");
                 return Err(user.place.invalid(reason));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses to give a user's own permissions to users that the file does not mention.
+    fn check_own_role_is_free(&self, name: &str, user: &Stated<User>) -> Result<()> {
+        let wanted = self.state.roles.items.get(name).map(|role| &role.value);
+        if !user.value.has_own_role || self.present.roles.get(name) == wanted {
+            return Ok(());
+        }
+        for (other, roles) in &self.present.users {
+            let stays = self.prune == Prune::No || self.is_protected(other);
+            if stays && roles.contains(name) && !self.state.users.items.contains_key(other) {
+                return Err(user.place.refused(format_args!(
+                    "the user {other} has the role {name}, and would get these permissions too; \
+                     list that user, or state them in the part roles"
+                )));
             }
         }
         Ok(())

@@ -31,6 +31,26 @@ fn compare(text: &str, is_enabled: bool, caller: Caller, check: Password) -> Res
 }
 
 #[test]
+fn own_permissions_do_not_reach_an_unlisted_user() {
+    let state = read("users: {ops: {write_all: true}}").unwrap();
+    let present = Access {
+        users: [("intern".to_owned(), ["ops".to_owned()].into())].into(),
+        roles: [("ops".to_owned(), Default::default())].into(),
+        ..Access::default()
+    };
+    let comparison = Comparison {
+        state: &state,
+        present: &present,
+        passwords: [].into(),
+        caller: Caller::Password("root".into()),
+        prune: Prune::No,
+    };
+    let steps = comparison.steps(state.access().unwrap(), &mut Report::default());
+    let error = steps.err().unwrap().to_string();
+    assert!(error.contains("intern has the role ops"), "{error}");
+}
+
+#[test]
 fn root_and_the_caller_are_neither_pruned_nor_demoted() {
     for text in ["users: {}", "users: {root: {roles: []}, admin: {}}"] {
         for caller in [Caller::Password, Caller::Certificate] {

@@ -26,6 +26,7 @@ use std::{
 
 use parts::Documents;
 use quorate_net::text;
+use users::Form;
 pub(super) use values::FILE_BYTES_MAX;
 use values::{Sources, Variables, read_limited};
 
@@ -50,6 +51,13 @@ impl Reader {
             documents: Documents::default(),
             variables,
         }
+    }
+
+    /// Like [`Self::new`], for `--initial-users-file`. It accepts blank users and fields.
+    pub fn for_initial_users(variables: fn(&str) -> Option<OsString>) -> Self {
+        let mut reader = Self::new(variables);
+        reader.documents.form_of_users = Form::Initial;
+        reader
     }
 
     /// Reads a file, or the YAML files in a folder. Hidden files and subfolders are left out.

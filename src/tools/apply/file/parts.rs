@@ -26,6 +26,8 @@ const SUBJECT_BYTES_MAX: usize = 256;
 #[derive(Default)]
 pub(super) struct Documents {
     pub state: State,
+    /// The form of a document that has only users.
+    pub form_of_users: Form,
     key_bytes: usize,
 }
 
@@ -35,7 +37,7 @@ impl Documents {
         if parts.iter().any(|(name, _)| name.text().ok() == Some(ROOT)) {
             self.set_auth(&document.place, true)?;
             self.state.users.name_at(&document.place);
-            return add_users(&mut self.state, document, Form::Short, sources);
+            return add_users(&mut self.state, document, self.form_of_users, sources);
         }
         for (name, part) in parts {
             self.add_part(name, part, sources)?;

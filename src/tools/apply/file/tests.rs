@@ -64,6 +64,9 @@ fn mistakes_name_their_line() {
         ("", "f:1: the file is empty"),
         ("# nothing\n---\n", "f:1: the file is empty"),
         ("auth: true\nusers:\nroles: {}", "f:2: a value is missing"),
+        ("users:\nroot: {password: r}", "f:1: a value is missing"),
+        ("root: {}\nshop:\n  write:", "f:3: a value is missing"),
+        ("root:", "f:1: a value is missing"),
         ("auth: no", "f:1: expected true or false"),
         ("auth: true\n---\nauth: false", "f:3: this contradicts f:1"),
         ("\nuser: {}", "f:2: expected auth, users"),
@@ -140,8 +143,11 @@ fn no_cut_of_a_marked_file_is_accepted() {
 
 #[test]
 fn file_of_only_users_turns_authentication_on() {
-    let text = "root:\nann: {password: {env: SET}, read: , write: [/a/], read_all: true}\nbob: {}";
-    let state = read(text).unwrap();
+    let text = "root:\nann: {password: secret, read: , write: [/a/], read_all: true}\nbob: {}";
+    let mut reader = Reader::for_initial_users(|_| None);
+    let here = Path::new("");
+    reader.add_stream(here, here, text.as_bytes()).unwrap();
+    let state = reader.finish();
     assert_eq!(state.password_of("ann"), Some("secret"));
     assert_eq!(state.roles.items["ann"].value.permissions().len(), 2);
     for (name, user) in &state.users.items {

@@ -26,12 +26,15 @@ const ROLE_FIELDS: &[&str] = USER_FIELDS.split_at(2).1;
 const ROOT_IS_FIXED: &str = "root may do everything, so it takes no permissions; remove them";
 
 /// How a file states its users.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Form {
     /// In the part `users`.
     Full,
-    /// The file has only users. Each gets a role of its name, and a field may be left blank.
+    /// The file has only users. Each gets a role of its name.
+    #[default]
     Short,
+    /// Like `Short`, and a user or field may be left blank. Elsewhere that is the sign of a cut file.
+    Initial,
 }
 
 pub(super) fn add_users(
@@ -48,10 +51,11 @@ pub(super) fn add_users(
                 return Err(place.invalid(ROOT_IS_FIXED));
             }
             own_role = None;
-        } else if form == Form::Short {
+        } else if form != Form::Full {
             own_role.get_or_insert_default();
         }
-        if name == ROOT || own_role.is_some() {
+        user.has_own_role = own_role.is_some();
+        if name == ROOT || user.has_own_role {
             user.roles.insert(name.to_owned());
         }
         state.users.add("user", name.to_owned(), place, user)?;
@@ -77,9 +81,9 @@ pub(super) fn add_roles(state: &mut State, roles: &Node) -> Result<()> {
 /// Returns a user, and its own permissions if it has a field for them.
 fn read_user(node: &Node, form: Form, sources: Sources<'_>) -> Result<(User, Option<Grants>)> {
     let fields = match form {
-        Form::Short if node.is_null() => return Ok((User::default(), None)),
-        Form::Short => node.fields(&USER_FIELDS)?.without_nulls(),
-        Form::Full => node.fields(&USER_FIELDS)?,
+        Form::Initial if node.is_null() => return Ok((User::default(), None)),
+        Form::Initial => node.fields(&USER_FIELDS)?.without_nulls(),
+        Form::Full | Form::Short => node.fields(&USER_FIELDS)?,
     };
     let mut user = User::default();
     if let Some(password) = fields.get("password") {
