@@ -10,7 +10,7 @@ use std::{
 
 use bytes::Bytes;
 use console::{Color, style};
-use quorate_client::gotext::parse_duration;
+use quorate_client::{Client, gotext::parse_duration};
 use quorate_core::config::parse_url;
 use quorate_proto::MemberKind;
 use quorate_tools::{
