@@ -6,7 +6,7 @@
 use quorate_config::AutoCompaction;
 use quorate_state::{history::time::STEP_MILLIS_MAX, membership::Feature};
 
-use super::{handle::ServerHandle, rounds::Rounds};
+use super::{handle::ServerHandle, notices::entry_would_need_witness, rounds::Rounds};
 
 /// After this time without an entry, the next round records the time.
 const IDLE_MILLIS_MAX: u64 = STEP_MILLIS_MAX / 3;
@@ -18,6 +18,7 @@ pub async fn record_idle_time(server: &ServerHandle, rounds: Rounds) {
         let is_idle = server.cluster_millis().abs_diff(last_millis) >= IDLE_MILLIS_MAX;
         if is_idle
             && needs_time(server)
+            && !entry_would_need_witness(server)
             && let Err(error) = server.propose_without_effect().await
         {
             tracing::debug!(%error, "cannot record the time");

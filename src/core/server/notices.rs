@@ -3,7 +3,12 @@
 //! An event needs an entry, so that all members have it with the same time. The empty entry of a new
 //! leader has neither a time nor a name.
 
-use quorate_proto::history::{EventKind, Requester};
+use std::time::{Duration, Instant};
+
+use quorate_proto::{
+    history::{EventKind, Requester},
+    is_witness,
+};
 use quorate_runtime::background::spawn_task;
 use quorate_state::{
     apply::{Change, Command},
@@ -19,16 +24,44 @@ use super::{
     rounds::Rounds,
 };
 
+/// A leader that has handed over for a planned stop has left after this time.
+const DEPARTURE_TIME: Duration = Duration::from_secs(3);
+
+/// The beginning of a term in which this member leads.
+struct Election {
+    term: u64,
+    at: Instant,
+    revision: i64,
+    is_announced: bool,
+}
+
 /// Announces each term in which this member leads, and before that the recovery of its cluster.
 pub async fn announce_leadership(server: &ServerHandle, rounds: Rounds) {
-    let mut announced_term = 0;
+    let mut election: Option<Election> = None;
     loop {
-        let term = server.progress.term();
-        if term != announced_term && is_current_leader(server) && announce(server, term).await {
-            announced_term = term;
+        if is_current_leader(server) {
+            let term = server.progress.term();
+            election.take_if(|election| election.term != term);
+            let election = election.get_or_insert_with(|| Election {
+                term,
+                at: server.clock.now(),
+                revision: server.state.store.current_revision(),
+                is_announced: false,
+            });
+            if !election.is_announced && may_announce(server, election) {
+                election.is_announced = announce(server, election).await;
+            }
         }
         rounds.wait().await;
     }
+}
+
+/// Whether an entry would make a member stale: the cluster has a witness, and a full voter is away.
+/// So entries that no client has asked for wait.
+pub(crate) fn entry_would_need_witness(server: &ServerHandle) -> bool {
+    let voters = server.voter_ids();
+    let is_away = |id: &u64| !is_witness(*id) && !server.is_connected_to(*id);
+    voters.iter().copied().any(is_witness) && voters.iter().any(is_away)
 }
 
 /// Records work that a client has requested of this member alone, such as a drain.
@@ -63,8 +96,16 @@ pub fn announce_maintenance(server: &ServerHandle, change: &Change, requester: R
     }));
 }
 
+/// Beside a witness, the notice must not be the entry that makes a stopped member stale.
+fn may_announce(server: &ServerHandle, election: &Election) -> bool {
+    let has_witness = server.voter_ids().into_iter().any(is_witness);
+    let has_writes = server.state.store.current_revision() > election.revision;
+    let is_settled = server.clock.now() - election.at >= DEPARTURE_TIME;
+    !has_witness || has_writes || (is_settled && !entry_would_need_witness(server))
+}
+
 /// Returns whether the term needs no further attempt.
-async fn announce(server: &ServerHandle, term: u64) -> bool {
+async fn announce(server: &ServerHandle, election: &Election) -> bool {
     {
         let members = server.state.members.read();
         if !members.has(Feature::History) {
@@ -77,8 +118,12 @@ async fn announce(server: &ServerHandle, term: u64) -> bool {
         events.unannounced_recovery().map(str::to_owned)
     };
     let recovery = recovery.map(|text| notice(EventKind::Recovery, text));
+    let detail = match (server.clock.now() - election.at).as_secs() {
+        0 | 1 => format!("term {}", election.term),
+        delay => format!("term {}, {delay} s earlier", election.term),
+    };
     let election = Change::of_member("elect", server.identity.member_id)
-        .detail(format!("term {term}"))
+        .detail(detail)
         .summary(&server.state.members.read());
     let election = notice(EventKind::Election, election);
     for command in recovery.into_iter().chain([election]) {
