@@ -113,6 +113,10 @@ async fn each_kind_of_source_answers_like_its_cluster_without_a_login() {
     output(&cluster, &format!("quorate put /app/late 1 {root}")).await;
     process.stop(&backup).await;
     let expected = read_all(&cluster, &root).await;
+    let origin = regex::Regex::new(r"\t[-\d]+T[:.\d]+Z\t(.*)\t127\.0\.0\.1\trequest").unwrap();
+    let without_origins = origin
+        .replace_all(&expected, "\tunknown\t$1\tunknown\tunknown")
+        .into_owned();
     let recipient = backup.recipient.as_ref().unwrap();
     for flags in [
         "etcd.db",
@@ -137,7 +141,13 @@ async fn each_kind_of_source_answers_like_its_cluster_without_a_login() {
         text(&data_dir.join("member/snap/db")),
     ] {
         let answers = read_all(&cluster, &format!("--source {source}")).await;
-        assert_eq!(answers, expected, "{source}");
+        let is_of_etcd = source.contains("etcd.db") || source.contains("secret.db");
+        let expected = if is_of_etcd {
+            &without_origins
+        } else {
+            &expected
+        };
+        assert_eq!(answers, *expected, "{source}");
     }
     assert!(before == (contents(&data_dir), contents(Path::new(&backup.url))));
 }
@@ -158,7 +168,7 @@ async fn writes_and_mistakes_are_refused_and_reach_no_cluster() {
             "echo 'if mod(a) = 2 then put a 2' | quorate shell --source s.db",
             only_read,
         ),
-        ("quorate get a --at '1h ago'", "no effect without --source"),
+        ("quorate get a --at-rev 1", "no effect without --source"),
         (
             "echo get a --at-rev 1 | quorate shell --source s.db",
             "without --source",

@@ -537,7 +537,7 @@ async fn mistakes_are_refused_before_any_work() {
             "needs a public key",
         ),
         ("run", &["--keep=0s"], "at least 1s"),
-        ("restore", &["--at=yesterday"], "expected a time"),
+        ("restore", &["--at=soon"], "expected a time"),
         ("restore", &["--prefix=a"], "--into-cluster"),
         ("restore", &["--into-cluster"], "--kubernetes-namespace"),
         ("restore", &["--dry-run"], "--kubernetes-namespace"),
