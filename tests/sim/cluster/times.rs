@@ -29,11 +29,15 @@ pub(super) struct TrueTimes {
     /// The incarnation of each machine's process, and when it was first seen.
     starts: BTreeMap<usize, (u64, Nanos)>,
     compact_revision: i64,
+    /// The machine whose clock goes wrong. A leader remembers the last report of each clock, so a
+    /// fault that moved to another machine would be two wrong clocks.
+    unreliable: Option<usize>,
 }
 
 impl Cluster {
-    pub(super) fn set_wall_clock(&mut self, at: usize) -> String {
+    pub(super) fn set_wall_clock(&mut self, mut at: usize) -> String {
         let jump = if self.plan.checks_times {
+            at = *self.times.unreliable.get_or_insert(at);
             self.correct_wall_clocks();
             let hours = self.fault_random.pick(&[0, 3, -3, 90_000, -90_000]);
             hours * HOUR_MILLIS

@@ -14,6 +14,7 @@ use rand::{RngExt, SeedableRng, rngs::StdRng};
 use super::{Origins, Stamp, block::REVISIONS_PER_BLOCK, requester};
 use crate::{
     apply::{Applier, Command, LeaseExpiry, Proposal, Reads, SharedState},
+    membership::{Feature, FormatChange},
     mvcc::{Flush, RevisionRaise, hash_state},
 };
 
@@ -27,7 +28,13 @@ struct World {
 
 impl World {
     fn new() -> Self {
-        Self::open(Arc::new(MemoryStore::default()))
+        let mut world = Self::open(Arc::new(MemoryStore::default()));
+        let change = FormatChange {
+            format: Feature::History.format(),
+            members: Vec::new(),
+        };
+        world.apply(Command::Format(change), None);
+        world
     }
 
     fn open(disk: Arc<dyn Durable>) -> Self {
