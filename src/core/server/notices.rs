@@ -31,7 +31,8 @@ const DEPARTURE_TIME: Duration = Duration::from_secs(3);
 struct Election {
     term: u64,
     at: Instant,
-    revision: i64,
+    /// The revision at which a full voter was first seen to be away.
+    away_revision: Option<i64>,
     is_announced: bool,
 }
 
@@ -45,7 +46,7 @@ pub async fn announce_leadership(server: &ServerHandle, rounds: Rounds) {
             let election = election.get_or_insert_with(|| Election {
                 term,
                 at: server.clock.now(),
-                revision: server.state.store.current_revision(),
+                away_revision: None,
                 is_announced: false,
             });
             if !election.is_announced && may_announce(server, election) {
@@ -97,11 +98,15 @@ pub fn announce_maintenance(server: &ServerHandle, change: &Change, requester: R
 }
 
 /// Beside a witness, the notice must not be the entry that makes a stopped member stale.
-fn may_announce(server: &ServerHandle, election: &Election) -> bool {
+fn may_announce(server: &ServerHandle, election: &mut Election) -> bool {
+    if entry_would_need_witness(server) {
+        // After a write, that member is stale anyway.
+        let current = server.state.store.current_revision();
+        return current > *election.away_revision.get_or_insert(current);
+    }
+    election.away_revision = None;
     let has_witness = server.voter_ids().into_iter().any(is_witness);
-    let has_writes = server.state.store.current_revision() > election.revision;
-    let is_settled = server.clock.now() - election.at >= DEPARTURE_TIME;
-    !has_witness || has_writes || (is_settled && !entry_would_need_witness(server))
+    !has_witness || server.clock.now() - election.at >= DEPARTURE_TIME
 }
 
 /// Returns whether the term needs no further attempt.
