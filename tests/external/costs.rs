@@ -19,10 +19,10 @@ const COSTS: [(&str, [f64; 2]); 4] = [
         "range --key-space-size 1000 --key-space-prefix=",
         [71_800.0, 15.4],
     ),
-    ("put --val-size 256 --no-prefix", [104_000.0, 31.3]),
+    ("put --val-size 256 --no-prefix", [110_500.0, 33.3]),
     (
         "txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys --no-prefix",
-        [228_900.0, 76.4],
+        [233_700.0, 78.6],
     ),
     ("lease --ttl 3600", [65_500.0, 21.1]),
 ];

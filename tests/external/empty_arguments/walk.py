@@ -27,7 +27,7 @@ DEADLINE_SECONDS = 120
 READ_SECONDS = 2
 
 READERS = {"bench range", "client leases", "client locks", "diff", "du", "export", "find", "get",
-           "ls", "top", "tree", "watch"}
+           "log", "ls", "top", "tree", "watch"}
 # The second argument of these commands is a value.
 TAKE_VALUE = {"cas", "elect", "put"}
 MAY_BE_EMPTY = {"--advertise-client-url", "--from-wal-dir", "--if-value", "--wal-dir"}
