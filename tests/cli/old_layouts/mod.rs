@@ -171,12 +171,13 @@ async fn older_layouts_are_refused_and_restored_from_a_snapshot() {
     }
 }
 
-/// `tests/external/upgrades/` takes that way.
+/// Release 0.1.0 runs on such a directory, and keeps its layout until a defragmentation.
 #[tokio::test]
-async fn refusal_of_layout_9_names_the_release_that_converts_it() {
-    let mut cluster = with_killed_directory(&Path::new(FIXTURES).join("9"));
-    let error = refusal_without_change(&mut cluster.members[0]).await;
-    assert!(error.contains("0.1.0 (commit f0e917de)"), "{error}");
+async fn killed_directory_of_layout_9_is_converted() {
+    let fixture = Path::new(FIXTURES).join("9");
+    let mut cluster = with_killed_directory(&fixture);
+    cluster.members[0].restart().await;
+    fixtures::check_answers(&fixture, &cluster.members[0]);
 }
 
 /// The directories have only an identity, in the place where their layout had it.

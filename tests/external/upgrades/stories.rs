@@ -79,7 +79,7 @@ async fn script_of_the_manual_upgrades_and_rolls_back() {
 
 /// The remedy in the refusal of that layout.
 #[tokio::test]
-async fn previous_release_converts_layout_9() {
+async fn layout_9_opens_after_the_previous_release_has_used_it() {
     let fixture = Path::new(FIXTURES).join("9");
     let mut cluster = with_killed_directory(&fixture);
     switch_all(&mut cluster, &previous_release().await).await;

@@ -19,13 +19,13 @@ use quorate_storage::{
     wal::{LogSettings, SegmentLog},
 };
 
-use super::{engine_log, rules};
+use super::{ENGINE_LAYOUT, engine_log, rules};
 use crate::{
     error::{OfflineError, io_at},
     support::{
         data_paths::DataPaths,
         disk_space,
-        own_files::{check_origin, log_lost},
+        own_files::{check_origin, log_lost, scan_log},
     },
 };
 
@@ -48,9 +48,12 @@ pub(super) fn write(from: &DataPaths, old: &StoredIdentity, to: &Path) -> Result
     check_origin(from, state.read()?.as_ref())?;
     let applied = read_applied(state.read()?.as_ref())?;
 
-    let mut rest = read_log(from, &applied)?;
+    let mut rest = read_log(from, old, &applied)?;
     rules::raise_formats(&mut rest.entries);
-    rules::check_same_effects(state, &rest.entries)?;
+    if old.layout == ENGINE_LAYOUT {
+        rules::check_same_effects(Arc::clone(&state) as _, &rest.entries)?;
+    }
+    drop(state);
 
     let owner = LogOwner::new(old.cluster_id, old.member_id);
     write_log(&dir, owner, &rest)?;
@@ -116,18 +119,29 @@ fn check_usable(root: &Path) -> Result<(), DataDirError> {
 }
 
 /// Returns the part of the log after the applied index, as the write that makes a new log of it.
-fn read_log(from: &DataPaths, applied: &AppliedState) -> Result<LogWrite, OfflineError> {
+fn read_log(
+    from: &DataPaths,
+    old: &StoredIdentity,
+    applied: &AppliedState,
+) -> Result<LogWrite, OfflineError> {
     let folder = folder_of_log(from)?;
-    if log_files(&folder)?.is_empty() {
+    let log: Box<dyn LogStore> = if log_files(&folder)?.is_empty() {
         return Err(log_lost(from).into());
-    }
-    let log = engine_log::read(&folder, applied.index)?;
+    } else if old.layout == ENGINE_LAYOUT {
+        Box::new(engine_log::read(&folder, applied.index)?)
+    } else {
+        let paths = DataPaths {
+            data_dir: from.data_dir.clone(),
+            wal_dir: Some(folder),
+        };
+        Box::new(scan_log(&paths, Some(old))?.open(applied.point())?)
+    };
     let found = log.state()?;
     if found.last.index == 0 && found.hard_state.term == 0 && applied.index > 0 {
         return Err(log_lost(from).into());
     }
 
-    let state = recovered_state(&log, applied)?;
+    let state = recovered_state(log.as_ref(), applied)?;
     let entries = if state.last.index > applied.index {
         log.entries(applied.index + 1, state.last.index + 1, u64::MAX)?
     } else {

@@ -43,10 +43,14 @@ pub(super) fn remove_staging_dir(root: &Path) -> Result<(), OfflineError> {
     }
 }
 
+/// Converts the directory of a witness. It has no state and no log, so only the number changes.
+pub(super) fn convert_witness(root: &Path, old: StoredIdentity) -> Result<(), OfflineError> {
+    set_layout(root, old, LAYOUT)
+}
+
 /// Gives up the old files. The copy must be complete and synced.
 pub(super) fn begin(root: &Path, old: StoredIdentity) -> Result<(), OfflineError> {
-    let layout = EXCHANGING;
-    Ok(write_identity(root, &StoredIdentity { layout, ..old })?)
+    set_layout(root, old, EXCHANGING)
 }
 
 /// Puts the copy in place if the exchange has begun, and removes it.
@@ -66,6 +70,10 @@ pub(super) fn finish(paths: &DataPaths) -> Result<(), OfflineError> {
         tracing::info!(layout = LAYOUT, "converted the data directory");
     }
     remove_staging_dir(root)
+}
+
+fn set_layout(root: &Path, old: StoredIdentity, layout: u32) -> Result<(), OfflineError> {
+    Ok(write_identity(root, &StoredIdentity { layout, ..old })?)
 }
 
 fn replace_log(paths: &DataPaths, own: &StoredIdentity) -> Result<(), OfflineError> {

@@ -1,11 +1,11 @@
-//! Converts data of layout 8, which builds before 0.1.0 have written. No other module knows what it
-//! looks like.
+//! Converts data of the layouts 8 and 9, which builds before 0.1.0 have written. No other module
+//! knows what they look like.
 //!
-//! | part | layout 8 | result |
-//! |---|---|---|
-//! | log | files of `raft-engine` ([`engine_log`]) | the entries after the applied index |
-//! | state file | two trees of records | three trees |
-//! | format of the cluster | 5 | that of 0.1.0, so that it can run the member too |
+//! | part | layout 8 | layout 9 | result |
+//! |---|---|---|---|
+//! | log | files of `raft-engine` ([`engine_log`]) | as today | the entries after the applied index |
+//! | state file | two trees of records | the same | three trees |
+//! | format of the cluster | 5 | 6 to 12 | that of 0.1.0, so that it can run the member too |
 //!
 //! Each member converts its own directory, whatever it has applied. The state keeps its applied
 //! index, and the log keeps the term, the vote and all later entries. So Raft sees an ordinary
@@ -25,7 +25,7 @@ use std::{fs::File, path::Path};
 use quorate_state::membership::Membership;
 use quorate_storage::{
     backend::{BackendError, Durable, Lmdb},
-    data_dir::{StoredIdentity, lock_if_present, read_any_identity},
+    data_dir::{DataDirError, StoredIdentity, is_of_witness, lock_if_present, read_any_identity},
     directory_lock::DirectoryLock,
 };
 use tempfile::TempDir;
@@ -36,10 +36,10 @@ use crate::{
     support::data_paths::DataPaths,
 };
 
-/// The layout that is converted.
-const OLD_LAYOUT: u32 = 8;
-/// A commit of Quorate that reads it.
-const OLD_COMMIT: &str = "7a36b9fb";
+/// The layout whose log was written by `raft-engine`.
+const ENGINE_LAYOUT: u32 = 8;
+/// The layouts that are converted, each with a commit of Quorate that reads it.
+const LAYOUTS: [(u32, &str); 2] = [(ENGINE_LAYOUT, "7a36b9fb"), (9, "f0e917de")];
 
 /// Returns whether [`convert`] has work in a data directory.
 pub fn needs_conversion(root: &Path) -> bool {
@@ -61,6 +61,9 @@ pub fn convert(paths: &DataPaths) -> Result<(), OfflineError> {
 
     if let Some(old) = old_identity(root) {
         tracing::info!(layout = old.layout, "converting the data directory");
+        if is_of_witness(root) {
+            return exchange::convert_witness(root, old);
+        }
         exchange::remove_staging_dir(root)?;
         if let Err(error) = copy::write(paths, &old, &exchange::staging_dir(root)) {
             exchange::remove_staging_dir(root)?;
@@ -78,7 +81,7 @@ pub(crate) struct TemporaryCopy {
     pub lock: Option<DirectoryLock>,
 }
 
-/// Converts a copy of a directory. Returns `None` unless it has the old layout.
+/// Converts a copy of a directory. Returns `None` unless it has one of the old layouts.
 pub(crate) fn temporary_copy(paths: &DataPaths) -> Result<Option<TemporaryCopy>, OfflineError> {
     let root = &paths.data_dir;
     if old_identity(root).is_none() {
@@ -89,6 +92,10 @@ pub(crate) fn temporary_copy(paths: &DataPaths) -> Result<Option<TemporaryCopy>,
     let Some(old) = old_identity(root) else {
         return Ok(None);
     };
+    if is_of_witness(root) {
+        let path = root.display().to_string();
+        return Err(DataDirError::Witness { path }.into());
+    }
     let folder = tempfile::tempdir().map_err(OfflineError::Scratch)?;
     copy::write(paths, &old, folder.path()).map_err(|error| not_converted(root, &old, error))?;
     Ok(Some(TemporaryCopy { folder, lock }))
@@ -109,11 +116,16 @@ pub(crate) fn open_state_file(path: &Path) -> Result<Lmdb, OfflineError> {
     }
 }
 
-/// Returns the identity of a directory that has [`OLD_LAYOUT`]. Whatever opens any other
+/// Returns the identity of a directory that has one of the [`LAYOUTS`]. Whatever opens any other
 /// directory reports its errors.
 fn old_identity(root: &Path) -> Option<StoredIdentity> {
     let identity = read_any_identity(root).ok()??;
-    (identity.layout == OLD_LAYOUT).then_some(identity)
+    commit_for(identity.layout).map(|_| identity)
+}
+
+fn commit_for(layout: u32) -> Option<&'static str> {
+    let found = LAYOUTS.iter().find(|(known, _)| *known == layout);
+    found.map(|(_, commit)| *commit)
 }
 
 fn not_converted(root: &Path, old: &StoredIdentity, error: OfflineError) -> OfflineError {
@@ -121,6 +133,6 @@ fn not_converted(root: &Path, old: &StoredIdentity, error: OfflineError) -> Offl
         path: root.display().to_string(),
         layout: old.layout,
         reason: error.to_string(),
-        commit: OLD_COMMIT,
+        commit: commit_for(old.layout).expect("only these layouts are converted"),
     }
 }
