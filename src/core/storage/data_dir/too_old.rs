@@ -9,11 +9,6 @@ pub(super) fn remedy(layout: u32) -> String {
         1..=3 => ("53c63525", " wait until one logs \"raised the format\","),
         4..=6 => ("53c63525", ""),
         7 => ("af4e4de6", ""),
-        9 => {
-            return "nothing was changed. Start all members once with release 0.1.0 (commit \
-                f0e917de), which converts it, and wait until one logs \"raised the format\""
-                .into();
-        }
         _ => {
             return "start its member once, which converts it even without a quorum, and repeat \
                 this command"
