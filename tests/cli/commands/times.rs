@@ -120,8 +120,8 @@ async fn ended_burst_names_its_busiest_author_only_to_root() {
         let keys = fields(&cluster, &last, &["key"]).await;
         assert_eq!(keys, ["/app/jobs/19", "/app/jobs/20"]);
     }
-    let nobody = format!("{root} log --author ali");
-    assert_reports(&cluster, &nobody, &["! No change matches"]).await;
+    let unknown = format!("{root} log --author ali");
+    assert_reports(&cluster, &unknown, &["! No change matches"]).await;
 
     let own = format!("{alice} log --prefix /app/ -n 1");
     assert_reports(&cluster, &own, &["Z\tx\thidden\trequest"]).await;
