@@ -12,7 +12,7 @@ use std::{
 
 use quorate_storage::{
     backend::Lmdb,
-    data_dir::{LAYOUT, paths::state_file, read_identity},
+    data_dir::{PREVIOUS_LAYOUT, paths::state_file, read_identity},
 };
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
@@ -95,7 +95,7 @@ async fn check_whole_cluster(cluster: &mut Cluster) {
     for member in &mut cluster.members {
         member.kill();
         let identity = read_identity(&member.data_dir).unwrap().unwrap();
-        assert_eq!(identity.layout, LAYOUT);
+        assert_eq!(identity.layout, PREVIOUS_LAYOUT);
         member.start();
     }
     cluster.all_ready().await.unwrap();

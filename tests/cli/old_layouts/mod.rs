@@ -10,6 +10,7 @@ use std::{
 };
 
 use http_body_util::BodyExt;
+use quorate_storage::data_dir::{StoredIdentity, read_identity, write_identity};
 
 use crate::common::{
     Member,
@@ -19,6 +20,7 @@ use crate::common::{
     migration::text,
     old_layouts::{FIXTURES, ask, check_answers, check_keys, unpack, with_directories},
     remedies::{advised, refusal, refused_step},
+    sites::Sites,
 };
 
 /// Returns the contents of all files below a folder.
@@ -178,6 +180,22 @@ async fn killed_directory_of_layout_9_is_converted() {
     let mut cluster = with_killed_directory(&fixture);
     cluster.members[0].restart().await;
     fixtures::check_answers(&fixture, &cluster.members[0]);
+}
+
+#[tokio::test]
+async fn witness_of_layout_9_is_converted() {
+    let mut sites = Sites::start(2, "--witness").await;
+    let witness = &mut sites.remote;
+    witness.kill();
+    let identity = read_identity(&witness.data_dir).unwrap().unwrap();
+    let old = StoredIdentity {
+        layout: 9,
+        ..identity.clone()
+    };
+    write_identity(&witness.data_dir, &old).unwrap();
+    sites.restart([2]).await;
+    let converted = read_identity(&sites.remote.data_dir).unwrap();
+    assert_eq!(converted, Some(identity));
 }
 
 /// The directories have only an identity, in the place where their layout had it.

@@ -14,7 +14,7 @@ use std::{
 use quorate_raft::LogFault;
 use quorate_storage::{
     data_dir::{
-        DataDirError, LAYOUT, StoredIdentity, link_or_copy,
+        DataDirError, PREVIOUS_LAYOUT, StoredIdentity, link_or_copy,
         paths::{LogPaths, log_dir, log_files, state_dir, state_file},
         read_any_identity, read_identity, remove_files, remove_log, sync_dir, write_identity,
     },
@@ -45,7 +45,7 @@ pub(super) fn remove_staging_dir(root: &Path) -> Result<(), OfflineError> {
 
 /// Converts the directory of a witness. It has no state and no log, so only the number changes.
 pub(super) fn convert_witness(root: &Path, old: StoredIdentity) -> Result<(), OfflineError> {
-    set_layout(root, old, LAYOUT)
+    set_layout(root, old, PREVIOUS_LAYOUT)
 }
 
 /// Gives up the old files. The copy must be complete and synced.
@@ -67,7 +67,7 @@ pub(super) fn finish(paths: &DataPaths) -> Result<(), OfflineError> {
         link_or_copy(&state_file(&staging), &state_file(root))?;
         sync_dir(&state_dir(root))?;
         write_identity(root, &converted)?;
-        tracing::info!(layout = LAYOUT, "converted the data directory");
+        tracing::info!(layout = converted.layout, "converted the data directory");
     }
     remove_staging_dir(root)
 }

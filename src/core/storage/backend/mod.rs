@@ -34,7 +34,10 @@ mod pages;
 mod state;
 pub mod table;
 
-pub(crate) use self::{lmdb::Removal, pages::commits::repeat_last_commit};
+pub(crate) use self::{
+    lmdb::Removal,
+    pages::{commits::repeat_last_commit, has_late_tables},
+};
 pub use compression::{
     Compressor, append_record_crc, unpack_record, unpack_record_to, unpacked_len,
 };

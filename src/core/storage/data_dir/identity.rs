@@ -12,7 +12,9 @@ use super::{
 
 /// Version of the files in a data directory. Raise it whenever their meaning changes, and keep
 /// reading those of all releases (`docs/compatibility.md`).
-pub const LAYOUT: u32 = 10;
+pub const LAYOUT: u32 = 11;
+/// The layout of 0.1.0. A directory keeps it until its state gets a table that 0.1.0 lacks.
+pub const PREVIOUS_LAYOUT: u32 = 10;
 /// The last layout whose files were outside the folder `member`.
 const LAYOUT_WITHOUT_FOLDER: u32 = 4;
 
@@ -176,7 +178,7 @@ pub fn read_identity(root: &Path) -> Result<Option<StoredIdentity>> {
             found,
             known: LAYOUT,
         }),
-        Some(StoredIdentity { layout: found, .. }) if found < LAYOUT => {
+        Some(StoredIdentity { layout: found, .. }) if found < PREVIOUS_LAYOUT => {
             Err(DataDirError::Older { path, found })
         }
         identity => Ok(identity),
@@ -206,6 +208,17 @@ pub fn write_identity(root: &Path, identity: &StoredIdentity) -> Result<()> {
     replace_file(&member_dir(root), IDENTITY, &bytes)
 }
 
+/// Gives the directory the layout [`LAYOUT`], if it has an identity.
+pub(super) fn raise_layout(root: &Path) -> Result<()> {
+    match read_identity(root)? {
+        Some(mut identity) if identity.layout < LAYOUT => {
+            identity.layout = LAYOUT;
+            write_identity(root, &identity)
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Parses the identity file at `path`, and verifies its checksum.
 pub(super) fn parse_identity(path: &Path, bytes: &[u8]) -> Result<StoredIdentity> {
     let unknown = |reason: String| DataDirError::Identity {
@@ -218,7 +231,9 @@ pub(super) fn parse_identity(path: &Path, bytes: &[u8]) -> Result<StoredIdentity
         Some(checksum) if checksum != identity.checksum() => {
             Err(unknown("its checksum is wrong".into()))
         }
-        None if identity.layout == LAYOUT => Err(unknown("it has no checksum".into())),
+        None if (PREVIOUS_LAYOUT..=LAYOUT).contains(&identity.layout) => {
+            Err(unknown("it has no checksum".into()))
+        }
         _ => Ok(identity),
     }
 }

@@ -17,8 +17,8 @@ use super::{
     error::{DataDirError, Result},
     files::{files_with_extension, io_error, make_dir, private_file, remove_file, sync_dir},
     identity::{
-        LAYOUT, LogOwner, StoredIdentity, check_layout, is_unfinished, is_used, read_identity,
-        write_identity,
+        LAYOUT, LogOwner, PREVIOUS_LAYOUT, StoredIdentity, check_layout, is_unfinished, is_used,
+        raise_layout, read_identity, write_identity,
     },
     paths::{
         DIRECTORIES, IDENTITY, LOCK, LogPaths, kept_etcd_files, log_dir, log_files, member_dir,
@@ -26,7 +26,7 @@ use super::{
     },
 };
 use crate::{
-    backend::{Lmdb, Removal, repeat_last_commit},
+    backend::{Lmdb, Removal, has_late_tables, repeat_last_commit},
     directory_lock::DirectoryLock,
     disk_space::{Disk, DiskSpace},
 };
@@ -138,8 +138,13 @@ impl DataDir {
     /// # Errors
     /// [`DataDirError::Io`] if the file cannot be written or synced.
     pub fn set_identity(&self, owner: LogOwner, name: &str) -> Result<()> {
+        let is_new_layout = has_late_tables(&state_file(&self.root))?;
         let identity = StoredIdentity {
-            layout: LAYOUT,
+            layout: if is_new_layout {
+                LAYOUT
+            } else {
+                PREVIOUS_LAYOUT
+            },
             cluster_id: owner.cluster_id,
             member_id: owner.member_id,
             name: name.to_owned(),
@@ -196,8 +201,15 @@ impl DataDir {
         }
         let path = stored_state_file(&self.root)?;
         let state = Lmdb::open(&path)?;
+        Ok(self.track_state(path, state))
+    }
+
+    /// Follows the name of an open state file, and lets the layout follow its tables.
+    fn track_state(&self, path: PathBuf, state: Lmdb) -> Arc<Lmdb> {
+        let root = self.root.clone();
+        state.before_late_tables(move || raise_layout(&root).map_err(io::Error::other));
         self.opened_states.lock().insert(path, state.removal());
-        Ok(Arc::new(state))
+        Arc::new(state)
     }
 
     /// Creates an empty state. It gets its name when it is on disk, so a crash leaves no incomplete
@@ -216,9 +228,7 @@ impl DataDir {
         if let Some(lock) = &self.lock {
             state.hold(lock);
         }
-        let mut opened = self.opened_states.lock();
-        opened.insert(path.to_owned(), state.removal());
-        Arc::new(state)
+        self.track_state(path.to_owned(), state)
     }
 
     /// Returns the path for a new state file.
@@ -242,6 +252,9 @@ impl DataDir {
             });
         }
         repeat_last_commit(path)?;
+        if has_late_tables(path)? {
+            raise_layout(&self.root)?;
+        }
         let in_use = state_file(&self.root);
         fs::rename(path, &in_use).map_err(io_error(path))?;
         sync_dir(&self.states())?;

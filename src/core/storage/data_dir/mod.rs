@@ -50,8 +50,8 @@ pub use self::{
     error::DataDirError,
     files::sync_dir,
     identity::{
-        LAYOUT, LogOwner, StoredIdentity, check_layout, check_owner, is_unfinished, is_used,
-        read_any_identity, read_identity, write_identity,
+        LAYOUT, LogOwner, PREVIOUS_LAYOUT, StoredIdentity, check_layout, check_owner,
+        is_unfinished, is_used, read_any_identity, read_identity, write_identity,
     },
     locked::{DataDir, lock_if_present},
     moves::{link_or_copy, remove_files, remove_log},

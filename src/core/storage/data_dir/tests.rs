@@ -8,7 +8,7 @@ use super::{
     unchanged::{DamagedDir, ReadOnlyDir},
     *,
 };
-use crate::backend::Lmdb;
+use crate::backend::{Durable, Lmdb, Table};
 
 #[test]
 fn any_part_of_an_old_layout_is_refused_and_left_unchanged() {
@@ -225,4 +225,41 @@ fn interrupted_setting_aside_leaves_one_log() {
         fs::read(dir.log().directory.join("1.raftlog")).unwrap(),
         b"entries"
     );
+}
+
+/// Regression: 0.1.0 called a directory with the new tables damaged, and advised a repair.
+#[test]
+fn layout_is_raised_whichever_way_the_state_gets_a_new_table() {
+    let put = |state: &Lmdb, table| state.commit(&mut |batch| batch.put(table, b"k", b"v"));
+    let layout = |dir: &DataDir| dir.identity().unwrap().unwrap().layout;
+    for way in ["commit", "commit to a copy", "snapshot", "restore"] {
+        let root = tempfile::tempdir().unwrap();
+        let dir = DataDir::open(root.path(), None).unwrap();
+        let state = dir.open_state().unwrap();
+        if way == "restore" {
+            put(&state, Table::Event).unwrap();
+        }
+        dir.set_identity(LogOwner::new(1, 2), "m").unwrap();
+        if way != "restore" {
+            put(&state, Table::User).unwrap();
+            assert_eq!(layout(&dir), PREVIOUS_LAYOUT, "{way}");
+        }
+
+        let path = dir.new_state_path();
+        match way {
+            "commit" => put(&state, Table::Origin).unwrap(),
+            "commit to a copy" => {
+                let copy = dir.adopt_state(&path, Lmdb::open(&path).unwrap());
+                dir.install_state(&path).unwrap();
+                assert_eq!(layout(&dir), PREVIOUS_LAYOUT);
+                put(&copy, Table::Origin).unwrap();
+            }
+            "snapshot" => {
+                put(&Lmdb::open(&path).unwrap(), Table::Event).unwrap();
+                dir.install_state(&path).unwrap();
+            }
+            _ => {}
+        }
+        assert_eq!(layout(&dir), LAYOUT, "{way}");
+    }
 }

@@ -1,8 +1,11 @@
 //! An open LMDB file: what its read transactions, its commits and the packing of records share.
 
-use std::sync::{
-    Arc, OnceLock, Weak,
-    atomic::{AtomicBool, AtomicUsize, Ordering},
+use std::{
+    io,
+    sync::{
+        Arc, OnceLock, Weak,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
 };
 
 use arc_swap::ArcSwap;
@@ -33,6 +36,8 @@ pub(super) struct Environment {
     pub readers: Arc<Readers>,
     /// Locked during each write transaction.
     pub writing: Mutex<()>,
+    /// Runs before the commit that creates the trees of [`Table::LATE`].
+    pub before_late_trees: OnceLock<Box<dyn Fn() -> io::Result<()> + Send + Sync>>,
 }
 
 impl Environment {
@@ -53,6 +58,11 @@ impl Environment {
             .map_err(fault(&self.file.place, "write"))?;
         let (result, created) = fill(&mut txn)
             .and_then(|(result, first_rows)| {
+                if !first_rows.is_empty()
+                    && let Some(prepare) = self.before_late_trees.get()
+                {
+                    prepare().map_err(|error| fault(&self.file.place, "commit")(error.into()))?;
+                }
                 commit(&self.env, txn, &first_rows)
                     .map(|created| (result, created))
                     .map_err(fault(&self.file.place, "commit"))

@@ -31,7 +31,7 @@ mod sound_tests;
 mod trees;
 mod write;
 
-use std::{fs::File, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
+use std::{fs::File, io, os::unix::fs::OpenOptionsExt, path::Path, sync::Arc};
 
 use heed::{Env, EnvFlags, EnvOpenOptions, WithoutTls};
 use parking_lot::Mutex;
@@ -86,6 +86,15 @@ impl Lmdb {
             .file
             .directory_lock
             .get_or_init(|| Arc::clone(lock));
+    }
+
+    /// Sets what must succeed before the file gets the tables of [`Table::LATE`].
+    pub(crate) fn before_late_tables(
+        &self,
+        prepare: impl Fn() -> io::Result<()> + Send + Sync + 'static,
+    ) {
+        let hook = &self.environment.before_late_trees;
+        hook.get_or_init(|| Box::new(prepare));
     }
 
     /// Returns the means to report that this file has lost its name.
@@ -183,6 +192,7 @@ impl Lmdb {
             readers: Arc::new(Readers::new(&env, found.late())),
             file: Arc::new(file),
             writing: Mutex::default(),
+            before_late_trees: Default::default(),
             env,
         };
         Ok(Self {
@@ -253,7 +263,7 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
         let opened = unsafe { options.open(path) };
         match opened {
             Err(heed::Error::Io(error))
-                if error.kind() == std::io::ErrorKind::OutOfMemory && map_bytes > MAP_BYTES_MIN =>
+                if error.kind() == io::ErrorKind::OutOfMemory && map_bytes > MAP_BYTES_MIN =>
             {
                 // The next attempt asks for three quarters, rounded down to whole units.
                 map_bytes = (map_bytes / 4 * 3 / MAP_BYTES_MIN).max(1) * MAP_BYTES_MIN;
@@ -422,7 +432,7 @@ impl Durable for Lmdb {
             .map_err(|error| page_error(error, &self.environment.file.place))
     }
 
-    fn preload(&self) -> std::io::Result<Option<Preload>> {
+    fn preload(&self) -> io::Result<Option<Preload>> {
         let file = &self.environment.file;
         let handle = file.handle.file.try_clone()?;
         Ok(Some(Preload::new(handle, Arc::clone(&file.is_preloading))))

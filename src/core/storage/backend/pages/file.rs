@@ -5,7 +5,7 @@ use std::{fs::File, io, os::unix::fs::FileExt, path::Path};
 use super::{
     layout::{
         BIG_VALUE, MAGIC, MetaPage, PAGE_HEAD, PAGE_SIZES, Result, TreeHeader, damage, newest,
-        number,
+        number, page_error,
     },
     walk::{RowAt, Walk, free_pages, read_at},
 };
@@ -40,6 +40,21 @@ pub(crate) fn check(path: &Path, extent: CheckExtent) -> Result<()> {
 /// Like [`check`], with [`CheckExtent::AllBranches`]. Drops `guard` when it has read the meta pages.
 pub(crate) fn check_in_use<G>(file: &File, guard: G) -> Result<()> {
     check_file(file, CheckExtent::AllBranches, guard)
+}
+
+/// Whether a file has the tables of [`Table::LATE`]. A missing file has none.
+pub(crate) fn has_late_tables(path: &Path) -> crate::backend::Result<bool> {
+    let find = |file: File| {
+        let metas = read_meta_pages(&file)?;
+        let head = newest(&metas)?;
+        let tables = walk_of(&file, head, CheckExtent::Start)?.tables(&head.trees)?;
+        Ok(tables.iter().any(|(name, _)| name == Table::LATE[0].name()))
+    };
+    let found = match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        file => file.map_err(Into::into).and_then(find),
+    };
+    found.map_err(|error| page_error(error, &path.display().to_string()))
 }
 
 /// Whether either of a file's first two pages is a meta page of LMDB.
@@ -87,12 +102,8 @@ pub(super) fn read_meta_page(file: &File, page: u64, page_bytes: usize) -> Resul
     MetaPage::read(&bytes, page)
 }
 
-/// Like [`check`], for any commit. Returns the stored value of its row `applied`, if it has one.
-pub(super) fn check_commit(
-    file: &File,
-    head: &MetaPage,
-    extent: CheckExtent,
-) -> Result<Option<Vec<u8>>> {
+/// Begins a walk through one commit.
+fn walk_of<'a>(file: &'a File, head: &MetaPage, extent: CheckExtent) -> Result<Walk<'a>> {
     let length = file.metadata()?.len();
     let page_bytes = head.page_bytes;
     let pages = usize::try_from(head.last_page)
@@ -116,6 +127,17 @@ pub(super) fn check_commit(
     };
     walk.take(0)?;
     walk.take(1)?;
+    Ok(walk)
+}
+
+/// Like [`check`], for any commit. Returns the stored value of its row `applied`, if it has one.
+pub(super) fn check_commit(
+    file: &File,
+    head: &MetaPage,
+    extent: CheckExtent,
+) -> Result<Option<Vec<u8>>> {
+    let length = file.metadata()?.len();
+    let mut walk = walk_of(file, head, extent)?;
     let trees = walk.tables(&head.trees)?;
     let reads_leaves = extent == CheckExtent::AllPages || length <= LEAVES_BYTES_MAX;
     let reads_branches = extent != CheckExtent::Start || length <= BRANCHES_AT_START_BYTES_MAX;
@@ -138,7 +160,8 @@ pub(super) fn check_commit(
         free_pages(row, &mut free)
     })?;
     // LMDB would extend the file to the counted size. It leaves only free pages unwritten.
-    if pages.saturating_sub(held) > free.len() {
+    let (pages, held) = (walk.pages, walk.used.len());
+    if pages - held > free.len() {
         return damage(format!(
             "its meta page counts {pages} pages, but it has {held}"
         ));

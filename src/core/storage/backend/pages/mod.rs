@@ -43,6 +43,7 @@ pub(super) mod salvage;
 mod walk;
 
 pub(super) use branch::{Border, LeafFinder};
+pub(crate) use file::has_late_tables;
 pub use file::{CheckExtent, is_state_file};
 pub(super) use file::{check, check_in_use};
 pub(super) use gaps::surplus_leaves;
