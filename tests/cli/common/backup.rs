@@ -9,12 +9,12 @@ use std::{
 
 use age::secrecy::ExposeSecret;
 use quorate_core::offline::etcd_files::{FileHash, hash_kv};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
-use super::{command, environment::cluster_dir, migration::text, wait_for, wait_until};
+use super::{command, environment::cluster_dir, migration::text, signals, wait_for, wait_until};
 
 /// Flags of `backup run` with which it deletes objects within seconds.
 pub const QUICK_PRUNES: &[&str] = &["--keep=2s", "--shorten", "--snapshot-every=1s"];
@@ -242,11 +242,7 @@ impl Process {
     }
 
     pub fn signal(&self, signal: Signal) {
-        kill_process(
-            Pid::from_raw(self.child.id().unwrap() as i32).unwrap(),
-            signal,
-        )
-        .unwrap();
+        signals::send(self.child.id().expect("it still runs"), signal);
     }
 
     /// Stops it with SIGTERM, after it has saved a restore point from now on.

@@ -2,14 +2,14 @@
 
 use std::process::{Output, Stdio};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines},
     process::{Child, ChildStdout, Command},
     time::timeout,
 };
 
-use super::{Cluster, DEADLINE, Member, wait_for};
+use super::{Cluster, DEADLINE, Member, signals, wait_for};
 
 /// Builds a `quorate etcdctl` command, without environment variables that configure it.
 pub fn etcdctl(endpoints: &[String], args: &[&str]) -> Command {
@@ -103,12 +103,7 @@ impl Running {
 
     /// Sends a signal.
     pub fn signal(&self, signal: Signal) {
-        let id = self
-            .child
-            .id()
-            .and_then(|id| i32::try_from(id).ok())
-            .and_then(Pid::from_raw);
-        kill_process(id.expect("it still runs"), signal).expect("it can be signalled");
+        signals::send(self.child.id().expect("it still runs"), signal);
     }
 
     /// Waits until the command exits. Returns its remaining lines and its exit code.

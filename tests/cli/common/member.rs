@@ -9,9 +9,9 @@ use std::{
     thread,
 };
 
-use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
+use rustix::process::Signal;
 
-use super::{blocking, wait::wait_for};
+use super::{blocking, signals, wait::wait_for};
 
 /// The log lines of a member and of a witness that have published themselves.
 const READY: [&str; 2] = [
@@ -327,13 +327,6 @@ impl Member {
     /// Suspends the process until [`Member::resume`].
     pub fn pause(&mut self) {
         self.signal(Signal::STOP);
-        // Threads of the process keep running until one of them has taken the signal.
-        let pid = Pid::from_child(self.child.as_ref().expect("the member runs"));
-        waitid(
-            WaitId::Pid(pid),
-            WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT,
-        )
-        .expect("a child can be waited for");
         self.paused = true;
     }
 
@@ -407,12 +400,7 @@ impl Member {
     }
 
     pub fn signal(&self, signal: Signal) {
-        let pid = i32::try_from(self.pid())
-            .ok()
-            .and_then(Pid::from_raw)
-            .expect("a process id is positive");
-        kill_process(pid, signal)
-            .unwrap_or_else(|error| panic!("cannot signal {}: {error}", self.name));
+        signals::send(self.pid(), signal);
     }
 }
 

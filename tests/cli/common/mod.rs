@@ -10,6 +10,7 @@
 //! | `connect` | gRPC clients for one member |
 //! | `calls` | sends the requests of the reference models |
 //! | `ports` | free loopback ports |
+//! | `signals` | stops and ends processes |
 //! | `wait` | polling, and the deadline of all waits |
 //! | `environment` | variables, temporary directories, and the limits of open files and core dumps |
 //! | `command`, `backup`, `blocking`, `shell`, `proxy`, `doctor` | commands as processes |
@@ -54,6 +55,7 @@ mod ports;
 pub mod proxy;
 pub mod remedies;
 pub mod shell;
+mod signals;
 pub mod sites;
 pub mod storage;
 mod store_watch;

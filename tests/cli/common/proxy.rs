@@ -2,14 +2,14 @@
 
 use std::fs;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use tempfile::NamedTempFile;
 use tokio::process::{Child, Command};
 
 use super::{
     Clients,
     command::{output, quorate},
-    free_ports, wait_until,
+    free_ports, signals, wait_until,
 };
 
 /// A running proxy. Dropping it kills the process.
@@ -56,9 +56,7 @@ pub async fn refusal(kind: &str, flags: &[&str]) -> String {
 
 impl Proxy {
     pub fn signal(&self, signal: Signal) {
-        let id = self.child.id().expect("the proxy runs");
-        let pid = Pid::from_raw(id.cast_signed()).expect("it is not 0");
-        kill_process(pid, signal).unwrap();
+        signals::send(self.child.id().expect("it still runs"), signal);
     }
 
     pub async fn start(command: &mut Command) -> Self {

@@ -40,11 +40,22 @@ async fn give_up_puts(channel: &Channel) {
     assert!(timeout(PATIENCE, join_all(puts)).await.is_err());
 }
 
-/// Makes a write that follows all earlier frames of its connection. Returns its revision.
-async fn write(channel: &Channel) -> i64 {
+/// Makes a write that follows all earlier frames of its connection.
+async fn write(channel: &Channel) {
     let mut kv = KvClient::new(channel.clone());
-    let written = retry("a put", async || kv.put(put_request("new")).await.ok()).await;
-    written.into_inner().header.unwrap().revision
+    retry("a put", async || kv.put(put_request("new")).await.ok()).await;
+}
+
+/// A write that is repeated may count twice, so the revision would prove nothing.
+async fn assert_no_old_put_is_applied(channel: &Channel) {
+    write(channel).await;
+    let old = RangeRequest {
+        key: "old".into(),
+        ..RangeRequest::default()
+    };
+    let mut kv = KvClient::new(channel.clone());
+    let found = retry("a get", async || kv.range(old.clone()).await.ok()).await;
+    assert_eq!(found.into_inner().count, 0);
 }
 
 /// Freezes a member while these connections to it give up their puts.
@@ -56,14 +67,7 @@ async fn assert_puts_are_dropped(member: &mut Member, channels: &[Channel]) {
     join_all(channels.iter().map(give_up_puts)).await;
     member.resume();
     for channel in channels {
-        // A write that is repeated may count twice, so the revision would prove nothing.
-        write(channel).await;
-        let old = RangeRequest {
-            key: "old".into(),
-            ..RangeRequest::default()
-        };
-        let found = KvClient::new(channel.clone()).range(old).await.unwrap();
-        assert_eq!(found.into_inner().count, 0);
+        assert_no_old_put_is_applied(channel).await;
     }
 }
 
@@ -152,10 +156,10 @@ async fn cancelled_puts_are_dropped_behind_a_proxy_and_in_it() {
             assert_puts_are_dropped(&mut cluster.members[0], &channels).await;
         }
 
-        let before = write(&channels[0]).await;
+        write(&channels[0]).await;
         proxy.signal(Signal::STOP);
         give_up_puts(&channels[0]).await;
         proxy.signal(Signal::CONT);
-        assert_eq!(write(&channels[0]).await, before + 1, "{kind}");
+        assert_no_old_put_is_applied(&channels[0]).await;
     }
 }
