@@ -113,6 +113,8 @@ pub(crate) async fn reach(
     let mut guided = GuidedChange::new(output, collector, goal, options, deadline);
     guided.prints_notes = true;
     guided.complete(first).await?;
+    // This leads the client away from a member that was just removed.
+    first_status(&mut guided.collector, Some(timeout)).await?;
     Ok(guided.collector.client().clone())
 }
 

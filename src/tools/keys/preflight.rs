@@ -7,7 +7,7 @@
 //! | refusal | how it is found |
 //! |---|---|
 //! | a missing permission, an alarm | the server checks both branches of a transaction, so the writes are sent in the branch that does not run |
-//! | a key that is too large | the same, with the size of the largest value |
+//! | a key that is too large | the same, with the size of the largest request |
 //! | a prefix quota | the changes of the keys are added to its usage, which must fit after each transaction |
 //! | a full store | the keys and values are compressed, which gives about the least space that they can take |
 
@@ -33,16 +33,13 @@ use tonic::Code;
 
 use super::{parts::Parts, write::Write};
 
-/// A put alone is smaller than one in a transaction by less than this.
-const TRANSACTION_BYTES: usize = 32;
-
 /// A check in progress. It changes no key.
 pub struct Preflight<'c> {
     client: &'c Client,
     quotas: Vec<Usage>,
     /// The size of the value that each key below a quota has so far, or `None` if it is absent.
     sizes: HashMap<Bytes, Option<usize>>,
-    largest: Option<PutRequest>,
+    largest: Write,
     /// The space that the store has left, if the server reports it, and the least that the writes take.
     free_bytes: Option<u64>,
     needed_bytes: u64,
@@ -88,7 +85,7 @@ impl<'c> Preflight<'c> {
             client,
             quotas,
             sizes: HashMap::new(),
-            largest: None,
+            largest: Write::default(),
             free_bytes: free_bytes(client).await?,
             needed_bytes: 0,
         })
@@ -112,13 +109,17 @@ impl<'c> Preflight<'c> {
     }
 
     async fn add_transaction(&mut self, writes: &[Write]) -> Result<(), Error> {
+        let largest = writes.iter().chain([&self.largest]);
+        self.largest = largest
+            .max_by_key(|it| it.bytes())
+            .cloned()
+            .unwrap_or_default();
         let mut without_values = Vec::new();
         let mut changes = Vec::new();
         let mut data = Vec::new();
         for operation in writes.iter().flat_map(Write::operations) {
             match operation {
                 Request::RequestPut(put) => {
-                    self.keep_if_largest(put);
                     data.extend_from_slice(&put.key);
                     data.extend_from_slice(&put.value);
                     without_values.push(with_value(put, Bytes::new()));
@@ -158,18 +159,29 @@ impl<'c> Preflight<'c> {
                 human_bytes(free)
             )));
         }
-        let Some(put @ PutRequest { key, value, .. }) = &self.largest else {
+        self.check_largest().await
+    }
+
+    /// Sends a put whose request has the size of the largest one.
+    async fn check_largest(&self) -> Result<(), Error> {
+        let puts = self.largest.operations().iter().filter_map(|it| match it {
+            Request::RequestPut(put) => Some(put),
+            _ => None,
+        });
+        let Some(put @ PutRequest { key, value, .. }) = puts.max_by_key(|it| it.value.len()) else {
             return Ok(());
         };
-        let filler = vec![0; value.len().saturating_sub(TRANSACTION_BYTES)];
+        let overhead =
+            without_effect(&[with_value(put, value.clone())]).encoded_len() - value.len();
+        let filler = vec![0; self.largest.request_bytes().saturating_sub(overhead)];
         match self
             .send_without_effect(&[with_value(put, filler.into())])
             .await
         {
             Err(Error::Status(status)) if rpc_error::is_too_large(&status) => {
                 Err(Error::Conflict(format!(
-                    "the value of {} has {} bytes, which is above --max-request-bytes of the \
-                     server or of this command; nothing was changed",
+                    "the value of {} has {} bytes, so its request is above --max-request-bytes of \
+                     the server or of this command; nothing was changed",
                     quote(key),
                     value.len()
                 )))
@@ -178,22 +190,9 @@ impl<'c> Preflight<'c> {
         }
     }
 
-    fn keep_if_largest(&mut self, put: &PutRequest) {
-        if put.encoded_len() > self.largest.as_ref().map_or(0, Message::encoded_len) {
-            self.largest = Some(put.clone());
-        }
-    }
-
-    /// Lets the server check operations. A transaction without conditions never runs its branch
-    /// for a failure.
+    /// Lets the server check operations.
     async fn send_without_effect(&self, operations: &[Request]) -> Result<(), Error> {
-        let failure = operations.iter().map(|operation| RequestOp {
-            request: Some(operation.clone()),
-        });
-        let request = TxnRequest {
-            failure: failure.collect(),
-            ..TxnRequest::default()
-        };
+        let request = without_effect(operations);
         Box::pin(call!(self.client, Idempotent, kv.txn(request))).await?;
         Ok(())
     }
@@ -300,4 +299,15 @@ fn with_value(put: &PutRequest, value: Bytes) -> Request {
         value,
         ..put.clone()
     })
+}
+
+/// A transaction without conditions never runs its branch for a failure.
+fn without_effect(operations: &[Request]) -> TxnRequest {
+    let failure = operations.iter().map(|operation| RequestOp {
+        request: Some(operation.clone()),
+    });
+    TxnRequest {
+        failure: failure.collect(),
+        ..TxnRequest::default()
+    }
 }

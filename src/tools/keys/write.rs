@@ -96,6 +96,16 @@ impl Write {
         &self.operations
     }
 
+    /// Returns the size of the request that [`send`] makes for this write alone.
+    pub(super) fn request_bytes(&self) -> usize {
+        let txn = requests::conditional(self.conditions.clone(), self.operations.clone());
+        if !self.entries.is_empty() {
+            let (txn, entries) = (Some(txn), self.entries.clone());
+            return WriteTreeRequest { txn, entries }.encoded_len();
+        }
+        lone_put(&txn).map_or_else(|| txn.encoded_len(), Message::encoded_len)
+    }
+
     /// Returns the approximate number of bytes that the write adds to a request.
     pub fn bytes(&self) -> usize {
         let conditions = self.conditions.iter().map(Message::encoded_len);

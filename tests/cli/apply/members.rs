@@ -77,3 +77,25 @@ async fn witness_that_does_not_start_is_removed_again() {
         3
     );
 }
+
+#[tokio::test]
+async fn run_continues_after_it_has_pruned_its_only_endpoint() {
+    let cluster = Cluster::stable(3, &[]).await;
+    let mut text = format!(
+        "preferred_leaders: [{}]\nmembers:\n",
+        cluster.members[0].name
+    );
+    for member in &cluster.members[..2] {
+        text += &format!(
+            "  {}: {{peer_urls: ['{}']}}\n",
+            member.name,
+            member.peer_url()
+        );
+    }
+    let file = file_flag(&cluster, &text);
+    let endpoints = cluster.endpoints();
+    stdout(&mut quorate(&endpoints, &["status", "--wait=100s"])).await;
+    stdout(&mut quorate(&endpoints[2..], &["apply", &file, "--prune"])).await;
+    let check = ["apply", &file, "--prune", "--dry-run"];
+    assert_eq!(stdout(&mut quorate(&endpoints[..1], &check)).await, "");
+}

@@ -107,6 +107,34 @@ async fn key_that_changes_after_the_plan_is_kept() {
 }
 
 #[tokio::test]
+async fn value_at_the_size_limit_changes_all_or_nothing() {
+    let cluster = Cluster::start(1, &["--max-request-bytes=20000"]).await;
+    let client = client(&cluster);
+    let mut outcomes = BTreeSet::new();
+    for bytes in (19_900..20_000).step_by(5) {
+        let value = "v".repeat(bytes);
+        let text = format!("keys: {{/a: {bytes}, /b: {value}}}");
+        let file = file_flag(&cluster, &text);
+        let applied = output(&mut quorate(&cluster.endpoints(), &["apply", &file])).await;
+        let first = client.get("/a").await.unwrap().unwrap().value;
+        let is_changed = first == bytes.to_string();
+        assert_eq!(is_changed, applied.status.success(), "{bytes}");
+        outcomes.insert(is_changed);
+    }
+    assert_eq!(outcomes.len(), 2);
+}
+
+#[tokio::test]
+async fn only_a_name_can_be_a_merge() {
+    let cluster = Cluster::single().await;
+    let client = client(&cluster);
+    execute(plan(&client, "keys: {/a: <<}").await)
+        .await
+        .unwrap();
+    assert_eq!(client.get("/a").await.unwrap().unwrap().value, "<<");
+}
+
+#[tokio::test]
 async fn new_key_in_a_directory_with_a_ttl_is_refused() {
     let cluster = Cluster::single().await;
     let request = ::http::Request::put("/v2/keys/app?dir=true&ttl=900");

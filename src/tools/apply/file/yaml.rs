@@ -87,6 +87,17 @@ impl Tree<'_> {
         Place { file, line }
     }
 
+    /// Checks the event with the name of an entry.
+    fn refuse_merge(&self, at: usize) -> Result<()> {
+        let (event, line) = &self.events[at];
+        let is_merge = matches!(event.scalar(), Some(("<<", ScalarStyle::Plain { .. })));
+        if is_merge && event.tag().is_none() {
+            let reason = "merges with << are not supported; write the entries out";
+            return Err(self.place(*line).invalid(reason));
+        }
+        Ok(())
+    }
+
     /// Builds the node that begins with the event `at`, and moves `at` behind it.
     fn node(&self, at: &mut usize, depth: usize, bytes_left: &mut usize) -> Result<Node> {
         let (event, line) = &self.events[*at];
@@ -114,6 +125,10 @@ impl Tree<'_> {
             _ => {
                 let mut children = Vec::new();
                 while !is_end(&self.events[*at].0) {
+                    let is_mapping = matches!(event, Event::MappingStart { .. });
+                    if is_mapping && children.len().is_multiple_of(2) {
+                        self.refuse_merge(*at)?;
+                    }
                     children.push(self.node(at, depth + 1, bytes_left)?);
                 }
                 *at += 1;
@@ -135,9 +150,6 @@ fn scalar(text: &str, is_plain: bool, tag: Option<&Tag>, place: &Place) -> Resul
     let name = tag.map(|tag| tag.suffix_in_namespace(STANDARD_TAGS));
     match name.as_ref().map(Option::as_deref) {
         None if is_plain && matches!(text, "" | "~" | "null" | "Null" | "NULL") => Ok(Value::Null),
-        None if is_plain && text == "<<" => {
-            Err(place.invalid("merges with << are not supported; write the entries out"))
-        }
         None | Some(Some("str")) => Ok(Value::Text(text.to_owned())),
         Some(Some("binary")) => from_base64(text, place).map(Value::Binary),
         Some(_) => Err(place.invalid(UNKNOWN_TAG)),
