@@ -27,6 +27,9 @@ const GLOBAL_QUEUE_INTERVAL: u32 = 2;
 /// milliseconds.
 const CLIENT_EVENT_INTERVAL: u32 = 2;
 const EVENT_INTERVAL: u32 = 16;
+/// The blocking threads of a runtime for clients. They outnumber the turns for reads, so no other work waits
+/// for those. Without a limit, a burst leaves dozens of idle threads, each with its memory.
+const BLOCKING_THREADS_MAX: usize = 12;
 /// How long running blocking reads may take at the end.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
 
@@ -56,22 +59,29 @@ impl RuntimeThreads {
             .collect::<io::Result<_>>()?;
         Ok(Runtimes {
             clients,
-            peers: self.start("raft", EVENT_INTERVAL)?,
-            jobs: self.start("jobs", EVENT_INTERVAL)?,
+            peers: self.start(
+                "raft",
+                Builder::new_current_thread().event_interval(EVENT_INTERVAL),
+            )?,
+            jobs: self.start(
+                "jobs",
+                Builder::new_current_thread().event_interval(EVENT_INTERVAL),
+            )?,
         })
     }
 
     /// Starts one thread for the connections of clients.
     pub(super) fn start_for_clients(&mut self) -> io::Result<Handle> {
-        self.start("client", CLIENT_EVENT_INTERVAL)
+        let mut builder = Builder::new_current_thread();
+        builder.event_interval(CLIENT_EVENT_INTERVAL);
+        self.start("client", builder.max_blocking_threads(BLOCKING_THREADS_MAX))
     }
 
     /// Starts a thread with a single-threaded runtime, which runs until `self.stop` is cancelled.
-    fn start(&mut self, name: &str, event_interval: u32) -> io::Result<Handle> {
-        let runtime = Builder::new_current_thread()
+    fn start(&mut self, name: &str, builder: &mut Builder) -> io::Result<Handle> {
+        let runtime = builder
             .thread_name(name)
             .global_queue_interval(GLOBAL_QUEUE_INTERVAL)
-            .event_interval(event_interval)
             .enable_all()
             .build()?;
         let handle = runtime.handle().clone();

@@ -228,9 +228,8 @@ impl ApplyLoop {
             let batch = self.apply_batch(entries, committed)?;
             let last = &entries[batch.entries - 1];
             entries = &entries[batch.entries..];
-            let unflushed_bytes = batch.unflushed_bytes;
             self.publish(batch, last);
-            self.wait_for_flusher(unflushed_bytes);
+            self.wait_for_flusher();
         }
         *applying_since.lock() = None;
         Ok(())
@@ -323,9 +322,8 @@ impl ApplyLoop {
         self.flush
             .count_applied(&entries[..batch.entries], self.clock.now() - started);
 
-        batch.unflushed_bytes = generation.bytes();
         self.flush
-            .request_if_full(batch.unflushed_bytes, generation.len());
+            .request_if_full(generation.bytes(), generation.len());
         Ok(batch)
     }
 
@@ -456,9 +454,9 @@ impl ApplyLoop {
         self.shares.get(Share::Unflushed) / 2
     }
 
-    /// Waits for the flusher if the `bytes` of the active generation are too many.
-    fn wait_for_flusher(&self, bytes: usize) {
-        if bytes <= self.generation_bytes_max() {
+    /// Waits for the flusher if the changes in memory have used up their share.
+    fn wait_for_flusher(&self) {
+        if self.backend.has_room(self.generation_bytes_max()) {
             return;
         }
         self.flush.request_flush();
@@ -467,7 +465,8 @@ impl ApplyLoop {
                 .wait_for_room(self.generation_bytes_max(), FLUSHER_CHECK_INTERVAL)
         };
         if !has_room() {
-            tracing::warn!(overlay_bytes = bytes, "apply waits for the disk");
+            let overlay_bytes = self.backend.unflushed_bytes();
+            tracing::warn!(overlay_bytes, "apply waits for the disk");
             while !self.flush.is_stopped() && !has_room() {}
         }
     }
@@ -521,8 +520,6 @@ struct AppliedBatch {
     changes: Vec<RevisionChanges>,
     effects: Vec<Effect>,
     counts: AppliedCounts,
-    /// The size of the active generation afterwards.
-    unflushed_bytes: usize,
 }
 
 impl AppliedBatch {

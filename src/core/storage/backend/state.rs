@@ -92,13 +92,19 @@ impl Backend {
                 closed: None,
                 ..(*state).clone()
             }));
+            self.emptied.notify_all();
         }
     }
 
-    /// Waits until the active generation has at most `bytes_max` bytes, which takes a rotation.
-    /// Returns `false` if that did not happen within `limit`.
+    /// Whether the active generation has at most `bytes_max` bytes, and both have at most twice as
+    /// many. So only one large write at a time is beyond that.
+    pub fn has_room(&self, bytes_max: usize) -> bool {
+        self.state.load().active.bytes() <= bytes_max && self.unflushed_bytes() / 2 <= bytes_max
+    }
+
+    /// Waits for [`Self::has_room`]. Returns `false` if that did not happen within `limit`.
     pub fn wait_for_room(&self, bytes_max: usize, limit: Duration) -> bool {
-        let is_full = |(): &mut ()| self.state.load().active.bytes() > bytes_max;
+        let is_full = |(): &mut ()| !self.has_room(bytes_max);
         let waited = self
             .emptied
             .wait_while_for(&mut self.change.lock(), is_full, limit);

@@ -264,8 +264,21 @@ fn entries_that_a_failing_log_has_not_synced_are_not_flushed() {
 fn full_generation_has_room_only_after_a_rotation() {
     let world = World::new();
     world.apply([put(1, "a")]);
-    let has_room = || world.backend.wait_for_room(1, Duration::ZERO);
+    let bytes_max = world.backend.unflushed_bytes() - 1;
+    let has_room = || world.backend.wait_for_room(bytes_max, Duration::ZERO);
     assert!(!has_room());
     world.backend.rotate().unwrap();
+    assert!(has_room());
+}
+
+/// Regression: each of the two generations held a large write, and a small member was killed.
+#[test]
+fn write_above_the_whole_share_leaves_no_room_until_it_is_flushed() {
+    let world = World::new();
+    world.apply([put(1, "a")]);
+    let has_room = || world.backend.wait_for_room(1, Duration::ZERO);
+    let closed = world.backend.rotate().unwrap();
+    assert!(!has_room());
+    world.backend.discard(&closed);
     assert!(has_room());
 }
