@@ -62,6 +62,15 @@ pub enum Error {
          replaced; {0}"
     )]
     Ambiguous(String),
+    #[error(
+        "the clock of the backup process was at least {seconds} s behind the cluster's; by it, this \
+         time is revision {by_backup}, and by the cluster's {by_cluster}; choose a revision instead"
+    )]
+    ClocksDiffer {
+        seconds: i64,
+        by_backup: i64,
+        by_cluster: String,
+    },
     /// A restore point cannot be restored. `nearest` is a sentence that names one that can.
     #[error("{problem}; {nearest}")]
     Unreachable { problem: String, nearest: String },

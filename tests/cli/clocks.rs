@@ -9,7 +9,8 @@ use quorate_proto::{
 };
 
 use crate::common::{
-    Clients, Cluster, Member, ServerCommand, connect, shell::run, wait_for, wait_until,
+    Clients, Cluster, Member, ServerCommand, backup::Backup, connect, shell::run, wait_for,
+    wait_until,
 };
 
 const YEAR_SECS: i64 = 365 * 86_400;
@@ -199,4 +200,33 @@ async fn quiet_period_after_a_correction_does_not_bring_the_wrong_clock_back() {
     clocks[0].shift(3600);
     write(member).await;
     assert_eq!(times(member, vec![revision]).await, [time]);
+}
+
+/// Regression: the restore point had a later change, if the backup's clock was behind.
+#[tokio::test]
+async fn restore_point_has_no_change_that_the_cluster_dates_later() {
+    let (cluster, clocks) = start(1).await;
+    let member = &cluster.members[0];
+    let backup = Backup::local();
+    let process = backup.follow(&cluster.endpoints(), &[]).await;
+    let write_ahead = async |secs: u64| {
+        clocks[0].shift(secs.cast_signed());
+        let is_ahead = |(_, time): &(i64, u64)| *time > unix_millis() + secs * 500;
+        wait_for("a later time", async || {
+            Some(timed_write(member).await).filter(is_ahead)
+        })
+        .await
+    };
+    let (revision, made) = write_ahead(4).await;
+    wait_until("that time has come", async || unix_millis() > made).await;
+    let late = backup.reaches(write_ahead(1000).await.0).await;
+    process.stop(&backup).await;
+
+    let before = jiff::Timestamp::from_millisecond(made.cast_signed() - 1).unwrap();
+    let get = format!("quorate get k --source {} -o json", backup.url);
+    let printed = run(&cluster, &format!("{get} --at {before} 2>notes")).await;
+    let rows: Vec<serde_json::Value> = serde_json::from_str(&printed).unwrap();
+    assert!(rows[0]["mod_revision"].as_i64().unwrap() < revision);
+    let refusal = backup.snapshot(&["--at", &late]).await.unwrap_err();
+    assert!(refusal.contains("behind the cluster's"), "{refusal}");
 }

@@ -15,7 +15,7 @@ use quorate_storage::{
     bbolt::{Buckets, Database},
 };
 
-use crate::contents::temporary_state;
+use crate::{contents::temporary_state, names::Millis};
 
 /// Origins that are stored in one commit.
 const BATCH_ORIGINS: usize = 20_000;
@@ -30,6 +30,14 @@ pub(super) struct SavedHistory {
     pub expected: Option<Origins>,
     /// The first added revision that has another author or cause there.
     pub conflict: Option<i64>,
+}
+
+/// A revision that the backup's clock puts before a time, and the cluster's after it.
+pub(crate) struct Lateness {
+    pub revision: i64,
+    pub millis: Millis,
+    /// The last revision before that time by the cluster's clock, if it is known.
+    pub last_in_time: Option<i64>,
 }
 
 impl SavedHistory {
@@ -75,8 +83,24 @@ impl SavedHistory {
     }
 
     /// Returns the stored origins for reading.
-    pub(super) fn into_origins(self) -> Result<Origins> {
-        Ok(Origins::load(Arc::new(Backend::open(self.store)?))?)
+    pub(super) fn origins(&self) -> Result<Origins> {
+        let backend = Backend::open(Arc::clone(&self.store))?;
+        Ok(Origins::load(Arc::new(backend))?)
+    }
+
+    /// Checks whether the cluster has made `revision` after a time.
+    pub(super) fn lateness(&mut self, revision: i64, time: Millis) -> Result<Option<Lateness>> {
+        self.store_from(0)?;
+        let origins = self.origins()?;
+        let made = origins.read(&[revision])?.pop().map(|it| it.millis);
+        let Some(made) = made.filter(|made| made.cast_signed() > time) else {
+            return Ok(None);
+        };
+        Ok(Some(Lateness {
+            revision,
+            millis: made.cast_signed() - time,
+            last_in_time: origins.find(time.try_into().unwrap_or(0))?,
+        }))
     }
 
     /// Returns the number of the snapshot's last event, or 0.
@@ -140,7 +164,7 @@ mod tests {
             history.add(origin).unwrap();
         }
         history.store_from(0).unwrap();
-        history.into_origins().unwrap()
+        history.origins().unwrap()
     }
 
     #[test]
@@ -162,6 +186,22 @@ mod tests {
             history.store_from(0).unwrap();
             assert_eq!(history.conflict, conflict);
         }
+    }
+
+    #[test]
+    fn revision_is_late_by_its_recorded_time() {
+        let mut history = empty();
+        for (revision, millis) in [(2, 100), (3, 200), (4, 300)] {
+            history.add(origin(revision, millis, None)).unwrap();
+        }
+        let mut late = |revision, time| {
+            let lateness = history.lateness(revision, time).unwrap();
+            lateness.map(|it| (it.millis, it.last_in_time))
+        };
+        assert_eq!(late(4, 300), None);
+        assert_eq!(late(4, 299), Some((1, Some(3))));
+        assert_eq!(late(4, 50), Some((250, None)));
+        assert_eq!(late(5, 50), None);
     }
 
     #[test]

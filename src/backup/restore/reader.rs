@@ -14,6 +14,7 @@ use quorate_proto::mvccpb::Event;
 use quorate_state::{etcd::Raise, mvcc::revision_above};
 
 use super::{
+    history::Lateness,
     rebuilt::Rebuilt,
     replay::{Purpose, Replay},
     substitutes::{any_others, substitutes},
@@ -25,7 +26,9 @@ use crate::{
         segment::{self, Content, Entry},
     },
     error::{Error, Result},
-    names::{CLOCK_SKEW_MILLIS_MAX, Millis, Object, Timeline, format_time, now},
+    names::{
+        CLOCK_SKEW_MILLIS_MAX, Millis, Object, Timeline, UNRECORDED_MILLIS_MAX, format_time, now,
+    },
     store::{Spool, Store, scratch_file, spool},
 };
 
@@ -254,7 +257,14 @@ impl<'a> Backup<'a> {
                 });
             };
             self.needs_objects.set(!matches!(purpose, Purpose::History));
-            let replayed = self.replay(plan, point).await;
+            let mut replayed = self.replay(plan, point).await;
+            if let Ok(replay) = &mut replayed
+                && let Some(lateness) = replay.lateness()?
+            {
+                drop(replayed);
+                let earlier = RestorePoint::Revision(revision_in_time(&lateness)?);
+                return Box::pin(self.rebuild_for(earlier, purpose)).await;
+            }
             let error = match replayed.and_then(|replay| replay.finish(purpose, self.warn)) {
                 Ok(rebuilt) => {
                     if let Some(failure) = failure {
@@ -527,6 +537,20 @@ impl<'a> Backup<'a> {
         to.rewind()?;
         Ok(to)
     }
+}
+
+/// Returns the revision that is in time by both clocks. If they differ much, either may be wrong.
+fn revision_in_time(lateness: &Lateness) -> Result<i64> {
+    let by_cluster = match lateness.last_in_time {
+        Some(revision) if lateness.millis <= UNRECORDED_MILLIS_MAX => return Ok(revision),
+        Some(revision) => format!("revision {revision}"),
+        None => "an earlier one".to_owned(),
+    };
+    Err(Error::ClocksDiffer {
+        seconds: lateness.millis / 1000,
+        by_backup: lateness.revision,
+        by_cluster,
+    })
 }
 
 fn is_from_future(object: &Object) -> bool {

@@ -28,7 +28,10 @@ use quorate_storage::{
     revision::Revision,
 };
 
-use super::{history::SavedHistory, rebuilt::Rebuilt};
+use super::{
+    history::{Lateness, SavedHistory},
+    rebuilt::Rebuilt,
+};
 use crate::{
     catalog::RestorePoint,
     contents::{
@@ -331,6 +334,15 @@ impl Replay {
         let stored = self.history.store_from(0);
         stored.map_err(|error| conversion_error(&self.base, error))?;
         Ok(self.history.conflict)
+    }
+
+    /// Checks whether a restore point in time has a later change, by the cluster's clock.
+    pub(crate) fn lateness(&mut self) -> Result<Option<Lateness>> {
+        let RestorePoint::Time(time) = self.point else {
+            return Ok(None);
+        };
+        let lateness = self.history.lateness(self.revision, time);
+        lateness.map_err(|error| conversion_error(&self.base, error))
     }
 
     /// Whether the users have changed since the last recorded passwords.

@@ -139,7 +139,7 @@ impl Verifier<'_> {
         self.snapshot_hashes
             .insert(id(snapshot), hash_of(snapshot, &contents)?);
         let origins = SavedHistory::read(&contents.database, contents.revision)
-            .and_then(SavedHistory::into_origins)
+            .and_then(|history| history.origins())
             .map_err(|error| conversion_error(snapshot, error))?;
         let read_before = self.snapshot_origins.replace((id(snapshot), origins));
         let (read_before, expected) = read_before.unzip();

@@ -193,6 +193,7 @@ impl From<Error> for CliError {
             Error::WrongKey(_)
             | Error::NotEncrypted(_)
             | Error::SeveralTimelines(_)
+            | Error::ClocksDiffer { .. }
             | Error::Ambiguous(_) => general(Reason::InvalidArgument),
         }
     }
