@@ -359,3 +359,21 @@ async fn huge_deletion_is_reverted_despite_a_kill() {
     assert_eq!(keys.len(), 100_000);
     assert!(keys.values().all(|kv| kv.version == 1 && kv.value == "v"));
 }
+
+/// Regression: each absent key counted as unchanged, and got its stale value back.
+#[tokio::test]
+async fn key_that_was_created_and_deleted_since_has_changed() {
+    let cluster = Cluster::single().await;
+    let clients = &mut cluster.clients().await;
+    put(clients, "a", "1").await;
+    let first = txn(clients, [delete_op("a")]).await.unwrap();
+    let created = put(clients, "a", "2").await;
+    let second = txn(clients, [delete_op("a")]).await.unwrap();
+    revert(&cluster, &format!("{first} --yes"), 7).await;
+    assert_eq!(contents(clients).await, "");
+
+    for newest in [second, created, first] {
+        revert(&cluster, &format!("{newest} --yes"), 0).await;
+    }
+    assert_eq!(contents(clients).await, "a=1");
+}

@@ -7,7 +7,10 @@ use quorate_client::{
     Client, Watch,
     gotext::quote,
     history::read_origins,
-    keys::requests::{self, with_prefix},
+    keys::{
+        requests::{self, with_prefix},
+        scan::after,
+    },
 };
 use quorate_proto::{history::Cause, mvccpb::KeyValue};
 use quorate_tools::keys::{history::History, tree::TreeEntries};
@@ -25,6 +28,8 @@ pub(super) struct Reverted {
     pub tree: TreeEntries,
     /// Whether each later revision that was examined is an undo.
     undos: BTreeMap<i64, bool>,
+    /// The keys that it has deleted, and whose last change is a later one that is no undo.
+    changed_again: BTreeSet<Bytes>,
 }
 
 impl Reverted {
@@ -58,6 +63,7 @@ impl Reverted {
         }
         let reverted = Self {
             revision,
+            changed_again: changed_again(client, &keys, revision).await?,
             keys,
             directories,
             tree,
@@ -100,7 +106,11 @@ impl Reverted {
     pub(super) fn has_left(&self, key: &Bytes, present: Option<&KeyValue>) -> bool {
         let is_own =
             |revision| revision == self.revision || self.undos.get(&revision) == Some(&true);
-        self.has_left_contents(key, present) && present.is_none_or(|kv| is_own(kv.mod_revision))
+        let is_untouched = match present {
+            Some(kv) => is_own(kv.mod_revision),
+            None => !self.changed_again.contains(key),
+        };
+        is_untouched && self.has_left_contents(key, present)
     }
 
     fn has_left_contents(&self, key: &Bytes, present: Option<&KeyValue>) -> bool {
@@ -124,6 +134,41 @@ async fn changed_keys(client: &Client, prefix: &Bytes, revision: i64) -> Result<
     keys.sort_by(|one, other| one.key.cmp(&other.key));
     keys.dedup_by(|one, other| one.key == other.key);
     Ok(keys)
+}
+
+/// Returns [`Reverted::changed_again`]. Only the history shows that an absent key has existed since.
+async fn changed_again(
+    client: &Client,
+    keys: &[KeyValue],
+    revision: i64,
+) -> Result<BTreeSet<Bytes>> {
+    let deleted = keys.iter().filter(|kv| kv.version == 0);
+    let deleted: BTreeSet<_> = deleted.map(|kv| &kv.key).collect();
+    let mut changed = BTreeSet::new();
+    let Some((&first, &last)) = deleted.first().zip(deleted.last()) else {
+        return Ok(changed);
+    };
+    let range = Watch {
+        key: first.clone(),
+        range_end: after(last),
+        ..Watch::default()
+    };
+    let mut history = History::of(client, range).await?;
+    history.first = revision + 1;
+    let mut reader = history.read();
+    while let Some(batch) = reader.next().await? {
+        for later in batch.revisions {
+            let is_undo = later.origin.is_some_and(|it| it.cause() == Cause::Undo);
+            for key in later.changes.iter().filter_map(|kv| deleted.get(&kv.key)) {
+                if is_undo {
+                    changed.remove(*key);
+                } else {
+                    changed.insert(Bytes::clone(key));
+                }
+            }
+        }
+    }
+    Ok(changed)
 }
 
 fn changes_nothing(prefix: &Bytes, revision: i64) -> Error {
