@@ -14,7 +14,7 @@ use quorate_client::{Client, gotext::parse_duration};
 use quorate_core::config::parse_url;
 use quorate_proto::MemberKind;
 use quorate_tools::{
-    apply::{ApplyError, Change, Difference, Plan, Prune, Reader, State, export},
+    apply::{ApplyError, Change, Difference, Plan, Prune, Reader, State, Step, export},
     cluster::{status::StatusCollector, view::MemberView},
     membership::{Goal, NewMember},
     reason::Reason,
@@ -135,7 +135,7 @@ impl Args {
             note(format_args!("Differences: {count}. Nothing was changed."));
             return Err(CliError::already_reported(Kind::Unmet));
         } else {
-            progress::until_signal(Box::pin(self.execute(plan))).await?;
+            Box::pin(self.execute(plan)).await?;
             note(format_args!("Changes applied: {count}."));
         }
         Ok(())
@@ -209,24 +209,20 @@ impl Args {
     }
 
     async fn execute(&self, plan: Plan) -> Result<(), CliError> {
-        let failed = |error| CliError::from(error).hint(RUN_AGAIN);
         let mut client = plan.client;
-        for step in plan.steps {
-            step.run(&mut client).await.map_err(failed)?;
-        }
+        progress::until_signal(Box::pin(run_steps(&mut client, plan.steps))).await?;
         for goal in plan.members {
             let new = goal.new_member().cloned();
-            let reached = Box::pin(member::reach(client.clone(), goal, self.timeout)).await;
+            let reaching = Box::pin(member::reach(client.clone(), goal, self.timeout));
+            let reached = progress::until_signal(reaching).await;
             if let Some(new) = new.filter(|new| reached.is_err() && new.kind == MemberKind::Witness)
             {
                 Box::pin(self.remove_if_unstarted(&client, &new)).await?;
             }
             client = reached?;
         }
-        if let Some(step) = plan.preference {
-            step.run(&mut client).await.map_err(failed)?;
-        }
-        Ok(())
+        let last_steps = plan.preference.into_iter().collect();
+        progress::until_signal(Box::pin(run_steps(&mut client, last_steps))).await
     }
 
     /// A witness counts for the quorum from its addition on, so one that never starts must go.
@@ -258,6 +254,14 @@ impl Args {
         export.notes.iter().for_each(note);
         output::line(&export.text)
     }
+}
+
+async fn run_steps(client: &mut Client, steps: Vec<Step>) -> Result<(), CliError> {
+    for step in steps {
+        let done = step.run(client).await;
+        done.map_err(|error| CliError::from(error).hint(RUN_AGAIN))?;
+    }
+    Ok(())
 }
 
 fn appearance(change: Change) -> (Color, &'static str) {

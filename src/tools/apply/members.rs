@@ -124,6 +124,15 @@ fn goals<'s>(
             "the cluster has none of these members; check --endpoints, or list a member that stays",
         ));
     }
+    let is_left_over = |it: &&MemberView| !is_stated(it) && !it.is_started() && !it.is_learner;
+    if prune == Prune::No
+        && let Some(member) = view.members.iter().find(is_left_over)
+    {
+        report.notes.push(format!(
+            "The member {} counts for the quorum, but has never started; --prune removes it.",
+            member.title()
+        ));
+    }
     let is_surplus = |member: &&MemberView| prune != Prune::No && !is_stated(member);
     let mut surplus: Vec<_> = view.members.iter().filter(is_surplus).collect();
     surplus.sort_by_key(|it| (view.is_healthy(it), it.kind() != MemberKind::Witness));

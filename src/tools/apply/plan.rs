@@ -39,8 +39,9 @@ impl Plan {
     ///
     /// # Errors
     /// A request has failed, or the state cannot be reached safely.
-    pub async fn new(mut client: Client, state: &State, prune: Prune) -> Result<Self> {
+    pub async fn new(given: Client, state: &State, prune: Prune) -> Result<Self> {
         let mut report = Report::default();
+        let mut client = given.clone();
         // Concurrent reads would otherwise each open a connection.
         client.connection(client.deadline()).await?;
         let mut lacks_extensions = false;
@@ -48,7 +49,7 @@ impl Plan {
             client = Box::pin(access::as_root(client, state, &mut report)).await?;
             lacks_extensions = is_like_etcd(&client).await?;
         }
-        let access = Box::pin(access::plan(&client, state, prune, &mut report)).await?;
+        let access = Box::pin(access::plan(&given, &client, state, prune, &mut report)).await?;
         let changes = Box::pin(keys::plan(&client, state, prune, &mut report)).await?;
         let quotas = if lacks_extensions {
             quotas::refuse(state)?

@@ -1,9 +1,11 @@
 //! Changes of members and preferred leaders.
 
+use rustix::process::Signal;
+
 use super::file_flag;
 use crate::common::{
     Cluster,
-    command::{output, quorate, stdout},
+    command::{Running, output, quorate, stdout},
     wait_for, wait_until,
 };
 
@@ -76,6 +78,13 @@ async fn witness_that_does_not_start_is_removed_again() {
         stdout(&mut run(&["member", "list"])).await.lines().count(),
         3
     );
+
+    let count = async || stdout(&mut run(&["member", "list"])).await.lines().count();
+    let waiting = Running::start(&mut run(&["apply", &file]));
+    wait_until("the witness is added", async || count().await == 4).await;
+    waiting.signal(Signal::TERM);
+    assert_ne!(waiting.finish().await.1, Some(0));
+    assert_eq!(count().await, 3);
 }
 
 #[tokio::test]

@@ -179,4 +179,11 @@ async fn caller_by_certificate_survives_a_prune() {
     assert_eq!(users, "alice\ndave\nroot\n");
     let denied = output(&mut world.command("dave", &["apply", &file])).await;
     assert!(String::from_utf8_lossy(&denied.stderr).contains("permission denied"));
+
+    // Without the role root, it logs in with the password in the file.
+    let file = file_flag(&world.cluster, "users: {root: {password: r}}");
+    stdout(&mut world.command("root", &["apply", &file])).await;
+    stdout(&mut world.command("dave", &["apply", &file, "--prune"])).await;
+    let users = stdout(&mut world.command("root", &["user", "list"])).await;
+    assert_eq!(users, "dave\nroot\n");
 }

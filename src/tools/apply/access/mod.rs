@@ -25,7 +25,9 @@ use super::{
     state::{Prune, State},
 };
 
+/// `client` has the role root. It may have another login than the `given` one.
 pub(super) async fn plan(
+    given: &Client,
     client: &Client,
     state: &State,
     prune: Prune,
@@ -39,7 +41,10 @@ pub(super) async fn plan(
         state,
         passwords: present.check_passwords(client, state).await?,
         present: &present,
-        caller: Caller::of(client)?,
+        caller: match Caller::of(given)? {
+            Caller::Unknown => Caller::of(client)?,
+            known => known,
+        },
         prune,
     };
     comparison.steps(place, report)
