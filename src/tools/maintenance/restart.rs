@@ -145,8 +145,12 @@ impl RollingRestart {
         }
     }
 
-    /// Returns the member that goes next. An interrupted run may have left one down or drained, so
-    /// those go first. The witness follows the followers, because upgraded ones notice its restart.
+    /// Returns the member that goes next. The command of an interrupted run may still stop a member,
+    /// so the next run must begin with that one:
+    ///
+    /// 1. a member that is down or drained;
+    /// 2. a member of 0.1.0, which shows no drain, but has not been upgraded yet;
+    /// 3. the witness, which shows none either. Upgraded members notice its restart.
     fn choose<'v>(&self, view: &'v View) -> Result<&'v MemberView, Trouble> {
         let remaining = self.remaining.iter().map(|it| find_again(view, it));
         let remaining = remaining.collect::<Result<Vec<_>, _>>()?;
@@ -156,8 +160,9 @@ impl RollingRestart {
             let is_in_service = !self.is_still_unhealthy(view, member);
             (
                 is_in_service,
-                is_leader,
                 !member.is_drained(),
+                is_leader,
+                can_be_drained(member),
                 is_witness,
                 &member.name,
             )
@@ -179,6 +184,17 @@ impl RollingRestart {
             && let Some(problem) = first_problem(view)
         {
             return Err(Trouble::Unhealthy(problem));
+        }
+        let is_drained_voter = |it: &&MemberView| it.is_drained() && !it.is_learner;
+        if !member.is_drained()
+            && view.is_healthy(member)
+            && let Some(other) = view.members.iter().find(is_drained_voter)
+        {
+            return Err(Trouble::Unhealthy(format!(
+                "{} is drained, so it may be about to stop; restart it first, or end that with \
+                 `quorate member undrain`",
+                other.title()
+            )));
         }
         stop::check(&self.collector, view, member).await
     }

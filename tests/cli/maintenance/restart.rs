@@ -98,6 +98,8 @@ async fn restart_in_background(sites: &mut Sites, flags: &[&str]) -> Vec<(usize,
 async fn witness_is_restarted_too() {
     let mut sites = Sites::start(2, "--witness").await;
     let mut order = restart_in_background(&mut sites, &[]).await;
+    // A witness shows no drain, so a run after an interruption must begin with it.
+    assert_eq!(order[0].1, "witness");
     order.sort_unstable();
     let expected = [(0, "full"), (1, "full"), (2, "witness")];
     assert_eq!(order, expected.map(|(at, kind)| (at, kind.to_owned())));
@@ -156,6 +158,10 @@ async fn drain_stays_while_the_command_of_a_stopped_run_continues() {
     assert!(!stopped.child.wait().await.unwrap().success());
     let name = &cluster.members[first].name;
     assert_eq!(status_of(&cluster, name).await["drained"], true);
+
+    let only = format!("--only={}", cluster.members[(first + 1) % 3].name);
+    let args = ["member", "restart", &only, "--timeout=3s", "--", "false"];
+    refused_step(&cluster, &args, "may be about to stop").await;
 }
 
 #[tokio::test]
