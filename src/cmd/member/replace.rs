@@ -90,21 +90,26 @@ impl Args {
             possibly_removed: Some(old.clone()),
         };
         guided::run(context, options, |cluster| {
-            goal(&cluster.view, &old, new, cluster.was_removed == Some(true))
+            goal(&cluster.view, &old, new, cluster.was_removed)
         })
         .await
     }
 }
 
 /// Builds the goal of replacing `old`, a name or id. If no member matches, tries to resume an
-/// earlier replacement.
-fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goal, CliError> {
+/// earlier replacement. `removal` says whether `old` was removed; etcd does not tell.
+fn goal(view: &View, old: &str, new: NewMember, removal: Option<bool>) -> Result<Goal, CliError> {
+    let was_removed = removal == Some(true);
     let id = match view.find(old) {
         Found::One(id) => id,
         Found::Several => return Err(super::id::ambiguous_name(view, old)),
         Found::Missing => {
             let goal = resume_replacement(view, old, new, was_removed)
                 .map_err(|refusal| failures::explain_obstacle(view, &refusal))?;
+            // With `--join`, the new member may have joined by itself, so it proves nothing.
+            if removal == Some(false) {
+                super::id::find_member(view, old)?;
+            }
             let why = if was_removed {
                 "was removed"
             } else {

@@ -160,6 +160,9 @@ async fn replacement_takes_the_printed_id_and_the_old_member_stays_out() {
         printed_id(&stdout(&mut quorate(&endpoints, &args)).await),
         id
     );
+    let mistyped = [&args[..2], &["typo"], &args[3..]].concat();
+    let refused = output(&mut quorate(&endpoints, &mistyped)).await;
+    assert!(!refused.status.success());
 
     wait_for("the exit", async || group.at(2).exited()).await;
     group.start(2..3);
