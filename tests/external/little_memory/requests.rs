@@ -104,7 +104,8 @@ pub fn on_stored_data() -> Vec<(&'static str, &'static str, Value)> {
         let key = BASE64_STANDARD.encode(format!("/values/{number}"));
         json!({"request_put": {"key": key, "ignore_value": true}})
     };
-    let kept: Vec<_> = (0..9).map(keep).collect();
+    // A member with 128 MiB allows this many.
+    let kept: Vec<_> = (0..5).map(keep).collect();
     let with_previous = || json!({"prev_kv": true});
     // A full lease is larger than a delete may be. This range has 70 % of its keys.
     let mut delete = range("/deleted", with_previous());

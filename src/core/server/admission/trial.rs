@@ -134,11 +134,11 @@ impl ServerHandle {
     }
 
     /// Returns the limit for the values that a transaction stores again: the most that one without
-    /// nested ones can write. Two generations of changes may each hold that much.
+    /// nested ones can write. Until it is flushed, such a write was measured at four times its values.
     fn kept_bytes_max(&self) -> usize {
         let config = &self.config;
         let allowed_by_flags = config.max_request_bytes.saturating_mul(config.max_txn_ops);
-        allowed_by_flags.min(self.shares().get(Share::LargeWrite) / 2)
+        allowed_by_flags.min(self.shares().get(Share::LargeWrite) / 4)
     }
 
     /// Runs each branch of a transaction with its limits, and reserves the memory for the largest
