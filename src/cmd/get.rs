@@ -3,19 +3,20 @@
 use std::ffi::OsString;
 
 use quorate_client::{
-    Client, Connection, Retry, call,
+    Client, Connection, Error, Retry, call,
     gotext::{flag_int, quote},
     keys::scan::Scan,
 };
 use quorate_command_line::Personality;
 use quorate_proto::{
     etcdserverpb::{
-        RangeRequest, RangeResponse,
+        RangeRequest, RangeResponse, RangeStreamResponse,
         range_request::{SortOrder, SortTarget},
     },
     mvccpb::KeyValue,
 };
-use tonic::{Code, Request, Response, Status};
+use tokio::time::timeout_at;
+use tonic::{Code, Request, Response, Streaming};
 
 use super::support::{
     context::Context,
@@ -148,6 +149,15 @@ impl Args {
             let mut scan = Scan::start(&session.client, request).await?;
             while let Some(kvs) = scan.page().await? {
                 print(kvs)?;
+            }
+            return list.end();
+        }
+
+        let needs_no_header = omits_header || output.format() == Some(Format::Simple);
+        if stream && needs_no_header && !count_only {
+            let mut parts = Parts::open(&session.client, request).await?;
+            while let Some(part) = parts.next().await? {
+                print(part.kvs)?;
             }
             return list.end();
         }
@@ -325,26 +335,57 @@ async fn read_at_once(
     if !stream {
         return Ok(call!(client, Idempotent, kv.range(request)).await?);
     }
-    let reply = client.call(Retry::Idempotent, request, streamed).await;
-    reply.map_err(|error| match error.code() {
-        Code::Unimplemented => CliError::from(error).hint("Leave out --stream"),
-        _ => error.into(),
-    })
+    // The last part has the header, `more` and `count`.
+    let mut parts = Parts::open(client, request).await?;
+    let mut whole = RangeResponse::default();
+    while let Some(part) = parts.next().await? {
+        whole.kvs.extend(part.kvs);
+        whole.header = part.header.or(whole.header);
+        whole.more |= part.more;
+        whole.count = whole.count.max(part.count);
+    }
+    Ok(whole)
 }
 
-/// Joins the parts of a streamed response. The last part has the header, `more` and `count`.
-async fn streamed(
-    connection: Connection,
-    request: Request<RangeRequest>,
-) -> Result<Response<RangeResponse>, Status> {
-    let mut pieces = connection.kv().range_stream(request).await?.into_inner();
-    let mut whole = RangeResponse::default();
-    while let Some(piece) = pieces.message().await? {
-        let piece = piece.range_response.unwrap_or_default();
-        whole.kvs.extend(piece.kvs);
-        whole.header = piece.header.or(whole.header);
-        whole.more |= piece.more;
-        whole.count = whole.count.max(piece.count);
+/// The parts of a streamed response. The request is repeated only until the first has arrived.
+struct Parts<'c> {
+    client: &'c Client,
+    first: Option<RangeStreamResponse>,
+    rest: Streaming<RangeStreamResponse>,
+}
+
+impl<'c> Parts<'c> {
+    async fn open(client: &'c Client, request: RangeRequest) -> Result<Self, CliError> {
+        let open = |connection: Connection, request: Request<RangeRequest>| async move {
+            let mut rest = connection.kv().range_stream(request).await?.into_inner();
+            Ok(Response::new((rest.message().await?, rest)))
+        };
+        let opened = client.call(Retry::Idempotent, request, open).await;
+        let (first, rest) = opened.map_err(|error| match error.code() {
+            Code::Unimplemented => CliError::from(error).hint("Leave out --stream"),
+            _ => error.into(),
+        })?;
+        Ok(Self {
+            client,
+            first,
+            rest,
+        })
     }
-    Ok(Response::new(whole))
+
+    async fn next(&mut self) -> Result<Option<RangeResponse>, CliError> {
+        let part = match self.first.take() {
+            Some(first) => Some(first),
+            None => {
+                let arrived = timeout_at(self.client.deadline(), self.rest.message()).await;
+                let late = Error::Deadline {
+                    last: None,
+                    diagnosis: None,
+                };
+                arrived
+                    .map_err(|_| late)?
+                    .map_err(|status| Error::Status(status.into()))?
+            }
+        };
+        Ok(part.map(|part| part.range_response.unwrap_or_default()))
+    }
 }

@@ -56,12 +56,11 @@ impl Args {
                 root.scan.count as i64,
             ))?;
         }
-        let revision = root.scan.revision();
         let mut list = output.list();
         // The directories from the root to the current one, each with the indentation of its lines.
         let mut levels = vec![(root, String::new())];
         while let Some((level, indent)) = levels.last_mut() {
-            let Some(child) = level.next().await? else {
+            let Some((child, children)) = level.next_with_children().await? else {
                 levels.pop();
                 continue;
             };
@@ -82,8 +81,10 @@ impl Args {
                 };
                 output::styled_line(&format!("{indent}{branch}{label}"))?;
             }
-            if child.is_directory && levels.len() < usize::from(self.depth) {
-                levels.push((Children::of(client, child.path, revision).await?, below));
+            if let Some(children) = children
+                && levels.len() < usize::from(self.depth)
+            {
+                levels.push((children, below));
             }
         }
         list.end()

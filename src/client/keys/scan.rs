@@ -17,7 +17,7 @@ use crate::{
 };
 
 const FIRST_PAGE_KEYS: i64 = 128;
-/// The next keys are probably skipped too.
+/// The keys in a page after one that was wholly skipped. The next ones are probably skipped too.
 const PAGE_KEYS_AFTER_SKIP: i64 = 16;
 /// Limit of keys in a page. It is high, because servers count the rest of the range for each page.
 const PAGE_KEYS_MAX: i64 = 20_000;
@@ -40,6 +40,8 @@ pub struct Scan<'c> {
     /// Keys that may still be requested; 0 at the end of the range.
     remaining: i64,
     buffer: VecDeque<KeyValue>,
+    /// The keys that the last page had.
+    page_keys: usize,
     /// The keys of the range that follow those in `buffer`.
     keys_after_page: i64,
     /// The number of keys in the range.
@@ -89,6 +91,7 @@ impl<'c> Scan<'c> {
             request,
             remaining,
             buffer: VecDeque::new(),
+            page_keys: 0,
             keys_after_page: 0,
             count: 0,
             cluster_id: 0,
@@ -133,20 +136,37 @@ impl<'c> Scan<'c> {
         Ok(has_keys.then(|| self.buffer.drain(..).collect()))
     }
 
-    /// Skips the keys before `end`, and returns their number.
+    /// Skips the keys before `end`. Returns a scan of them, which requests only those that have not
+    /// arrived yet.
     ///
     /// # Errors
     /// Those of [`Self::peek`].
-    pub async fn skip_to(&mut self, end: Bytes) -> Result<i64, Error> {
+    pub async fn skip_to(&mut self, end: Bytes) -> Result<Self, Error> {
         let before = self.keys_left();
-        let count = self.buffer.partition_point(|kv| kv.key < end);
-        self.buffer.drain(..count);
+        let request = RangeRequest {
+            range_end: end.clone(),
+            ..self.request.clone()
+        };
+        let page_keys = self.buffer.partition_point(|kv| kv.key < end);
+        let buffer = self.buffer.drain(..page_keys).collect();
         if self.needs_request() {
+            let used_keys = (self.page_keys - page_keys) as i64;
+            let limit = (used_keys * PAGE_GROWTH_FACTOR).max(PAGE_KEYS_AFTER_SKIP);
+            self.request.limit = self.request.limit.min(limit);
             self.request.key = end;
-            self.request.limit = PAGE_KEYS_AFTER_SKIP;
             self.peek().await?;
         }
-        Ok(before - self.keys_left())
+        let count = before - self.keys_left();
+        let keys_after_page = count - page_keys as i64;
+        Ok(Self {
+            request,
+            remaining: keys_after_page,
+            buffer,
+            page_keys,
+            keys_after_page,
+            count: count as u64,
+            ..*self
+        })
     }
 
     fn keys_left(&self) -> i64 {
@@ -199,6 +219,7 @@ impl<'c> Scan<'c> {
             _ => self.remaining = 0,
         }
         self.keys_after_page = reply.count - reply.kvs.len() as i64;
+        self.page_keys = reply.kvs.len();
         self.buffer = reply.kvs.into();
         Ok(())
     }

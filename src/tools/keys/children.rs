@@ -74,28 +74,35 @@ impl<'c> Children<'c> {
     /// # Errors
     /// Those of [`Scan::next`].
     pub async fn next(&mut self) -> Result<Option<Child>, Error> {
-        let Some(kv) = self.scan.next().await? else {
+        Ok(self.next_with_children().await?.map(|(child, _)| child))
+    }
+
+    /// Like [`Self::next`]. A directory comes with its children, without a further request.
+    ///
+    /// # Errors
+    /// Those of [`Scan::next`].
+    pub async fn next_with_children(&mut self) -> Result<Option<(Child, Option<Self>)>, Error> {
+        let Some(key) = self.scan.peek().await?.map(|kv| kv.key.clone()) else {
             return Ok(None);
         };
-        let Some(slash) = kv
-            .key
-            .iter()
-            .skip(self.prefix.len())
-            .position(|byte| *byte == b'/')
-        else {
-            return Ok(Some(Child {
-                path: kv.key,
+        let name = key.get(self.prefix.len()..).unwrap_or_default();
+        let Some(slash) = memchr::memchr(b'/', name) else {
+            self.scan.next().await?;
+            let child = Child {
+                path: key,
                 is_directory: false,
                 keys: 1,
-            }));
+            };
+            return Ok(Some((child, None)));
         };
-        let path = Bytes::copy_from_slice(&kv.key[..=self.prefix.len() + slash]);
-        let keys = 1 + self.scan.skip_to(prefix_end(&path)).await?;
-        Ok(Some(Child {
-            path,
+        let prefix = Bytes::copy_from_slice(&key[..=self.prefix.len() + slash]);
+        let scan = self.scan.skip_to(prefix_end(&prefix)).await?;
+        let child = Child {
+            path: prefix.clone(),
             is_directory: true,
-            keys,
-        }))
+            keys: scan.count as i64,
+        };
+        Ok(Some((child, Some(Self { prefix, scan }))))
     }
 }
 

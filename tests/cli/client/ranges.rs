@@ -1,10 +1,15 @@
-//! Commands on ranges: streamed reads, and the warning before a range is deleted.
+//! Commands on ranges: streamed reads, trees, and the warning before a range is deleted.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 
 use crate::common::{
     Cluster,
-    command::{etcdctl, output, stdout},
+    command::{etcdctl, output, quorate, stdout},
+    http::begun_calls,
+    put_all,
 };
 
 #[tokio::test]
@@ -80,4 +85,35 @@ async fn sorted_stream_is_refused() {
             && text.ends_with(&format!("{refusal}\nLeave out --stream\n")),
         "{text}"
     );
+}
+
+/// Regression: each directory took a request. Here some of them end in a later page.
+#[tokio::test]
+async fn tree_counts_directories_of_all_sizes_with_few_requests() {
+    let cluster = Cluster::single().await;
+    let mut expected = BTreeMap::new();
+    let mut keys = Vec::new();
+    for directory in 0..600 {
+        let count = if directory % 150 == 100 { 300 } else { 1 };
+        expected.insert(format!("/s/{directory:03}/"), count);
+        expected.insert(format!("/s/{directory:03}/in/"), count);
+        keys.extend((0..count).map(|key| format!("/s/{directory:03}/in/{key}")));
+    }
+    expected.extend(keys.iter().map(|key| (key.clone(), 1)));
+    let pairs = keys.into_iter().map(|key| (key, String::new()));
+    put_all(&cluster.clients().await, pairs).await;
+
+    let endpoints = cluster.endpoints();
+    let before = begun_calls(&endpoints[0], "KV", "Range").await;
+    let printed = stdout(&mut quorate(&endpoints, &["tree", "/s", "-o", "json"])).await;
+    let requests = begun_calls(&endpoints[0], "KV", "Range").await - before;
+    assert!(requests < 20, "{requests}");
+    let rows: Vec<serde_json::Value> = serde_json::from_str(&printed).unwrap();
+    let found = rows.iter().map(|row| {
+        (
+            row["name"].as_str().unwrap().to_owned(),
+            row["keys"].as_i64().unwrap(),
+        )
+    });
+    assert_eq!(Vec::from_iter(found), Vec::from_iter(expected));
 }
