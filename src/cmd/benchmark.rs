@@ -55,7 +55,7 @@ pub(crate) fn run(args: &[OsString]) -> Result<ExitCode, CliError> {
     if line.has("context") || (!line.has("endpoints") && inherited::flags()?.is_some()) {
         bench::add_connection(command, &mut line)?;
     }
-    let mut cli: Cli = line.fill(&root)?;
+    let mut cli: Cli = line.fill(&mut root)?;
     ignored::check(Personality::Etcd, &root.name("bench"), &given, &line)?;
     cli.shared.as_benchmark = true;
     cli.run()

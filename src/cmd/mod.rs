@@ -201,7 +201,7 @@ fn read_tool<C: Parser>(
         line_ends::remove(personality, &root, &mut line);
         json_errors::follow_line(&line);
         let cli = line
-            .fill(&root)
+            .fill(&mut root)
             .map_err(|mistake| misused(mistake.into()))?;
         ignored::check(personality, &root, &given, &line).map_err(misused)?;
         return run(cli);
@@ -240,7 +240,7 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
         return completion::respond(&help_definitions(personality), &key::text(text))
             .map(|()| ExitCode::SUCCESS);
     }
-    let root = parser_definitions_for(personality, args);
+    let mut root = parser_definitions_for(personality, args);
     // Only the full definitions have all names that an error can suggest.
     let mut line = command_line::read(&root, personality, args).map_err(|error| {
         command_line::read(&help_definitions(personality), personality, args)
@@ -282,7 +282,7 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
         json_errors::follow_line(&line);
     }
     support::source::flags::read_times_as_revisions(&mut line);
-    let cli: Cli = line.fill(&root)?;
+    let cli: Cli = line.fill(&mut root)?;
     ignored::check(personality, &root, &given, &line)?;
     run_verb(
         cli.verb,

@@ -78,8 +78,8 @@ impl Line {
     ///
     /// # Errors
     /// A value that its flag refuses, or a missing argument.
-    pub fn fill<C: FromArgMatches>(&self, root: &Command) -> Result<C, Mistake> {
-        let matches = root.clone().try_get_matches_from(self.canonical(root));
+    pub fn fill<C: FromArgMatches>(&self, root: &mut Command) -> Result<C, Mistake> {
+        let matches = root.try_get_matches_from_mut(self.canonical(root));
         matches
             .and_then(|matches| C::from_arg_matches(&matches))
             .map_err(|error| refused_value(&error))
@@ -130,7 +130,7 @@ pub fn parse<C: Parser>(words: &[OsString]) -> Result<(Command, Line, C), Mistak
     let mut root = C::command();
     root.build();
     let line = read(&root, Personality::Quorate, words)?;
-    let filled = line.fill(&root)?;
+    let filled = line.fill(&mut root)?;
     Ok((root, line, filled))
 }
 

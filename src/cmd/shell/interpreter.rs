@@ -204,7 +204,7 @@ impl Interpreter {
     /// Runs a transaction or a client command.
     async fn run_request(&mut self, tokens: &[Token<'_>]) -> Result<(), CliError> {
         if let [Token { text: "if", .. }, rest @ ..] = tokens {
-            let request = transaction::parse(&self.scope, rest)?;
+            let request = transaction::parse(&mut self.scope, rest)?;
             let context = self.context(Line::default())?;
             let output = context.output()?;
             let sending = async {
@@ -246,7 +246,7 @@ impl Interpreter {
         }
 
         source::flags::read_times_as_revisions(&mut line);
-        let verb = line.fill::<Cli>(&self.scope.commands)?.verb;
+        let verb = line.fill::<Cli>(&mut self.scope.commands)?.verb;
         let mut context = self.context(line.clone())?;
         ignored::check(
             Personality::Quorate,

@@ -17,7 +17,7 @@ use crate::cmd::{
 const EXAMPLE: &str = "Example: if mod(k) = 3 then put k new else get k";
 
 /// Parses the tokens after `if`.
-pub(crate) fn parse(scope: &Scope, tokens: &[Token<'_>]) -> Result<TxnRequest, CliError> {
+pub(crate) fn parse(scope: &mut Scope, tokens: &[Token<'_>]) -> Result<TxnRequest, CliError> {
     let [condition, branches] = split(tokens, "then")[..] else {
         return Err(invalid("a transaction needs exactly one \"then\"").hint(EXAMPLE));
     };
@@ -64,7 +64,7 @@ fn compare(scope: &Scope, tokens: &[Token<'_>]) -> Result<Compare, CliError> {
 }
 
 /// Parses the operations after `then` or `else`. Like the server, it refuses two writes of a key.
-fn branch(scope: &Scope, tokens: &[Token<'_>]) -> Result<Vec<RequestOp>, CliError> {
+fn branch(scope: &mut Scope, tokens: &[Token<'_>]) -> Result<Vec<RequestOp>, CliError> {
     let operations = split(tokens, ";")
         .into_iter()
         .filter(|tokens| !tokens.is_empty());
@@ -94,7 +94,7 @@ fn branch(scope: &Scope, tokens: &[Token<'_>]) -> Result<Vec<RequestOp>, CliErro
         .collect())
 }
 
-fn operation(scope: &Scope, tokens: &[Token<'_>]) -> Result<Request, CliError> {
+fn operation(scope: &mut Scope, tokens: &[Token<'_>]) -> Result<Request, CliError> {
     let line = scope.command(tokens)?;
     // A forgotten semicolon would otherwise drop the next operation.
     if line.args.len() > 2 {
@@ -109,7 +109,7 @@ fn operation(scope: &Scope, tokens: &[Token<'_>]) -> Result<Request, CliError> {
         ));
     }
     ignored::check_operation(Personality::Quorate, &scope.commands, &line)?;
-    Ok(match line.fill::<Cli>(&scope.commands)?.verb {
+    Ok(match line.fill::<Cli>(&mut scope.commands)?.verb {
         Verb::Put(args) => Request::RequestPut(args.request(|| Ok(Vec::new()))?),
         Verb::Get(args) => Request::RequestRange(args.request()?),
         Verb::Del(args) => Request::RequestDeleteRange(args.request()?),

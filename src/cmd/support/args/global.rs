@@ -1,8 +1,9 @@
 //! The flags of every client command, and the `ETCDCTL_` variables that replace flags not given.
 
-use std::{ffi::OsString, path::PathBuf, time::Duration};
+use std::{ffi::OsString, path::PathBuf, sync::LazyLock, time::Duration};
 
 use clap::{Arg, ArgAction, Args, Command};
+use parking_lot::Mutex;
 use quorate_client::{
     Dialer,
     gotext::{flag_int, parse_bool, parse_duration},
@@ -243,11 +244,14 @@ impl Global {
     /// # Errors
     /// As [`Line::fill`].
     pub(crate) fn of_line(line: &Line) -> Result<Self, CliError> {
+        // The shell reads them for each of its lines.
+        static PARSER: LazyLock<Mutex<Command>> =
+            LazyLock::new(|| Global::augment_args(Command::new("quorate")).into());
         Line {
             flags: flags_of(line),
             ..Line::default()
         }
-        .fill(&Self::augment_args(Command::new("quorate")))
+        .fill(&mut PARSER.lock())
         .map_err(CliError::from)
     }
 
@@ -382,10 +386,10 @@ pub(crate) fn definitions() -> Vec<Arg> {
 
 /// The global flags among those of a line.
 pub(crate) fn flags_of(line: &Line) -> Vec<(String, OsString)> {
-    let definitions = definitions();
+    static DEFINITIONS: LazyLock<Vec<Arg>> = LazyLock::new(definitions);
     line.flags
         .iter()
-        .filter(|(name, _)| definitions.iter().any(|arg| arg.get_long() == Some(name)))
+        .filter(|(name, _)| DEFINITIONS.iter().any(|arg| arg.get_long() == Some(name)))
         .cloned()
         .collect()
 }

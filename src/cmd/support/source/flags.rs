@@ -71,7 +71,7 @@ impl SourceFlags {
             ..Line::default()
         };
         own.flags.retain(|(name, _)| NAMES.contains(&name.as_str()));
-        Ok(own.fill(&Self::augment_args(Command::new("quorate")))?)
+        Ok(own.fill(&mut Self::augment_args(Command::new("quorate")))?)
     }
 
     /// Returns the restore point that the flags name.
