@@ -96,48 +96,15 @@ pub async fn etcd() -> PathBuf {
 }
 
 /// The directory with a release of etcd, such as "3.6.18", built from its Go modules.
-///
-/// The newest release has `etcdctl` and `etcdutl` too. A build takes minutes, so it is kept in the
-/// user's cache directory.
 pub async fn etcd_release(version: &str) -> PathBuf {
-    static LOCK: Mutex<()> = Mutex::const_new(());
-    let _guard = LOCK.lock().await;
-    let cache = env::var_os("XDG_CACHE_HOME").map_or_else(
-        || env::home_dir().expect("a home directory").join(".cache"),
-        PathBuf::from,
-    );
-    let home = cache.join("quorate-etcd").join(version);
-    if home.join("etcd").exists() {
-        return home;
-    }
     require("go");
-    fs::create_dir_all(&home).expect("a directory can be made");
-    fs::write(home.join("go.mod"), "module release\n").expect("a file can be written");
-    let go = async |args: &[&str]| {
-        let mut go = Command::new("go");
-        go.args(args).current_dir(&home).env("CGO_ENABLED", "0");
-        install(go).await;
-    };
-    // The server comes last: its file shows that the directory is complete.
-    let modules: &[&str] = if version == ETCD_RELEASES[2] {
-        &["etcdctl", "etcdutl", "server"]
-    } else {
-        &["server"]
-    };
-    for module in modules {
-        go(&["get", &format!("go.etcd.io/etcd/{module}/v3@v{version}")]).await;
-    }
-    for module in modules {
-        go(&[
-            "build",
-            "-mod=mod",
-            "-o",
-            &module.replace("server", "etcd"),
-            &format!("go.etcd.io/etcd/{module}/v3"),
-        ])
-        .await;
-    }
-    home
+    let script = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/external/etcd/build-release"
+    );
+    let mut build = Command::new(script);
+    build.arg(version);
+    install(build).await.trim_end().into()
 }
 
 /// The source of the previous release of Quorate, from git.
@@ -522,7 +489,7 @@ async fn install_once(home: &Path, pins: &Path, work: impl AsyncFnOnce()) {
     fs::write(&stamp, &pins).expect("a stamp can be written");
 }
 
-async fn install(mut command: Command) {
+async fn install(mut command: Command) -> String {
     let description = format!("{:?}", command.as_std());
     let output = timeout(
         INSTALL_WITHIN,
@@ -538,4 +505,5 @@ async fn install(mut command: Command) {
         "{description}: {}\n{out}{err}",
         output.status
     );
+    out.into_owned()
 }

@@ -231,7 +231,7 @@ fn runs_of_one_seed_are_identical() {
 /// Runs each scenario, with one seed for every 4 of the [`factor`]. Also checks that an event
 /// occurs on which the bug depends.
 #[test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 fn scenarios_have_no_findings() {
     let runs = factor().div_ceil(4);
     on_all_cores(Scenario::ALL, |scenario| {

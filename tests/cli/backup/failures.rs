@@ -14,7 +14,7 @@ use crate::common::{
 };
 
 #[tokio::test]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 async fn damage_is_named_with_the_nearest_point() {
     for backup in [Backup::local(), Backup::local().encrypted()] {
         let cluster = Cluster::single().await;

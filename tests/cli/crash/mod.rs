@@ -59,13 +59,13 @@ async fn writes_survive_kills_of_a_single_member() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 async fn single_member_survives_kills_during_compaction() {
     crash_loop(1, Victims::All, true).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 async fn cluster_survives_kills_during_compaction() {
     crash_loop(3, Victims::Some, true).await;
 }

@@ -63,7 +63,7 @@ impl Usage {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 3)]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 async fn expensive_requests_do_not_block_other_clients() {
     let only = env::var("QUORATE_TEST_EXPENSIVE").ok();
     let (keys, ops, watches) = if only.is_some() {

@@ -33,19 +33,19 @@ async fn checkers_accept_a_run_with_kills_and_detect_mutations() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 async fn members_are_paused() {
     run(RunConfig::new(3, &[Class::Pause])).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 async fn members_are_partitioned() {
     run(RunConfig::new(5, &[Class::Partition])).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 async fn links_are_slow_or_reset() {
     run(RunConfig::new(3, &[Class::Links])).await;
 }
@@ -67,7 +67,7 @@ async fn processes_and_network_fail_together() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a long search, which `.ci/run` runs"]
+#[ignore = "a long search, which `.ci/run --full` runs"]
 async fn members_are_added_replaced_and_removed_under_load() {
     if !ServerCommand::is_reference_server() {
         changes::run(None).await;
