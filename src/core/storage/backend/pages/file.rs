@@ -42,9 +42,13 @@ pub(crate) fn check_in_use<G>(file: &File, guard: G) -> Result<()> {
     check_file(file, CheckExtent::AllBranches, guard)
 }
 
-/// Whether a file has the tables of [`Table::LATE`]. A missing file has none.
+/// Whether a file has the tables of [`Table::LATE`]. A missing file has none, and neither has that of etcd,
+/// which is still in place while it is converted.
 pub(crate) fn has_late_tables(path: &Path) -> crate::backend::Result<bool> {
     let find = |file: File| {
+        if !is_state_file(&file)? {
+            return Ok(false);
+        }
         let metas = read_meta_pages(&file)?;
         let head = newest(&metas)?;
         let tables = walk_of(&file, head, CheckExtent::Start)?.tables(&head.trees)?;
