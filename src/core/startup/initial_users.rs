@@ -36,6 +36,7 @@ pub(super) async fn create(
     let Some(initial) = initial.filter(|_| !server.state.auth.is_enabled()) else {
         return Ok(());
     };
+    check_root(server, initial)?;
     for (role, permissions) in &initial.roles {
         let name = || role.clone();
         let request = AuthRoleAddRequest { name: name() };
@@ -53,6 +54,19 @@ pub(super) async fn create(
     }
     propose(server, AuthCommand::Enable(AuthEnableRequest {})).await?;
     tracing::info!("created the initial users, and enabled authentication");
+    Ok(())
+}
+
+/// Refuses to lock root out. A user that was created without a password cannot get one.
+fn check_root(server: &ServerHandle, initial: &InitialUsers) -> Result<(), String> {
+    let has_password = |user: &InitialUser| user.name == "root" && user.password.is_some();
+    let auth = server.state.auth.read();
+    let lacks_password = auth.user("root").is_some_and(|it| it.has_no_password());
+    if lacks_password && initial.users.iter().any(has_password) {
+        let text = "root exists without a password, so that of the file would not work; start \
+                    without the file, and run `quorate user delete root`";
+        return Err(text.to_owned());
+    }
     Ok(())
 }
 

@@ -12,6 +12,7 @@
 mod audit;
 mod floods;
 mod guessing;
+mod initial_users;
 mod lagging;
 mod logins;
 mod matrix;
