@@ -53,6 +53,8 @@ const SIBLINGS_DIVISOR: usize = 2;
 const WHOLE_RESPONSES_PER_SHARE: usize = 4;
 /// The largest part of a response, unless a single record is larger.
 const PART_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// What one response holds while its client pauses: two parts, and one that becomes JSON.
+const PAUSED_READ_BYTES: usize = 3 * PART_BYTES_MAX;
 /// A part takes what is left of its connection's share, divided by this.
 const PARTS_PER_SHARE: usize = 16;
 
@@ -154,10 +156,12 @@ impl MemoryBudget {
     }
 
     /// The bytes by which responses exceed a quarter of their limit, or delay a large read. Memory
-    /// is short if there are any.
+    /// is short if there are any. A small limit leaves more, so that a single reader may pause.
     pub fn excess(&self) -> usize {
+        let quarter = self.bytes_max(Phase::Unread) / 4;
+        let tolerated = PAUSED_READ_BYTES.clamp(quarter, 3 * quarter);
         (self.used(Phase::Result) + self.used(Phase::Large) + self.used(Phase::Unread))
-            .saturating_sub(self.bytes_max(Phase::Unread) / 4)
+            .saturating_sub(tolerated)
             .max(self.awaited_large_bytes())
     }
 
@@ -530,6 +534,17 @@ mod tests {
         let take = || account.charge(Phase::Unread, SMALL_BYTES);
         let small: Vec<_> = from_fn(|| account.may_read().then(take)).collect();
         assert_eq!(small.len() * SMALL_BYTES, 8 * MIB);
+    }
+
+    /// Regression: a member with 128 MiB closed its only client after a pause of 2 s.
+    #[test]
+    fn one_paused_response_does_not_make_a_small_memory_short() {
+        let budget = MemoryBudget::new(MemoryShares::of(128 * MIB));
+        let pause = || budget.account().charge(Phase::Unread, 2 * PART_BYTES_MAX);
+        let _first = pause();
+        assert_eq!(budget.excess(), 0);
+        let _second = pause();
+        assert!(budget.excess() > 0);
     }
 
     #[test]
