@@ -189,7 +189,7 @@ mod tests {
                 new: new("m2", "http://b:1"),
             };
             assert_eq!(
-                goal(&view(), old, new("m2", "http://b:1"), false).unwrap(),
+                goal(&view(), old, new("m2", "http://b:1"), None).unwrap(),
                 wanted
             );
         }
@@ -198,24 +198,24 @@ mod tests {
     #[test]
     fn missing_old_member_needs_an_existing_new_one() {
         assert_eq!(
-            goal(&view(), "m0", new("m1", "http://a:1"), false).unwrap(),
+            goal(&view(), "m0", new("m1", "http://a:1"), None).unwrap(),
             Goal::Add(new("m1", "http://a:1"))
         );
         let mut unstarted = view();
         unstarted.members[0].name.clear();
         assert_eq!(
-            goal(&unstarted, "m0", new("m2", "http://a:1"), false).unwrap(),
+            goal(&unstarted, "m0", new("m2", "http://a:1"), None).unwrap(),
             Goal::Add(new("m2", "http://a:1"))
         );
 
-        let error = goal(&view(), "m3", new("m2", "http://b:1"), false).unwrap_err();
+        let error = goal(&view(), "m3", new("m2", "http://b:1"), None).unwrap_err();
         assert_eq!(error.kind(), Kind::General);
         assert_eq!(
             error.to_string(),
             "no member has the id or name m3, and none has the peer URLs http://b:1 of the new \
              one; the members are m1 (abc)"
         );
-        let error = goal(&view(), "m3", new("m1", "http://b:1"), false).unwrap_err();
+        let error = goal(&view(), "m3", new("m1", "http://b:1"), None).unwrap_err();
         assert_eq!(
             error.to_string(),
             "the name m1 belongs to member abc at http://a:1"
@@ -229,7 +229,10 @@ mod tests {
             old: 0xabc,
             new: same(),
         };
-        assert_eq!(goal(&view(), "m1", same(), true).unwrap(), replacement);
+        assert_eq!(
+            goal(&view(), "m1", same(), Some(true)).unwrap(),
+            replacement
+        );
 
         let mut running = view();
         running.members[0].answer = Answer::Status(MemberStatus {
@@ -237,13 +240,16 @@ mod tests {
             ..MemberStatus::default()
         });
         assert_eq!(
-            goal(&running, "m1", same(), true).unwrap(),
+            goal(&running, "m1", same(), Some(true)).unwrap(),
             Goal::Add(same())
         );
         assert_eq!(
-            goal(&running, "m1", same(), false).unwrap_err().kind(),
+            goal(&running, "m1", same(), None).unwrap_err().kind(),
             Kind::BadArgs
         );
-        assert_eq!(goal(&running, "abc", same(), true).unwrap(), replacement);
+        assert_eq!(
+            goal(&running, "abc", same(), Some(true)).unwrap(),
+            replacement
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! The interactive shell: prompt, line editor and history.
 
 use std::{
-    env, fs,
+    fs,
     io::{self, IsTerminal},
     path::{Path, PathBuf},
     sync::Arc,
@@ -25,6 +25,7 @@ use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind, note},
     output::printable,
+    state_dir::state_dir,
     terminal::SHELL_EDITOR,
 };
 
@@ -217,14 +218,7 @@ fn has_credentials(text: &str) -> bool {
 }
 
 fn history_file() -> Option<PathBuf> {
-    let state = env::var_os("XDG_STATE_HOME")
-        .map(PathBuf::from)
-        .filter(|path| path.is_absolute());
-    Some(
-        state
-            .or_else(|| Some(env::home_dir()?.join(".local/state")))?
-            .join("quorate/history"),
-    )
+    Some(state_dir()?.join("history"))
 }
 
 fn load_history(editor: &mut Editor, path: &Path) -> rustyline::Result<()> {

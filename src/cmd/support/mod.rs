@@ -32,6 +32,7 @@ pub(crate) mod rows;
 pub(crate) mod runtime;
 pub(crate) mod snapshot_file;
 pub(crate) mod source;
+pub(crate) mod state_dir;
 pub(crate) mod stray_syntax;
 pub(crate) mod terminal;
 pub(crate) mod text_input;

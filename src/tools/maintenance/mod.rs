@@ -13,8 +13,9 @@
 //! | [`leadership`] | will a move of the leadership last? |
 //! | [`restart`] | the loop above |
 //! | `process` | tells a new process of a member from the old one |
+//! | `unfinished` | the members that the command of an interrupted restart may still stop |
 //!
-//! No step is stored, so each can be interrupted and repeated. All of this works with members that
+//! The cluster stores no step, and each can be interrupted and repeated. All of this works with members that
 //! run etcd or Quorate 0.1.0, but those cannot be drained.
 
 pub mod drain;
@@ -23,6 +24,7 @@ mod process;
 pub mod restart;
 pub mod stop;
 mod trouble;
+mod unfinished;
 pub mod wait;
 
 pub use trouble::Trouble;

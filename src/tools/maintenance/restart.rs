@@ -1,6 +1,6 @@
 //! Restarts members one by one with the operator's command, and stops at the first trouble.
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 use quorate_client::{Client, gotext::format_duration};
 use quorate_planner::view::{MemberView, View};
@@ -12,6 +12,7 @@ use super::{
     drain::{can_be_drained, drain, hand_over, set_drained},
     process::Process,
     stop,
+    unfinished::Unfinished,
     wait::{Wait, find_again},
 };
 use crate::cluster::{overview, status::StatusCollector};
@@ -33,6 +34,13 @@ pub struct Times {
     pub pause: Option<Duration>,
 }
 
+/// Why the operator's command has not succeeded.
+pub struct CommandFailure {
+    pub reason: String,
+    /// Whether its work may go on, as after a signal or a lost connection.
+    pub may_continue: bool,
+}
+
 /// A rolling restart in progress. Its notes go to [`Client::warn`].
 pub struct RollingRestart {
     collector: StatusCollector,
@@ -43,15 +51,17 @@ pub struct RollingRestart {
     unhealthy: Vec<u64>,
     /// A client of the member that may be drained, until it has restarted.
     drained: Option<Client>,
+    unfinished: Unfinished,
 }
 
 impl RollingRestart {
-    /// Prepares the restart of these `members` of the view.
+    /// Prepares the restart of these `members` of the view. It notes its progress in `folder`.
     pub fn new(
         collector: StatusCollector,
         view: &View,
         members: Vec<MemberView>,
         times: Times,
+        folder: Option<PathBuf>,
     ) -> Self {
         let unhealthy = members.iter().filter(|member| !view.is_healthy(member));
         Self {
@@ -60,6 +70,10 @@ impl RollingRestart {
             unhealthy: unhealthy.map(|member| member.id).collect(),
             remaining: members,
             drained: None,
+            unfinished: Unfinished {
+                folder,
+                age_max: times.timeout,
+            },
         }
     }
 
@@ -72,7 +86,7 @@ impl RollingRestart {
     /// Any [`Trouble`] but that a member cannot be drained.
     pub async fn next(
         &mut self,
-        command: impl AsyncFn(&MemberView) -> Result<(), String>,
+        command: impl AsyncFn(&MemberView) -> Result<(), CommandFailure>,
     ) -> Result<Option<MemberView>, Trouble> {
         if self.remaining.is_empty() {
             return Ok(None);
@@ -84,25 +98,10 @@ impl RollingRestart {
             self.take_out_of_service(&view, &member).await?;
         }
 
-        self.note(&format!("Running the command for {}", member.title()));
-        // The command continues if this run ends. The drain then stays, so that the next run begins
-        // with this member, and stops no other one beside it.
-        let drained = self.drained.take();
-        let ran = match timeout(self.times.timeout, command(&member)).await {
-            Ok(ran) => {
-                self.drained = drained;
-                ran
-            }
-            Err(_) => Err(format!(
-                "it still runs after {}, so a drain of this member stays",
-                format_duration(self.times.timeout)
-            )),
-        };
-        ran.map_err(|reason| Trouble::CommandFailed {
-            member: member.title(),
-            reason,
-        })?;
-        self.wait_for_new_process(&member, &old).await?;
+        self.run_command(&member, &old, command).await?;
+        let returned = self.wait_for_new_process(&member, &old).await;
+        self.forget(&member);
+        returned?;
         self.drained = None;
         self.remaining.retain(|it| it.id != member.id);
 
@@ -111,6 +110,55 @@ impl RollingRestart {
             sleep(self.times.pause.unwrap_or(return_time)).await;
         }
         Ok(Some(member))
+    }
+
+    /// Runs the command. It continues if this run ends. The drain and the note then stay, so that the
+    /// next run begins with this member, and stops no other one beside it.
+    async fn run_command(
+        &mut self,
+        member: &MemberView,
+        old: &Process,
+        command: impl AsyncFn(&MemberView) -> Result<(), CommandFailure>,
+    ) -> Result<(), Trouble> {
+        self.note(&format!("Running the command for {}", member.title()));
+        if let Err(error) = self.unfinished.add(member, old) {
+            self.note(&format!(
+                "The progress cannot be noted in $XDG_STATE_HOME: {error}"
+            ));
+        }
+        let drained = self.drained.take();
+        let ran = timeout(self.times.timeout, command(member)).await;
+        let ran = ran.unwrap_or_else(|_| {
+            Err(CommandFailure {
+                reason: format!(
+                    "it still runs after {}",
+                    format_duration(self.times.timeout)
+                ),
+                may_continue: true,
+            })
+        });
+        let reason = match ran {
+            Ok(()) => {
+                self.drained = drained;
+                return Ok(());
+            }
+            Err(failure) if failure.may_continue => {
+                format!("{}, so a drain of this member stays", failure.reason)
+            }
+            Err(failure) => {
+                self.drained = drained;
+                self.forget(member);
+                failure.reason
+            }
+        };
+        let member = member.title();
+        Err(Trouble::CommandFailed { member, reason })
+    }
+
+    fn forget(&self, member: &MemberView) {
+        if let Err(error) = self.unfinished.remove(member) {
+            self.note(&format!("The note in $XDG_STATE_HOME stays: {error}"));
+        }
     }
 
     /// Ends the drain of a member that was not restarted. One that has stopped has lost its drain.
@@ -129,8 +177,11 @@ impl RollingRestart {
         let mut has_reported = false;
         loop {
             let view = wait.view(&mut self.collector).await?;
-            let member = self.choose(&view)?.clone();
-            let Err(trouble) = self.check(&view, &member).await else {
+            let mut stopping = self.unfinished.members(&self.collector, &view).await;
+            let drained = view.members.iter().filter(|it| it.is_drained());
+            stopping.extend(drained.map(|it| it.id));
+            let member = self.choose(&view, &stopping)?.clone();
+            let Err(trouble) = self.check(&view, &member, &stopping).await else {
                 return Ok((view, member));
             };
             // In a cluster of one or two voters, no wait helps.
@@ -145,13 +196,9 @@ impl RollingRestart {
         }
     }
 
-    /// Returns the member that goes next. The command of an interrupted run may still stop a member,
-    /// so the next run must begin with that one:
-    ///
-    /// 1. a member that is down or drained;
-    /// 2. a member of 0.1.0, which shows no drain, but has not been upgraded yet;
-    /// 3. the witness, which shows none either. Upgraded members notice its restart.
-    fn choose<'v>(&self, view: &'v View) -> Result<&'v MemberView, Trouble> {
+    /// Returns the member that goes next. An interrupted run may have left one down or `stopping`, so
+    /// those go first. The witness follows the followers, because upgraded ones notice its restart.
+    fn choose<'v>(&self, view: &'v View, stopping: &[u64]) -> Result<&'v MemberView, Trouble> {
         let remaining = self.remaining.iter().map(|it| find_again(view, it));
         let remaining = remaining.collect::<Result<Vec<_>, _>>()?;
         let next = remaining.into_iter().min_by_key(|member| {
@@ -160,9 +207,8 @@ impl RollingRestart {
             let is_in_service = !self.is_still_unhealthy(view, member);
             (
                 is_in_service,
-                !member.is_drained(),
+                !stopping.contains(&member.id),
                 is_leader,
-                can_be_drained(member),
                 is_witness,
                 &member.name,
             )
@@ -175,7 +221,12 @@ impl RollingRestart {
     }
 
     /// Checks that a member may stop. A healthy one may only if the whole cluster is sound.
-    async fn check(&self, view: &View, member: &MemberView) -> Result<(), Trouble> {
+    async fn check(
+        &self,
+        view: &View,
+        member: &MemberView,
+        stopping: &[u64],
+    ) -> Result<(), Trouble> {
         if !member.is_started() {
             let text = format!("{} has never started; start or remove it", member.title());
             return Err(Trouble::Unhealthy(text));
@@ -185,14 +236,14 @@ impl RollingRestart {
         {
             return Err(Trouble::Unhealthy(problem));
         }
-        let is_drained_voter = |it: &&MemberView| it.is_drained() && !it.is_learner;
-        if !member.is_drained()
+        let is_stopping_voter = |it: &&MemberView| stopping.contains(&it.id) && !it.is_learner;
+        if !stopping.contains(&member.id)
             && view.is_healthy(member)
-            && let Some(other) = view.members.iter().find(is_drained_voter)
+            && let Some(other) = view.members.iter().find(is_stopping_voter)
         {
             return Err(Trouble::Unhealthy(format!(
-                "{} is drained, so it may be about to stop; restart it first, or end that with \
-                 `quorate member undrain`",
+                "{} may be about to stop, because it is drained, or its restart was interrupted; \
+                 restart it first, or use `quorate member undrain`",
                 other.title()
             )));
         }

@@ -98,8 +98,6 @@ async fn restart_in_background(sites: &mut Sites, flags: &[&str]) -> Vec<(usize,
 async fn witness_is_restarted_too() {
     let mut sites = Sites::start(2, "--witness").await;
     let mut order = restart_in_background(&mut sites, &[]).await;
-    // A witness shows no drain, so a run after an interruption must begin with it.
-    assert_eq!(order[0].1, "witness");
     order.sort_unstable();
     let expected = [(0, "full"), (1, "full"), (2, "witness")];
     assert_eq!(order, expected.map(|(at, kind)| (at, kind.to_owned())));
@@ -162,6 +160,27 @@ async fn drain_stays_while_the_command_of_a_stopped_run_continues() {
     let only = format!("--only={}", cluster.members[(first + 1) % 3].name);
     let args = ["member", "restart", &only, "--timeout=3s", "--", "false"];
     refused_step(&cluster, &args, "may be about to stop").await;
+}
+
+/// A witness has no drain that could show it.
+#[tokio::test]
+async fn member_whose_command_may_continue_is_the_next_to_stop() {
+    let mut sites = Sites::start(2, "--witness").await;
+    let lost = [
+        "member",
+        "restart",
+        "--only=m3",
+        "--",
+        "sh",
+        "-c",
+        "exit 255",
+    ];
+    refused_step(&sites.cluster, &lost, "exit status: 255").await;
+    let mut other = Restart::begin(&sites.cluster, &["--only=m2"]);
+    let waiting = other.lines.next_line().await.unwrap().unwrap();
+    assert!(waiting.contains("may be about to stop"), "{waiting}");
+    drop(other);
+    assert_eq!(restart_in_background(&mut sites, &[]).await[0].0, 2);
 }
 
 #[tokio::test]

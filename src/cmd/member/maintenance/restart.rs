@@ -10,7 +10,7 @@ use quorate_tools::{
         overview,
         view::{MemberView, View},
     },
-    maintenance::restart::{RollingRestart, Times},
+    maintenance::restart::{CommandFailure, RollingRestart, Times},
 };
 use tokio::process::Command;
 
@@ -21,8 +21,13 @@ use crate::cmd::{
         context::Context,
         error::{CliError, Kind, note},
         output::{Cell, Row, row},
+        state_dir::state_dir,
     },
 };
+
+/// The exit code of `ssh` if it has lost its connection, and that of a shell after Ctrl-C.
+const SSH_FAILED: i32 = 255;
+const INTERRUPTED: i32 = 130;
 
 /// Restart all members one by one, with a command of yours
 ///
@@ -34,9 +39,9 @@ use crate::cmd::{
 /// MEMBER_ID, MEMBER_HOST (of its peer URL) and MEMBER_KIND (full, witness or standby). Its output
 /// goes to standard error.
 ///
-/// The first trouble ends the run and its drain. After a signal or its time limit, COMMAND continues
-/// and the drain stays. The exit code is 1 if COMMAND fails or restarts nothing, and 7 if a wait
-/// expires. Run again, it restarts all members again, and first those that are down or drained.
+/// The first trouble ends the run and its drain. After a signal, its time limit or its exit code 255,
+/// COMMAND may continue, so the drain stays, with a note in $XDG_STATE_HOME/quorate/restarts. The exit code is 1 if COMMAND fails or restarts nothing, and 7 if a wait
+/// expires. Run again, it restarts all members again, and first those that are down, drained or noted.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate member restart [options] -- <COMMAND>...")]
 pub(crate) struct Args {
@@ -74,7 +79,9 @@ impl Args {
             stop_timeout: self.stop_timeout,
             pause: self.pause,
         };
-        let mut restart = RollingRestart::new(collector, &view, self.members(&view)?, times);
+        let folder = state_dir().map(|state| state.join("restarts"));
+        let mut restart =
+            RollingRestart::new(collector, &view, self.members(&view)?, times, folder);
 
         let mut signals = StopSignals::listen_with_hangup()?;
         let restarted = tokio::select! {
@@ -117,7 +124,7 @@ impl Args {
         &self,
         member: &MemberView,
         inherited: &ChildEnvironment,
-    ) -> Result<(), String> {
+    ) -> Result<(), CommandFailure> {
         let (program, args) = self.command.split_first().expect("it is required");
         let mut child = Command::new(program);
         inherited.apply(&mut child);
@@ -127,8 +134,16 @@ impl Args {
             .stdout(io::stderr());
         match child.status().await {
             Ok(status) if status.success() => Ok(()),
-            Ok(status) => Err(status.to_string()),
-            Err(error) => Err(format!("{}: {error}", program.display())),
+            Ok(status) => Err(CommandFailure {
+                reason: status.to_string(),
+                may_continue: status
+                    .code()
+                    .is_none_or(|code| code == SSH_FAILED || code == INTERRUPTED),
+            }),
+            Err(error) => Err(CommandFailure {
+                reason: format!("{}: {error}", program.display()),
+                may_continue: false,
+            }),
         }
     }
 }
