@@ -360,6 +360,28 @@ async fn huge_deletion_is_reverted_despite_a_kill() {
     assert!(keys.values().all(|kv| kv.version == 1 && kv.value == "v"));
 }
 
+/// Regression: it changed the keys with that prefix at the top.
+#[tokio::test]
+async fn prefix_in_the_shell_is_below_that_of_cd() {
+    let cluster = Cluster::single().await;
+    let clients = &mut cluster.clients().await;
+    let before = txn(clients, [put_op("/shop/a", "1"), put_op("a", "1")])
+        .await
+        .unwrap();
+    txn(clients, [put_op("/shop/a", "2"), put_op("a", "2")])
+        .await
+        .unwrap();
+    let script = cluster.dir().join("script");
+    std::fs::write(
+        &script,
+        format!("cd /shop/\nrevert --prefix a --to {before} --yes\n"),
+    )
+    .unwrap();
+    let mut shell = command::quorate(&cluster.endpoints(), &["shell", "--command-timeout=1m"]);
+    command::stdout(shell.arg(script)).await;
+    assert_eq!(contents(clients).await, "/shop/a=1 a=2");
+}
+
 /// Regression: each absent key counted as unchanged, and got its stale value back.
 #[tokio::test]
 async fn key_that_was_created_and_deleted_since_has_changed() {

@@ -81,11 +81,9 @@ impl Scope {
         }
 
         // The marks have done their work, and are removed.
-        let is_absolute: Vec<bool> = line
-            .args
-            .iter()
-            .map(|arg| arg.as_bytes().starts_with(&[DATA_MARK, ABSOLUTE_MARK]))
-            .collect();
+        let is_marked = |word: &OsString| word.as_bytes().starts_with(&[DATA_MARK, ABSOLUTE_MARK]);
+        let is_absolute: Vec<bool> = line.args.iter().map(is_marked).collect();
+        let has_absolute_value: Vec<bool> = line.flags.iter().map(|it| is_marked(&it.1)).collect();
         for word in line
             .args
             .iter_mut()
@@ -97,6 +95,7 @@ impl Scope {
             }
         }
         self.add_prefix(&mut line, &is_absolute)?;
+        self.add_prefix_to_flags(&mut line, &has_absolute_value);
         Ok(line)
     }
 
@@ -151,6 +150,22 @@ impl Scope {
             }
         }
         Ok(())
+    }
+
+    /// Like [`Self::add_prefix`], for the flags that select keys by a prefix, as in `revert`.
+    fn add_prefix_to_flags(&self, line: &mut Line, is_absolute: &[bool]) {
+        let command = command_line::command_at(&self.commands, &line.path);
+        for ((name, value), is_absolute) in line.flags.iter_mut().zip(is_absolute) {
+            let is_selection = match name.as_str() {
+                "prefix" => command_line::find_long(command, name)
+                    .is_some_and(|flag| !command_line::is_switch(flag)),
+                "keys" => line.path == ["apply"],
+                _ => false,
+            };
+            if is_selection && !is_absolute && !value.is_empty() {
+                *value = OsString::from_vec(self.key(value.as_bytes()));
+            }
+        }
     }
 
     /// Returns the absolute key that a token stands for.
