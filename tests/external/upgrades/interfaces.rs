@@ -14,7 +14,7 @@ use tokio::process::Command;
 use super::{current, server};
 use crate::{
     common::{
-        Cluster, blocking,
+        Cluster, Member, blocking,
         command::{Running, output},
         free_ports, http,
         migration::text,
@@ -159,7 +159,11 @@ async fn is_accepted(words: &[String]) -> bool {
 /// Runs the script against a cluster of one build. Returns the fields of its answers, and the metrics.
 async fn observe(program: &Path) -> (Parts, Parts) {
     let flags = ["--bcrypt-cost=4", "--warning-unary-request-duration=1ns"];
-    let mut cluster = Cluster::start_with(&server(program), 3, &flags).await;
+    let mut cluster = Cluster::prepare(&server(program), 3, &flags);
+    // `doctor` warns of this, so it has a remedy also on a machine that is not slow.
+    cluster.members[2].add_flags(&["--quota-backend-bytes=100000000"]);
+    cluster.members.iter_mut().for_each(Member::start);
+    cluster.all_ready().await.unwrap();
     let (folder, endpoints) = (cluster.dir().to_owned(), cluster.endpoints());
     let command = |line: &str| {
         let mut command = Command::new(program);
