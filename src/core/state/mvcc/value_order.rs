@@ -105,7 +105,7 @@ fn places(group: &[usize], head_bytes: usize, read: &mut Read<'_>) -> Result<Vec
         let mut place = Place::Pivot;
         if at != middle {
             read(at, &mut |value| {
-                place = Place::of(value, &pivot, head_bytes)
+                place = Place::of(value, &pivot, head_bytes);
             })?;
         }
         places.push((place, at));
