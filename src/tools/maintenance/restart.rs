@@ -70,10 +70,7 @@ impl RollingRestart {
             unhealthy: unhealthy.map(|member| member.id).collect(),
             remaining: members,
             drained: None,
-            unfinished: Unfinished {
-                folder,
-                age_max: times.timeout,
-            },
+            unfinished: Unfinished { folder },
         }
     }
 
@@ -243,7 +240,7 @@ impl RollingRestart {
         {
             return Err(Trouble::Unhealthy(format!(
                 "{} may be about to stop, because it is drained, or its restart was interrupted; \
-                 restart it first, or use `quorate member undrain`",
+                 restart it first, or undrain it if you have drained it yourself",
                 other.title()
             )));
         }

@@ -2,7 +2,7 @@
 //!
 //! A drain shows that to all machines, but a witness and the members of etcd and 0.1.0 have none.
 //! Each such member has a file that describes its process. It stops counting when another process
-//! has replaced that one, or when the time limit of a command has passed.
+//! has replaced that one, or after a day.
 
 use std::{fs, io, path::PathBuf, time::Duration};
 
@@ -11,10 +11,12 @@ use quorate_planner::view::{MemberView, View};
 use super::process::Process;
 use crate::cluster::status::StatusCollector;
 
+/// Far beyond the time limit of a command, which continues after that limit.
+const AGE_MAX: Duration = Duration::from_hours(24);
+
 pub(super) struct Unfinished {
     /// Without a folder, nothing is remembered.
     pub folder: Option<PathBuf>,
-    pub age_max: Duration,
 }
 
 impl Unfinished {
@@ -48,7 +50,7 @@ impl Unfinished {
     fn read(&self, member: &MemberView) -> Option<String> {
         let path = self.path(member)?;
         let written = path.metadata().and_then(|file| file.modified()).ok()?;
-        let is_recent = written.elapsed().unwrap_or_default() < self.age_max;
+        let is_recent = written.elapsed().unwrap_or_default() < AGE_MAX;
         fs::read_to_string(path).ok().filter(|_| is_recent)
     }
 
