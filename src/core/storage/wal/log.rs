@@ -12,7 +12,10 @@ use super::{
     mark::Mark,
     segment::{create_segment, io_fault, lock_directory, segment_path},
 };
-use crate::data_dir::{LogOwner, paths::LogPaths, remove_log};
+use crate::{
+    data_dir::{LogOwner, paths::LogPaths, remove_log},
+    directory_lock::DirectoryLock,
+};
 
 /// The files of a log, whose directory this process has locked.
 pub(super) struct LogFiles {
@@ -20,7 +23,7 @@ pub(super) struct LogFiles {
     pub owner: LogOwner,
     pub segments: BTreeMap<u64, Arc<File>>,
     pub tail: Tail,
-    pub lock: File,
+    pub lock: Option<DirectoryLock>,
 }
 
 /// The Raft log on disk. [`LogScan`](super::LogScan) opens an existing one.
@@ -33,7 +36,7 @@ pub struct SegmentLog {
     /// Locked during each write. Without an appender, this has the reason why writes are refused.
     appender: Mutex<Result<Appender, String>>,
     /// Dropped last, so that the directory stays locked until all files are closed.
-    _lock: File,
+    _lock: Option<DirectoryLock>,
 }
 
 /// What readers see: all records that are synced.

@@ -1,7 +1,7 @@
 //! Names, creates and reads the files of the log.
 
 use std::{
-    fs::{self, File, TryLockError},
+    fs::{self, File},
     io::{self, Write},
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
@@ -13,7 +13,10 @@ use quorate_raft::LogFault;
 use super::format::{
     BLOCK_HEAD_BYTES, Block, CHECKSUM_BYTES, HEAD_BYTES, HEAD_MAGIC, Head, Header, Place,
 };
-use crate::data_dir::{LogOwner, paths::SEGMENT_EXTENSION, private_file};
+use crate::{
+    data_dir::{LogOwner, paths::SEGMENT_EXTENSION, private_file},
+    directory_lock::DirectoryLock,
+};
 
 /// A new segment has this name until its header is synced.
 const NEW_SEGMENT: &str = "segment.tmp";
@@ -54,15 +57,16 @@ pub(super) fn list_segments(directory: &Path) -> Result<Vec<u64>, LogFault> {
 }
 
 /// Locks the directory until the result is dropped. Two data directories may name the same one.
-pub(super) fn lock_directory(directory: &Path) -> Result<File, LogFault> {
+pub(super) fn lock_directory(directory: &Path) -> Result<Option<DirectoryLock>, LogFault> {
     let handle = File::open(directory).map_err(io_fault(directory))?;
-    match handle.try_lock() {
-        Err(TryLockError::WouldBlock) => Err(io_fault(directory)(io::Error::other(
+    match DirectoryLock::take(handle) {
+        Ok(Some(lock)) => Ok(Some(lock)),
+        Ok(None) => Err(io_fault(directory)(io::Error::other(
             "another process has locked it; stop that process, or choose another --wal-dir",
         ))),
         // Some file systems cannot lock a directory. The data directory's lock then suffices,
         // because the log belongs to only one of them.
-        Ok(()) | Err(TryLockError::Error(_)) => Ok(handle),
+        Err(_) => Ok(None),
     }
 }
 
@@ -154,5 +158,27 @@ impl<'a> SegmentReader<'a> {
             at = at.after(block.bytes as usize);
         }
         Ok(Some(blocks))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{process::Command, thread};
+
+    use super::*;
+
+    /// Regression: a child that another thread was starting kept the lock until it ran its program.
+    #[test]
+    fn log_is_unlocked_while_other_programs_start() {
+        let directory = tempfile::tempdir().unwrap();
+        let starter = thread::spawn(|| {
+            for _ in 0..100 {
+                assert!(Command::new("true").status().unwrap().success());
+            }
+        });
+        while !starter.is_finished() {
+            lock_directory(directory.path()).unwrap();
+        }
+        starter.join().unwrap();
     }
 }
