@@ -18,7 +18,7 @@ use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, MemoryLimit, Proposal, Reply},
     auth::Author,
-    history::Stamp,
+    history::{Stamp, encoded_requester},
     membership::{Feature, Member, MemberChange, Operation},
     refusal::Refusal,
 };
@@ -151,7 +151,10 @@ impl ServerHandle {
         };
         let (encode, extension_len) = {
             let has_stamp = self.has_history() || begins_history(&command);
-            let stamp = has_stamp.then(|| self.stamp(writer.requester(user), writer.is_undo));
+            let stamp = has_stamp.then(|| {
+                let (certificate, host) = writer.names();
+                self.stamp(encoded_requester(user, certificate, host), writer.is_undo)
+            });
             (
                 Proposal::prepare(author, &command, memory_limit, stamp.as_ref()),
                 Proposal::extension_len(memory_limit, stamp.as_ref()),
@@ -201,7 +204,7 @@ impl ServerHandle {
     }
 
     /// Returns the stamp for an entry that is proposed now.
-    fn stamp(&self, requester: Requester, is_undo: bool) -> Stamp {
+    fn stamp(&self, requester: Bytes, is_undo: bool) -> Stamp {
         Stamp {
             millis: self.known_cluster_millis().unwrap_or(0),
             requester,
@@ -233,7 +236,8 @@ impl ServerHandle {
                 Initiator::Own => Requester::default(),
                 Initiator::Client(requester) | Initiator::Forwarded(requester) => requester,
             };
-            change.stamp = self.stamp(requester, false).encode_to_vec().into();
+            let stamp = self.stamp(requester.encode_to_vec().into(), false);
+            change.stamp = stamp.encode_to_vec().into();
         }
         let enqueue = |id| {
             change.proposal = id;

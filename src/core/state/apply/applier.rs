@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use prost::Message;
+use quorate_proto::history::Requester;
 use quorate_proto::{
     etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest, TxnRequest},
     peer,
@@ -249,7 +250,10 @@ impl Applier {
             origins.add(before + added, millis, &stamp.requester, cause);
         }
         if let Some(kind) = event_kind {
-            let origin = stamped.map(|(stamp, millis)| (millis, &stamp.requester));
+            let origin = origin_of_event(stamped, entry)?;
+            let origin = origin
+                .as_ref()
+                .map(|(millis, requester)| (*millis, requester));
             let change = events::record_command(&self.state, (kind, command), &done, origin);
             done.audited = change.map(|change| Box::new((author.clone(), change)));
         }
@@ -639,7 +643,10 @@ impl Applier {
             let stamp = Stamp::decode(change.stamp.clone()).ok();
             let stamp = stamp.as_ref().filter(|_| !change.stamp.is_empty());
             let stamped = self.advance_time(stamp, self.state.store.current_revision());
-            let origin = stamped.map(|(stamp, millis)| (millis, &stamp.requester));
+            let origin = origin_of_event(stamped, entry)?;
+            let origin = origin
+                .as_ref()
+                .map(|(millis, requester)| (*millis, requester));
             let described = events::record_member_change(&self.state, &change, origin);
             applied.audited = described.map(|it| Box::new((Author::default(), it)));
         }
@@ -677,4 +684,16 @@ pub fn decode_applied(row: Option<&[u8]>) -> Result<AppliedState, BackendError> 
     let stored = peer::Snapshot::decode(bytes)
         .map_err(|_| BackendError::damaged(Table::Meta, meta::APPLIED))?;
     Ok(stored.into())
+}
+
+/// Returns the time and the requester of an entry with a stamp.
+fn origin_of_event(
+    stamped: Option<(&Stamp, u64)>,
+    entry: &Committed,
+) -> Result<Option<(u64, Requester)>, Fault> {
+    let Some((stamp, millis)) = stamped else {
+        return Ok(None);
+    };
+    let damaged = |error| Fault::Unknown(UnknownCommand::from(error), entry.index);
+    Ok(Some((millis, stamp.decode_requester().map_err(damaged)?)))
 }

@@ -30,7 +30,7 @@ use quorate_testing::MemoryStore;
 use super::{
     super::{
         auth::{AuthCommand, Author, TokenIssue},
-        history::{Notice, Stamp, requester},
+        history::{Notice, Stamp, encoded_requester},
         membership::FormatChange,
         mvcc::{Flush, Revision, RevisionChanges, SweepPlan, hash_kv, run_range},
     },
@@ -235,7 +235,7 @@ impl World {
         let index = self.applier.applied().index + 1;
         let origin = self.millis.map(|millis| Stamp {
             millis,
-            requester: requester(&author.user, "", ""),
+            requester: encoded_requester(&author.user, "", ""),
             is_undo: false,
         });
         let data = Proposal {

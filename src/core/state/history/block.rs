@@ -16,7 +16,7 @@
 //! Numbers are varints, so most entries have two or three bytes. The bytes depend only on the
 //! entries, and an entry is added at the end.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use prost::encoding::{decode_varint, encode_varint};
 use quorate_proto::history::Cause;
@@ -54,7 +54,7 @@ pub(super) struct BlockWriter {
     pub bytes: Vec<u8>,
     /// The revision and the time of the last entry.
     pub last: Option<(i64, u64)>,
-    requesters: HashMap<Box<[u8]>, u64>,
+    requesters: BTreeMap<Box<[u8]>, u64>,
 }
 
 impl BlockWriter {

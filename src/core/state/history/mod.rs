@@ -23,4 +23,4 @@ pub mod time;
 
 pub use events::{Events, Notice};
 pub use origins::Origins;
-pub use stamp::{NAME_BYTES_MAX, Stamp, requester};
+pub use stamp::{NAME_BYTES_MAX, Stamp, encoded_requester, requester};

@@ -50,8 +50,6 @@ struct Blocks {
     open: BlockWriter,
     /// Whether `open` has entries that its row lacks.
     is_changed: bool,
-    /// A buffer for the encoded requester of the next entry.
-    requester: Vec<u8>,
     chronology: Chronology,
     /// Whether `chronology` differs from its row.
     is_chronology_changed: bool,
@@ -219,15 +217,17 @@ impl Origins {
     pub fn import(&self, origin: &Origin, next_event: u64) {
         let newest = self.newest().map_or(0, |(revision, _)| revision);
         if origin.revision > newest {
-            let unknown = Requester::default();
-            let requester = origin.requester.as_ref().unwrap_or(&unknown);
+            let requester = origin
+                .requester
+                .as_ref()
+                .map_or_default(Requester::encode_to_vec);
             let why = (origin.cause(), origin.lease);
             let at = Position {
                 event: next_event,
                 revision: origin.revision,
             };
             let millis = self.advance_time(origin.millis, at);
-            self.add(origin.revision, millis, requester, why);
+            self.add(origin.revision, millis, &requester, why);
         }
     }
 
@@ -243,12 +243,13 @@ impl Origins {
         blocks.chronology.advance(stamp_millis, at)
     }
 
-    /// Adds the origin of a new revision, with the result of [`Self::advance_time`].
+    /// Adds the origin of a new revision, with the result of [`Self::advance_time`] and an encoded
+    /// [`Requester`].
     pub(crate) fn add(
         &self,
         revision: i64,
         millis: u64,
-        requester: &Requester,
+        requester: &[u8],
         (cause, lease): (Cause, i64),
     ) {
         let blocks = &mut *self.blocks.write();
@@ -262,12 +263,10 @@ impl Origins {
             blocks.starts.push((revision, millis));
             blocks.open = BlockWriter::default();
         }
-        blocks.requester.clear();
-        requester.encode_raw(&mut blocks.requester);
         blocks.open.add(Entry {
             revision,
             millis,
-            requester: &blocks.requester,
+            requester,
             cause,
             lease,
         });

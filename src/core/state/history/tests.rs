@@ -83,7 +83,7 @@ impl World {
 fn stamp(millis: u64, user: &str) -> Stamp {
     Stamp {
         millis: START + millis,
-        requester: requester(user, "", "10.0.0.7"),
+        requester: super::encoded_requester(user, "", "10.0.0.7"),
         is_undo: false,
     }
 }
@@ -277,7 +277,12 @@ fn fill(disk: &Arc<dyn Durable>, revisions: i64, clients: usize) -> f64 {
             for revision in (first..=revisions).take(20_000) {
                 millis += random.random_range(0..10);
                 let client = &clients[random.random_range(0..clients.len())];
-                origins.add(revision, millis, client, (Cause::Request, 0));
+                origins.add(
+                    revision,
+                    millis,
+                    &prost::Message::encode_to_vec(client),
+                    (Cause::Request, 0),
+                );
             }
             Ok(())
         };

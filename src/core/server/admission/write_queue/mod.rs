@@ -116,10 +116,14 @@ pub struct ClientIdentity {
 impl Writer<'_> {
     /// Names this client in the history, for a request of `user`.
     pub fn requester(&self, user: &str) -> Requester {
-        match self.client {
-            Some(client) => requester(user, &client.certificate, &client.host),
-            None => requester(user, "", ""),
-        }
+        let (certificate, host) = self.names();
+        requester(user, certificate, host)
+    }
+
+    /// Returns the certificate and the host of the client.
+    pub(crate) fn names(&self) -> (&str, &str) {
+        self.client
+            .map_or(("", ""), |it| (&it.certificate, &it.host))
     }
 
     /// Returns how long a request may wait before it begins. One that began after four fifths of

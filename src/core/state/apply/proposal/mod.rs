@@ -150,37 +150,32 @@ impl Proposal {
         if let Some(request) = V2Request::of(&bytes) {
             return Ok(Self::new(0, request.command()));
         }
-        let damaged = |error: DecodeError| UnknownCommand(error.to_string());
         let mut header = RequestHeader::default();
         let mut command = None;
         let mut memory_limit = MemoryLimit::NONE;
         let mut origin = None;
         while !bytes.is_empty() {
-            let (tag, wire_type) = decode_key(&mut bytes).map_err(damaged)?;
+            let (tag, wire_type) = decode_key(&mut bytes)?;
             if tag == TAG_MEMORY_LIMIT {
                 let context = DecodeContext::default();
-                uint32::merge(wire_type, &mut memory_limit.mebibytes, &mut bytes, context)
-                    .map_err(damaged)?;
+                uint32::merge(wire_type, &mut memory_limit.mebibytes, &mut bytes, context)?;
                 continue;
             }
             if wire_type != WireType::LengthDelimited {
-                skip_field(wire_type, tag, &mut bytes, DecodeContext::default())
-                    .map_err(damaged)?;
+                skip_field(wire_type, tag, &mut bytes, DecodeContext::default())?;
                 continue;
             }
-            let len = decode_varint(&mut bytes).map_err(damaged)? as usize;
+            let len = decode_varint(&mut bytes)? as usize;
             if len > bytes.len() {
                 return Err(UnknownCommand("an operation is cut off".into()));
             }
             let body = bytes.split_to(len);
             if tag == TAG_HEADER {
-                header = RequestHeader::decode(body).map_err(damaged)?;
+                header = RequestHeader::decode(body)?;
             } else if tag == TAG_STAMP {
-                origin = Some(Stamp::decode(&body[..]).map_err(damaged)?);
+                origin = Some(Stamp::decode(body)?);
             } else {
-                command = Command::decode_body(tag, body)
-                    .map_err(damaged)?
-                    .or(command);
+                command = Command::decode_body(tag, body)?.or(command);
             }
         }
         let command = command
@@ -204,6 +199,12 @@ impl Proposal {
 #[derive(Debug, thiserror::Error)]
 #[error("log entry: {0}")]
 pub struct UnknownCommand(String);
+
+impl From<DecodeError> for UnknownCommand {
+    fn from(error: DecodeError) -> Self {
+        Self(error.to_string())
+    }
+}
 
 #[cfg(test)]
 mod tests;

@@ -13,7 +13,7 @@ use crate::auth::AuthCommand;
 fn stamp() -> Stamp {
     Stamp {
         millis: 1_800_000_000_000,
-        requester: crate::history::requester("u", "node-1", "10.0.0.7"),
+        requester: crate::history::encoded_requester("u", "node-1", "10.0.0.7"),
         is_undo: true,
     }
 }
