@@ -102,6 +102,9 @@ async fn read_long(
     memory: &Account,
     request: RangeRequest,
 ) -> Result<(Found, Turn), Status> {
+    if !may_be_sorted(server, memory, &request)? {
+        return Err(too_many_keys());
+    }
     // Keys are copied from the index. In parts, their values would have to be read too.
     let bytes_max = if request.keys_only {
         memory.budget.scan_bytes()
@@ -119,12 +122,34 @@ async fn read_long(
         };
         read(&on_thread, &request, budget)
     };
-    server.scan(memory, work, scan).await?.ok_or_else(|| {
-        Status::resource_exhausted(
-            "quorate: this member has too little memory to sort or list the keys of this range; \
-             set a limit, request a smaller range, or leave out the order",
-        )
-    })
+    let found = server.scan(memory, work, scan).await?;
+    found.ok_or_else(too_many_keys)
+}
+
+/// Returns `false` if a quick count shows that a sort cannot fit. The refusal then waits for no turn.
+fn may_be_sorted(
+    server: &ServerHandle,
+    memory: &Account,
+    request: &RangeRequest,
+) -> Result<bool, Status> {
+    let options = range_options(request);
+    let fits = |keys| options.sort_bytes_min(keys) <= memory.budget.large_scan_bytes();
+    if fits(u32::MAX.into()) {
+        return Ok(true);
+    }
+    let count = RangeRequest {
+        count_only: true,
+        ..request.clone()
+    };
+    let counted = read(server, &count, short_read_budget(memory))?;
+    Ok(counted.is_none_or(|(reply, _)| fits(reply.count)))
+}
+
+fn too_many_keys() -> Status {
+    Status::resource_exhausted(
+        "quorate: this member has too little memory to sort or list the keys of this range; \
+         set a limit, request a smaller range, or leave out the order",
+    )
 }
 
 /// Reads a range. Returns `None` if that takes more than `budget`.

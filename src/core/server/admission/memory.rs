@@ -192,6 +192,11 @@ impl MemoryBudget {
         self.shares.get(Share::Scans) / (SCANS_MAX + LONG_SCANS_MAX)
     }
 
+    /// Returns the bytes that a scan may take if it is the only large read.
+    pub fn large_scan_bytes(&self) -> usize {
+        self.shares.get(Share::LargeRead)
+    }
+
     /// Checks that the lists of a message fit into the memory for requests, before it is decoded.
     ///
     /// # Errors

@@ -2,7 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_config::Share;
 use quorate_runtime::{
     background::return_free_memory_now,
     blocking::{BlockingError, spawn_blocking},
@@ -72,7 +71,7 @@ impl ServerHandle {
                 if kind != Work::Large {
                     return scan(budget.scan_bytes());
                 }
-                let found = scan(budget.shares.get(Share::LargeRead));
+                let found = scan(budget.large_scan_bytes());
                 // The next large read must not meet what the allocator has kept of this one.
                 return_free_memory_now();
                 found

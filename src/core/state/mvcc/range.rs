@@ -86,6 +86,19 @@ impl RangeOptions {
         }
     }
 
+    /// Returns the least memory that sorting needs if the range has `keys` keys.
+    pub fn sort_bytes_min(&self, keys: i64) -> usize {
+        if self.count_only || self.natural_order() || self.is_filtered() {
+            return 0;
+        }
+        let kept = if self.limit > 0 {
+            keys.min(self.limit)
+        } else {
+            keys
+        };
+        kept as usize * Candidate::BYTES_MIN
+    }
+
     fn shown(&self) -> Shown {
         if self.keys_only {
             let with_lease = self.keys_have_leases || self.sort_by == SortBy::Value;
@@ -170,8 +183,10 @@ struct Candidate {
 
 impl Candidate {
     /// Its memory, with as much again for the growth of the list and for the sort.
+    const BYTES_MIN: usize = 2 * size_of::<Self>();
+
     fn bytes(&self) -> usize {
-        2 * size_of::<Self>() + self.key.len()
+        Self::BYTES_MIN + self.key.len()
     }
 }
 
