@@ -35,8 +35,12 @@ impl Ignored {
 
 /// Whether two names differ only in case and punctuation, as `data-dir` and `dataDir` do.
 pub(crate) fn has_same_letters(one: &str, other: &str) -> bool {
-    let letters = |name: &str| name.to_ascii_lowercase().replace(['-', '_', '.'], "");
     letters(one) == letters(other)
+}
+
+/// Returns a name in lower case, and without punctuation.
+pub(crate) fn letters(name: &str) -> String {
+    name.to_ascii_lowercase().replace(['-', '_', '.'], "")
 }
 
 /// Returns a warning for each setting.

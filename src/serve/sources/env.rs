@@ -10,7 +10,7 @@ use std::ffi::OsString;
 use crate::{
     error::ConfigError,
     flags::{self, Flag, former},
-    ignored::{Ignored, has_same_letters},
+    ignored::{Ignored, has_same_letters, letters},
     settings::{Origin, Settings},
 };
 
@@ -76,6 +76,10 @@ pub(crate) fn unknown(variables: impl Iterator<Item = (OsString, OsString)>) -> 
             continue;
         }
         let corrected = name.to_ascii_uppercase().replacen("QUORATE_", "ETCD_", 1);
+        // A pod may have thousands of variables, and each would be compared with each flag.
+        if !letters(&corrected).starts_with("etcd") {
+            continue;
+        }
         let settings = flags::shown().filter(|flag| flag.name != flags::VERSION.name);
         let mut known = settings.map(Flag::env_name);
         let meant = known.find(|known| has_same_letters(known, &corrected));
