@@ -12,9 +12,10 @@ use http::StatusCode;
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 use quorate_listener::http::handler::Body;
-use quorate_server::{ServerHandle, Unavailable, Work, api_error::read_fault};
+use quorate_server::{SMALL_BYTES, ServerHandle, Turn, Unavailable, Work, api_error::read_fault};
 use quorate_state::tree::{EventFilter, HISTORY_REVISIONS, Scope};
 use tokio_util::sync::CancellationToken;
+use tonic::Status;
 
 use super::{
     error::{Answer, Error},
@@ -177,9 +178,52 @@ impl Wait {
         if revisions.is_empty() {
             return Ok(None);
         }
+        let repeats_delete = self.is_stream && last > self.subscription.began_at;
+        let memory = self.credentials.memory(&self.server);
+        let short = if self.next == last && memory.may_read() {
+            self.search_here(last, repeats_delete)?
+        } else {
+            None
+        };
+        let (found, _turn) = match short {
+            Some(found) => (found, None),
+            None => {
+                let (found, turn) = self.search_in_turn(revisions, repeats_delete).await?;
+                (found, Some(turn))
+            }
+        };
+        let line = match found {
+            Search::Found(line) => Some(memory.counted(line)),
+            Search::Nothing => None,
+            Search::Compacted => return Err(self.history_cleared()),
+        };
+        self.next = last + 1;
+        Ok(line)
+    }
+
+    /// Searches one revision on this thread, if that has written a small file. Most revisions do, and
+    /// changing threads would cost each of their waits more than the event.
+    fn search_here(&self, revision: i64, repeats_delete: bool) -> Result<Option<Search>, Status> {
+        let server = &self.server;
+        let tree = &server.state.tree;
+        let write = tree.read_at(revision, Scope::ALL, |it| Ok(it.write_at(revision)));
+        match write.map_err(|error| read_fault(server, error))? {
+            Ok((Some(write), _)) if !write.is_directory => {
+                let revisions = revision..=revision;
+                search(server, &self.filter, revisions, repeats_delete, SMALL_BYTES)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Searches any revisions on a blocking thread.
+    async fn search_in_turn(
+        &self,
+        revisions: RangeInclusive<i64>,
+        repeats_delete: bool,
+    ) -> Result<(Search, Turn), Error> {
         let server = self.server.clone();
         let filter = self.filter.clone();
-        let repeats_delete = self.is_stream && last > self.subscription.began_at;
         let work = move |memory_bytes| {
             // As the only large read, it builds an event of any size.
             let is_large_read = memory_bytes > server.memory().budget.scan_bytes();
@@ -198,14 +242,7 @@ impl Wait {
         };
         let memory = self.credentials.memory(&self.server);
         let scanned = self.server.scan(memory, Work::Scan, work).await?;
-        let (found, _turn) = scanned.ok_or(Unavailable::TooManyRequests)?;
-        let line = match found {
-            Search::Found(line) => Some(memory.counted(line)),
-            Search::Nothing => None,
-            Search::Compacted => return Err(self.history_cleared()),
-        };
-        self.next = last + 1;
-        Ok(line)
+        Ok(scanned.ok_or(Unavailable::TooManyRequests)?)
     }
 
     fn history_cleared(&self) -> Error {
@@ -229,7 +266,7 @@ fn search(
     revisions: RangeInclusive<i64>,
     repeats_delete: bool,
     bytes_max: usize,
-) -> Result<Option<Search>, tonic::Status> {
+) -> Result<Option<Search>, Status> {
     for revision in revisions {
         let read = server
             .state
