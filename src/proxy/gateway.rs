@@ -10,12 +10,15 @@ use anyhow::{bail, ensure};
 use parking_lot::Mutex;
 use quorate_net::tls::Socket;
 use quorate_net::tls::{Stream, connect::Connector};
-use tokio::{io::copy_bidirectional, time::timeout};
+use tokio::{io::copy_bidirectional_with_sizes, time::timeout};
 
 use crate::{
     endpoints::{DIAL_TIMEOUT, MemberAddress},
     listener::Listener,
 };
+
+/// The buffer of each direction. With less, a large range costs mostly system calls.
+const BUFFER_BYTES: usize = 128 << 10;
 
 /// Spreads connections over the members, by the priorities and weights of their addresses.
 pub struct TcpGateway {
@@ -80,7 +83,13 @@ impl TcpGateway {
             match connect(member.target.host_and_port()).await {
                 Ok(mut server) => {
                     *member.failed_at.lock() = None;
-                    copy_bidirectional(&mut client, &mut server).await?;
+                    copy_bidirectional_with_sizes(
+                        &mut client,
+                        &mut server,
+                        BUFFER_BYTES,
+                        BUFFER_BYTES,
+                    )
+                    .await?;
                     return Ok(());
                 }
                 Err(error) => {
