@@ -91,9 +91,7 @@ fn convert(request: &MessageType, json: &[u8]) -> bool {
         return false;
     }
     for style in [Style::Gateway, Style::Etcdctl] {
-        let message = request
-            .decode(&*encoded, style)
-            .expect("an encoded request can be decoded");
+        let message = request.json(encoded.clone().into(), style);
         let mut again = Vec::new();
         request
             .read(&serde_json::to_vec(&message).unwrap(), &mut again)

@@ -22,3 +22,13 @@ pub fn is_entry_key(key: &[u8]) -> bool {
 pub fn names(path: &[u8]) -> impl Iterator<Item = &[u8]> {
     path.split(|byte| *byte == b'/').skip(1)
 }
+
+/// Whether the key of an entry names a directory.
+pub fn is_directory(key: &[u8]) -> bool {
+    key.ends_with(b"/")
+}
+
+/// Whether this key can have a TTL as a file.
+pub fn is_path(key: &[u8]) -> bool {
+    !is_directory(key) && is_entry_key(key)
+}

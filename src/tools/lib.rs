@@ -13,7 +13,6 @@
 //! | replacing the certificate authority | [`rotation`] |
 //! | listing, searching, copying and renaming directories of keys | [`keys`] |
 //! | keeping a copy in another cluster | [`mirror`] |
-//! | showing values, also those of Kubernetes | [`values`] |
 //!
 //! The crate needs a Tokio runtime. It never prints or prompts.
 
@@ -33,4 +32,3 @@ pub mod mirror;
 pub mod reason;
 pub mod revocation;
 pub mod rotation;
-pub mod values;

@@ -10,14 +10,14 @@
 //! | enums | names | numbers |
 
 mod nesting;
+mod write;
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
-use bytes::{Buf, Bytes};
-use prost::{DecodeError, Message, Name};
+use bytes::Bytes;
+use prost::{Message, Name};
 use prost_reflect::{
     DescriptorPool, DeserializeOptions, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor,
-    SerializeOptions,
 };
 use serde::{Serialize, Serializer};
 use serde_json::{Deserializer, Value, json};
@@ -29,39 +29,30 @@ pub enum Style {
     Etcdctl,
 }
 
-/// A message of the client API that serde writes as JSON.
+/// A message of the client API that serde writes as JSON. That fails if the message is malformed,
+/// or has more than 100 levels.
 #[derive(Clone, Debug)]
 pub struct JsonMessage {
-    message: DynamicMessage,
+    kind: MessageDescriptor,
+    encoded: Bytes,
     style: Style,
 }
 
 impl JsonMessage {
     pub fn new<M: Message + Name>(message: &M, style: Style) -> Self {
-        Self::decode(&M::full_name(), message.encode_to_vec().into(), style)
-            .expect("a message can be decoded as its own type")
-    }
-
-    /// Decodes a message of the type `name`, such as `etcdserverpb.PutResponse`.
-    ///
-    /// # Errors
-    /// If `encoded` is not a message of this type.
-    ///
-    /// # Panics
-    /// If the client API has no such type.
-    pub fn decode(name: &str, encoded: Bytes, style: Style) -> Result<Self, DecodeError> {
-        MessageType::named(name).decode(encoded, style)
+        MessageType::named(&M::full_name()).json(message.encode_to_vec().into(), style)
     }
 }
 
 impl Serialize for JsonMessage {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let is_gateway = self.style == Style::Gateway;
-        let options = SerializeOptions::new()
-            .use_proto_field_name(true)
-            .stringify_64_bit_integers(is_gateway)
-            .use_enum_numbers(!is_gateway);
-        self.message.serialize_with_options(serializer, &options)
+        let object = write::Object {
+            kind: &self.kind,
+            encoded: &self.encoded,
+            style: self.style,
+            depth: 0,
+        };
+        object.serialize(serializer)
     }
 }
 
@@ -110,15 +101,13 @@ impl MessageType {
         schema_reference(name)
     }
 
-    /// Decodes a message.
-    ///
-    /// # Errors
-    /// If `encoded` is not a message of this type.
-    pub fn decode(&self, encoded: impl Buf, style: Style) -> Result<JsonMessage, DecodeError> {
-        Ok(JsonMessage {
-            message: DynamicMessage::decode(self.0.clone(), encoded)?,
+    /// Returns an encoded message of this type, to be written as JSON.
+    pub fn json(&self, encoded: Bytes, style: Style) -> JsonMessage {
+        JsonMessage {
+            kind: self.0.clone(),
+            encoded,
             style,
-        })
+        }
     }
 
     /// Reads a message from JSON, and appends it encoded to `out`. Text after the first JSON value
@@ -366,7 +355,7 @@ mod tests {
             let kind = MessageType::named(&format!("etcdserverpb.{name}"));
             let mut encoded = Vec::new();
             kind.read(json.as_bytes(), &mut encoded).unwrap();
-            let message = kind.decode(&*encoded, Style::Gateway).unwrap();
+            let message = kind.json(encoded.into(), Style::Gateway);
             assert_eq!(serde_json::to_string(&message).unwrap(), *json);
         }
     }

@@ -14,7 +14,7 @@ use std::collections::{HashMap, HashSet};
 use bytes::Bytes;
 use jiff::Timestamp;
 use quorate_proto::mvccpb::KeyValue;
-use quorate_tools::values::kubernetes;
+use quorate_values::kubernetes;
 use serde_json::Value;
 
 use super::change::{Change, Stage};

@@ -1,5 +1,6 @@
 //! Quotes and unquotes strings with Go's escapes.
 
+use quorate_escape::push_hex;
 use unicode_properties::{GeneralCategoryGroup, UnicodeGeneralCategory};
 
 /// Formats bytes as a Go string literal. Printable text is not changed, everything else is escaped,
@@ -8,17 +9,24 @@ pub fn quote(bytes: &[u8]) -> String {
     let mut out = String::with_capacity(bytes.len() + 2);
     out.push('"');
     for chunk in bytes.utf8_chunks() {
-        for c in chunk.valid().chars() {
-            push_escaped(&mut out, c);
+        let mut rest = chunk.valid();
+        while !rest.is_empty() {
+            let is_special = |byte| !matches!(byte, b' '..=b'~') || byte == b'"' || byte == b'\\';
+            let plain_bytes = rest.bytes().position(is_special).unwrap_or(rest.len());
+            out.push_str(&rest[..plain_bytes]);
+            let mut chars = rest[plain_bytes..].chars();
+            if let Some(c) = chars.next() {
+                push_escaped(&mut out, c);
+            }
+            rest = chars.as_str();
         }
-        for byte in chunk.invalid() {
-            out.push_str(&format!("\\x{byte:02x}"));
-        }
+        push_hex(&mut out, "\\x", chunk.invalid());
     }
     out.push('"');
     out
 }
 
+/// Appends a character that is a quote, a backslash, a control or not ASCII.
 fn push_escaped(out: &mut String, c: char) {
     match c {
         '"' => out.push_str("\\\""),
@@ -30,8 +38,7 @@ fn push_escaped(out: &mut String, c: char) {
         '\r' => out.push_str("\\r"),
         '\t' => out.push_str("\\t"),
         '\x0b' => out.push_str("\\v"),
-        ' '..='~' => out.push(c),
-        c if (c as u32) < 0x80 => out.push_str(&format!("\\x{:02x}", c as u32)),
+        c if c.is_ascii() => push_hex(out, "\\x", &[c as u8]),
         c if is_printable(c) => out.push(c),
         c if (c as u32) < 0x1_0000 => out.push_str(&format!("\\u{:04x}", c as u32)),
         c => out.push_str(&format!("\\U{:08x}", c as u32)),

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use clap::{Arg, Command, CommandFactory, Subcommand};
 use quorate_command_line::{self as command_line, Personality};
 
-use super::verbs::{Cli, KeyVerb};
+use super::verbs::{Cli, KeyVerb, Verb};
 use crate::cmd::{
     bench, cert, dev, gateway, generate, grpc_proxy, help, recover,
     support::{
@@ -72,6 +72,14 @@ pub(crate) fn parser_definitions_for(personality: Personality, words: &[OsString
     };
     let is_unnamed = |name: &str| !all.find_subcommand(name).is_some_and(may_be_named);
     ready_for_parsing(personality, extensions::without_commands(&all, is_unnamed))
+}
+
+/// The client commands without the global flags. clap would copy their defaults for each line.
+pub(crate) fn verb_definitions() -> Command {
+    let verbs = Verb::augment_subcommands(Command::new("quorate"));
+    let mut root = source::flags::add_to_readers(verbs).disable_help_subcommand(true);
+    root.build();
+    root
 }
 
 fn ready_for_parsing(personality: Personality, commands: Command) -> Command {
@@ -188,6 +196,19 @@ mod tests {
         parser_definitions(Personality::Quorate).debug_assert();
         parser_definitions(Personality::Etcdctl).debug_assert();
         full_definitions(Personality::Quorate).debug_assert();
+    }
+
+    /// The shell passes each flag either to the command or to the global flags.
+    #[test]
+    fn no_command_has_the_name_of_a_global_flag() {
+        let mut commands = vec![verb_definitions()];
+        while let Some(command) = commands.pop() {
+            for flag in global::definitions() {
+                let name = flag.get_long().unwrap();
+                assert!(command_line::find_long(&command, name).is_none(), "{name}");
+            }
+            commands.extend(command.get_subcommands().cloned());
+        }
     }
 
     #[test]

@@ -11,6 +11,6 @@ mod verbs;
 pub(super) use definitions::full_definitions;
 pub(super) use definitions::{
     TOOLS, definitions, help_definitions, parser_definitions, parser_definitions_for, print_help,
-    run_help,
+    run_help, verb_definitions,
 };
 pub(super) use verbs::{Cli, Verb, dispatch};

@@ -1,4 +1,4 @@
-//! The lines of an export. `quorate_tools::values::key_files` reads them.
+//! The lines of an export. `quorate_values::key_files` reads them.
 
 use quorate_client::gotext::Hex16;
 use quorate_escape::escape_controls;

@@ -28,7 +28,8 @@ use quorate_client::{
     rpc_error::REQUIRED_COMPACTED,
 };
 use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
-use quorate_tools::{keys::tree::TreeEntries, values::key_files::marks::Marker};
+use quorate_tools::keys::tree::TreeEntries;
+use quorate_values::key_files::marks::Marker;
 use resume::{Checkpoint, open_partial};
 
 use super::support::{

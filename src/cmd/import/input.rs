@@ -1,12 +1,9 @@
 //! Reads the input of an import on another thread, so that Ctrl-C works while it is silent.
 
-use std::{io::Read, path::Path, thread};
+use std::{io::Read, mem, path::Path, thread, vec};
 
 use quorate_net::text;
-use quorate_tools::{
-    keys::import::Line,
-    values::key_files::{self, ReadError},
-};
+use quorate_values::key_files::{self, Line, ReadError};
 use tokio::sync::mpsc;
 
 use crate::cmd::support::{
@@ -16,12 +13,15 @@ use crate::cmd::support::{
 
 /// A record may have this many times `--max-request-bytes`. JSON needs up to 6 bytes for one.
 const RECORD_BYTES_PER_BYTE: u64 = 8;
-/// The thread waits when it is this many lines ahead.
-const LINES_AHEAD: usize = 32;
+/// The thread hands over lines of about this size at once, because each time it wakes the import.
+const BATCH_BYTES: usize = 256 << 10;
+
+type Next = Result<Option<Line>, ReadError>;
 
 pub(super) struct Input<'p> {
     path: &'p Path,
-    lines: mpsc::Receiver<Result<Option<Line>, ReadError>>,
+    batch: vec::IntoIter<Next>,
+    batches: mpsc::Receiver<Vec<Next>>,
 }
 
 impl<'p> Input<'p> {
@@ -34,20 +34,39 @@ impl<'p> Input<'p> {
             Box::new(text::reader(file.into_std().await))
         };
         let record_bytes_max = (request_bytes_max as u64).saturating_mul(RECORD_BYTES_PER_BYTE);
-        let (sender, lines) = mpsc::channel(LINES_AHEAD);
+        let (sender, batches) = mpsc::channel(1);
         thread::spawn(move || {
-            let mut send = |line| sender.blocking_send(Ok(Some(line))).is_ok();
+            let mut batch = Vec::new();
+            let mut bytes = 0;
+            let mut send = |line: Line| {
+                bytes += size_of::<Next>() + line.put.key.len() + line.put.value.len();
+                batch.push(Ok(Some(line)));
+                if bytes < BATCH_BYTES {
+                    return true;
+                }
+                bytes = 0;
+                sender.blocking_send(mem::take(&mut batch)).is_ok()
+            };
             let outcome = key_files::read(source, record_bytes_max, &mut send);
+            batch.push(outcome.map(|()| None));
             // This fails only if the import has stopped.
-            _ = sender.blocking_send(outcome.map(|()| None));
+            _ = sender.blocking_send(batch);
         });
-        Ok(Self { path, lines })
+        Ok(Self {
+            path,
+            batch: Vec::new().into_iter(),
+            batches,
+        })
     }
 
     /// Returns the next key or directory. It must not be called after `None` or an error.
     pub(super) async fn next(&mut self) -> Result<Option<Line>, CliError> {
-        let next = self.lines.recv().await;
-        next.expect("the thread reports the end of the input")
+        if self.batch.len() == 0 {
+            self.batch = self.batches.recv().await.unwrap_or_default().into_iter();
+        }
+        self.batch
+            .next()
+            .expect("the thread reports the end of the input")
             .map_err(|error| match error {
                 ReadError::Io(error) => CliError::of_file(self.path)(error),
                 other => CliError::new(Kind::InvalidInput, other.to_string()),

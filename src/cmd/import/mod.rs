@@ -12,10 +12,11 @@ use input::Input;
 use quorate_backup::{Error, scratch_file};
 use quorate_client::Client;
 use quorate_tools::keys::{
-    import::{self, Counts, Import, ImportError, ImportOptions, Line},
+    import::{self, Counts, Import, ImportError, ImportOptions},
     spool::Spool,
 };
 use quorate_tools::reason::Reason;
+use quorate_values::key_files::Line;
 
 use super::support::{
     context::Session,

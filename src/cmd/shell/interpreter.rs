@@ -7,7 +7,7 @@ use std::{
     time::Instant,
 };
 
-use clap::ValueEnum;
+use clap::{Command, ValueEnum};
 use quorate_client::{Client, gotext::parse_int, keys::requests};
 use quorate_command_line::{self as command_line, Line, Personality};
 
@@ -19,7 +19,7 @@ use super::{
     transaction,
 };
 use crate::cmd::{
-    catalog::{Cli, TOOLS, Verb, dispatch, print_help, run_help},
+    catalog::{TOOLS, Verb, dispatch, print_help, run_help, verb_definitions},
     help,
     support::{
         args::{
@@ -59,6 +59,8 @@ const OUTPUT_FLAGS: [&str; 4] = ["output", "write-out", "decode", "hex"];
 pub(crate) struct Interpreter {
     pub scope: Scope,
     pub client: Client,
+    /// The definitions that fill a [`Verb`].
+    verbs: Command,
     pub has_ended: bool,
     /// The global flags that each command inherits.
     flags: Vec<(String, OsString)>,
@@ -75,6 +77,7 @@ impl Interpreter {
     pub(crate) fn new(context: Context, printer: JobPrinter) -> Result<Self, CliError> {
         Ok(Self {
             scope: Scope::new(),
+            verbs: verb_definitions(),
             client: context.session()?.client,
             has_ended: false,
             flags: global::flags_of(&context.line),
@@ -246,7 +249,7 @@ impl Interpreter {
         }
 
         source::flags::read_times_as_revisions(&mut line);
-        let verb = line.fill::<Cli>(&mut self.scope.commands)?.verb;
+        let verb: Verb = global::without_flags(&line).fill(&mut self.verbs)?;
         let mut context = self.context(line.clone())?;
         ignored::check(
             Personality::Quorate,

@@ -17,7 +17,7 @@ use std::borrow::Cow;
 pub fn escape_controls(bytes: &(impl AsRef<[u8]> + ?Sized)) -> Cow<'_, str> {
     let bytes = bytes.as_ref();
     if let Ok(text) = str::from_utf8(bytes)
-        && !text.contains(is_unsafe)
+        && is_safe(text)
     {
         return text.into();
     }
@@ -25,14 +25,37 @@ pub fn escape_controls(bytes: &(impl AsRef<[u8]> + ?Sized)) -> Cow<'_, str> {
     for chunk in bytes.utf8_chunks() {
         for c in chunk.valid().chars() {
             if is_unsafe(c) {
-                escaped += &format!("\\u{:04x}", u32::from(c));
+                escaped.push_str("\\u");
+                push_hex(&mut escaped, "", &(c as u16).to_be_bytes());
             } else {
                 escaped.push(c);
             }
         }
-        escaped += &chunk.invalid().escape_ascii().to_string();
+        push_hex(&mut escaped, "\\x", chunk.invalid());
     }
     escaped.into()
+}
+
+/// Whether [`escape_controls`] would return the same text.
+pub fn is_safe(text: &str) -> bool {
+    !(may_be_unsafe(text.as_bytes()) && text.contains(is_unsafe))
+}
+
+/// Whether all bytes are ASCII characters other than controls.
+pub fn is_printable_ascii(bytes: &[u8]) -> bool {
+    !has_byte(bytes, |byte| !matches!(byte, b' '..=b'~'))
+}
+
+/// Appends two hexadecimal digits for each byte, each time after `prefix`.
+#[inline]
+pub fn push_hex(out: &mut String, prefix: &str, bytes: &[u8]) {
+    const DIGITS: &[u8; 16] = b"0123456789abcdef";
+    out.reserve(bytes.len() * (prefix.len() + 2));
+    for byte in bytes {
+        out.push_str(prefix);
+        out.push(char::from(DIGITS[usize::from(byte >> 4)]));
+        out.push(char::from(DIGITS[usize::from(byte & 15)]));
+    }
 }
 
 /// Quotes bytes so that a shell reads them as one word, and expands nothing. Control characters and
@@ -47,6 +70,29 @@ pub fn shell_word(bytes: &(impl AsRef<[u8]> + ?Sized)) -> String {
         }
         _ => format!("$'{}'", bytes.escape_ascii()),
     }
+}
+
+/// Whether the text has the first byte of an unsafe character.
+#[expect(
+    clippy::needless_bitwise_bool,
+    reason = "branches would make it ten times as slow"
+)]
+fn may_be_unsafe(text: &[u8]) -> bool {
+    has_byte(text, |byte| {
+        let is_control = (byte < b' ') & (byte != b'\t') & (byte != b'\n');
+        is_control | (byte == 0x7f) | (byte == 0xc2) | (byte == 0xe2)
+    })
+}
+
+/// Like `any`, but it does not stop within a chunk. So the compiler checks many bytes at once.
+fn has_byte(bytes: &[u8], is_wanted: impl Fn(u8) -> bool) -> bool {
+    let is_in = |chunk: &[u8]| {
+        chunk
+            .iter()
+            .fold(0, |any, byte| any | u8::from(is_wanted(*byte)))
+            != 0
+    };
+    bytes.chunks(1024).any(is_in)
 }
 
 fn is_unsafe(c: char) -> bool {
@@ -67,6 +113,13 @@ mod tests {
             escape_controls(b"\x1b[2J\r\x7f\xc2\x9b\x9b"),
             r"\u001b[2J\u000d\u007f\u009b\x9b"
         );
+    }
+
+    #[test]
+    fn quick_check_misses_no_unsafe_character() {
+        for c in (char::MIN..=char::MAX).filter(|c| is_unsafe(*c)) {
+            assert!(!is_safe(&format!("{:2000}{c}", "")), "{c:?}");
+        }
     }
 
     #[test]

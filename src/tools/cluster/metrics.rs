@@ -1,5 +1,7 @@
 //! Looks up values in a member's `/metrics` page.
 
+use memchr::memmem;
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Metrics(pub String);
 
@@ -11,10 +13,11 @@ impl Metrics {
 
     /// Returns the labels, with their braces, and the value of each series of a metric.
     pub(crate) fn series<'m>(&'m self, name: &'m str) -> impl Iterator<Item = (&'m str, f64)> {
-        let rests = self
-            .0
-            .lines()
-            .filter_map(move |line| line.strip_prefix(name))
+        let page = &self.0;
+        // A page has thousands of lines, and a command looks for dozens of names.
+        let rests = memmem::find_iter(page.as_bytes(), name)
+            .filter(|at| *at == 0 || page.as_bytes()[at - 1] == b'\n')
+            .filter_map(move |at| page[at + name.len()..].lines().next())
             .filter(|rest| rest.starts_with([' ', '{']));
         rests.filter_map(|rest| {
             let (labels, value) = rest.rsplit_once(' ')?;

@@ -20,29 +20,13 @@ use quorate_proto::{
     etcdserverpb::{LeaseTimeToLiveRequest, PutRequest},
     storage::tree_entry::Action,
 };
+use quorate_values::key_files::Line;
 
 use super::{
     preflight::{Preflight, read_keys},
     tree::{self, ExpiringDirectories, TreeEntries},
     write::{KeyWriter, Write, write_directories},
 };
-
-/// A key or a directory.
-#[derive(prost::Message)]
-pub struct Line {
-    /// For a directory, only the key is set. It ends with a slash.
-    #[prost(message, required, tag = "1")]
-    pub put: PutRequest,
-    #[prost(bool, tag = "2")]
-    pub is_directory: bool,
-    /// Whether it is a directory above the exported prefix, so that the input lacks some of its
-    /// nodes.
-    #[prost(bool, tag = "3")]
-    pub is_partial: bool,
-    /// When it expires, in milliseconds since 1970.
-    #[prost(uint64, optional, tag = "4")]
-    pub ttl: Option<u64>,
-}
 
 /// The decisions of an import.
 #[derive(Clone, Copy)]
@@ -126,6 +110,7 @@ pub struct Import<'c> {
     directories: ExpiringDirectories,
     /// The lines that are not written yet. They are all keys or all directories.
     batch: Vec<Line>,
+    batch_keys: HashSet<Bytes>,
     batch_bytes: usize,
     /// If this is set, nothing is written.
     check: Option<Check<'c>>,
@@ -150,6 +135,7 @@ impl<'c> Import<'c> {
             options,
             directories: ExpiringDirectories::default(),
             batch: Vec::new(),
+            batch_keys: HashSet::new(),
             batch_bytes: 0,
             check: None,
             counts: Counts::default(),
@@ -183,10 +169,7 @@ impl<'c> Import<'c> {
         let is_full = self.batch.len() == BATCH_KEYS_MAX
             || self.batch_bytes + request_bytes(line) > BATCH_BYTES_MAX;
         // A transaction cannot write a key twice.
-        let repeats_key = self
-            .batch
-            .iter()
-            .any(|earlier| earlier.put.key == line.put.key);
+        let repeats_key = self.batch_keys.contains(&line.put.key);
         let changes_kind = self
             .batch
             .last()
@@ -212,6 +195,7 @@ impl<'c> Import<'c> {
             }
         }
         self.batch_bytes += request_bytes(&line);
+        self.batch_keys.insert(line.put.key.clone());
         self.batch.push(line);
         Ok(())
     }
@@ -234,6 +218,7 @@ impl<'c> Import<'c> {
     /// An [`ImportError`]. What was written before stays, and is in [`Self::counts`].
     pub async fn write(&mut self) -> Result<(), ImportError> {
         let batch = std::mem::take(&mut self.batch);
+        self.batch_keys.clear();
         self.batch_bytes = 0;
         if batch.first().is_some_and(|line| line.is_directory) {
             return self.write_directories(batch).await;

@@ -7,7 +7,7 @@ use memchr::memmem::Finder;
 use quorate_proto::mvccpb::KeyValue;
 use serde_json::Value;
 
-use crate::values::kubernetes;
+use quorate_values::kubernetes;
 
 /// Bytes that are shown on each side of a match.
 const CONTEXT_BYTES: usize = 40;

@@ -7,7 +7,7 @@ use std::{
 
 use prost::Message;
 
-use super::import::Line;
+use quorate_values::key_files::Line;
 
 /// Takes lines. Each is stored after its length.
 pub struct Spool(BufWriter<File>);

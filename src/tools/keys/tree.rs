@@ -10,6 +10,7 @@ use quorate_client::{
     Client, Error, call, gotext::quote, keys::requests, rpc_error::REQUIRED_COMPACTED,
 };
 use quorate_net::clock;
+pub use quorate_proto::tree_path::{is_directory, is_path};
 use quorate_proto::{
     etcdserverpb::RangeRequest,
     mvccpb::KeyValue,
@@ -17,7 +18,6 @@ use quorate_proto::{
         ReadTreeRequest, TreeChangesRequest, TreeChangesResponse, TreeEntry, TreeRevision,
         tree_entry::Action,
     },
-    tree_path::is_entry_key,
 };
 use tonic::Code;
 
@@ -226,16 +226,6 @@ pub fn entry(action: Action, key: Bytes, expires_millis: Option<u64>) -> TreeEnt
 /// Returns the entry that gives a file a TTL, if it is to have one.
 pub(super) fn file_entry(key: &Bytes, ttl: Option<u64>) -> Option<TreeEntry> {
     ttl.map(|_| entry(Action::Set, key.clone(), ttl))
-}
-
-/// Whether the key of an entry names a directory.
-pub fn is_directory(key: &[u8]) -> bool {
-    key.ends_with(b"/")
-}
-
-/// Whether this key can have a TTL as a file.
-pub fn is_path(key: &[u8]) -> bool {
-    !is_directory(key) && is_entry_key(key)
 }
 
 /// Whether a TTL has ended by this machine's clock.

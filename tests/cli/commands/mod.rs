@@ -9,7 +9,7 @@ mod times;
 
 use std::{env, fs, path::Path};
 
-use quorate_tools::values::key_files::marks;
+use quorate_values::key_files::marks;
 
 use crate::common::{Cluster, shell::run};
 

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use quorate_bench::{Figures, Report};
-use quorate_tools::values::csv;
+use quorate_values::csv;
 
 use crate::cmd::bench::output::results::{Results, SIDE_NAMES};
 

@@ -244,15 +244,20 @@ impl Global {
     /// # Errors
     /// As [`Line::fill`].
     pub(crate) fn of_line(line: &Line) -> Result<Self, CliError> {
-        // The shell reads them for each of its lines.
-        static PARSER: LazyLock<Mutex<Command>> =
-            LazyLock::new(|| Global::augment_args(Command::new("quorate")).into());
-        Line {
-            flags: flags_of(line),
-            ..Line::default()
+        // The lines of the shell mostly have the same flags.
+        static LAST: Mutex<Option<(Flags, Global)>> = Mutex::new(None);
+        let flags = flags_of(line);
+        let mut last = LAST.lock();
+        if let Some((_, global)) = last.as_ref().filter(|(known, _)| *known == flags) {
+            return Ok(global.clone());
         }
-        .fill(&mut PARSER.lock())
-        .map_err(CliError::from)
+        let only_global = Line {
+            flags,
+            ..Line::default()
+        };
+        let global: Self = only_global.fill(&mut Self::augment_args(Command::new("quorate")))?;
+        *last = Some((only_global.flags, global.clone()));
+        Ok(global)
     }
 
     /// Whether a user is given without a password, and needs one. A source needs no login.
@@ -384,14 +389,24 @@ pub(crate) fn definitions() -> Vec<Arg> {
         .collect()
 }
 
+type Flags = Vec<(String, OsString)>;
+
 /// The global flags among those of a line.
-pub(crate) fn flags_of(line: &Line) -> Vec<(String, OsString)> {
+pub(crate) fn flags_of(line: &Line) -> Flags {
+    let flags = line.flags.iter();
+    flags.filter(|(name, _)| is_global(name)).cloned().collect()
+}
+
+/// Returns a line without its global flags.
+pub(crate) fn without_flags(line: &Line) -> Line {
+    let mut rest = line.clone();
+    rest.flags.retain(|(name, _)| !is_global(name));
+    rest
+}
+
+fn is_global(name: &str) -> bool {
     static DEFINITIONS: LazyLock<Vec<Arg>> = LazyLock::new(definitions);
-    line.flags
-        .iter()
-        .filter(|(name, _)| DEFINITIONS.iter().any(|arg| arg.get_long() == Some(name)))
-        .cloned()
-        .collect()
+    DEFINITIONS.iter().any(|arg| arg.get_long() == Some(name))
 }
 
 /// Hides a global flag if the program does not have it.

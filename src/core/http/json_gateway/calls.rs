@@ -33,7 +33,7 @@ use tokio::{
 use tonic::Status;
 
 use super::{
-    errors::{ErrorFormat, undecodable},
+    errors::ErrorFormat,
     large_responses::{LargeResponse, PIECE_BYTES},
     metadata,
     requests::{self, INLINE_VALUES_MAX, JsonMessages, Objects},
@@ -168,13 +168,12 @@ impl JsonGateway {
         }
 
         let encoded = response.read().await?;
-        let Ok(message) = kind.decode(encoded.clone(), Style::Gateway) else {
-            // prost decodes at most 50 levels of a transaction.
+        let Ok(json) = serde_json::to_vec(&kind.json(encoded.clone(), Style::Gateway)) else {
+            // At most 50 levels of a transaction are written at once.
             let no_rest = Empty::new().map_err(|never| match never {});
             let body = LargeResponse::new(kind.clone(), encoded, no_rest, memory());
             return Ok(streamed(body));
         };
-        let json = serde_json::to_vec(&message).map_err(undecodable)?;
         Ok(complete(StatusCode::OK, JSON, json))
     }
 

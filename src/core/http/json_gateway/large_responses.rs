@@ -149,10 +149,7 @@ impl Level {
             end += next.length;
         }
         self.bytes_left -= end;
-        let fields = self
-            .kind
-            .decode(buffer.split_to(end), Style::Gateway)
-            .map_err(undecodable)?;
+        let fields = self.kind.json(buffer.split_to(end), Style::Gateway);
         let fields = serde_json::to_vec(&fields).map_err(undecodable)?;
         // The piece continues an object, so its own braces are left out.
         let mut fields = &fields[1..fields.len() - 1];
@@ -389,8 +386,7 @@ mod tests {
             }
             .encode_to_vec();
             let whole = MessageType::named("etcdserverpb.RangeResponse")
-                .decode(&*range, Style::Gateway)
-                .unwrap();
+                .json(range.clone().into(), Style::Gateway);
             let whole = serde_json::to_string(&whole).unwrap();
             let mut at_once = Vec::new();
             let kind = MessageType::named("etcdserverpb.RangeResponse");
@@ -459,8 +455,7 @@ mod tests {
         let operations = vec![put(), small, range(3000), range(3000), put(), inner];
         let message = txn(operations).encode_to_vec();
         let whole = MessageType::named("etcdserverpb.TxnResponse")
-            .decode(&*message, Style::Gateway)
-            .unwrap();
+            .json(message.clone().into(), Style::Gateway);
         for size in [999, usize::MAX] {
             let (pieces, json) = convert("etcdserverpb.TxnResponse", &message, size)
                 .await
