@@ -10,6 +10,7 @@
 //! Paths that a macro builds are not seen. The manifests guard the layers between crates.
 
 mod source;
+mod wide_table;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
