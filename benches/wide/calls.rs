@@ -18,6 +18,7 @@ use prost_reflect::{
     DescriptorPool, DynamicMessage, Kind, MessageDescriptor, MethodDescriptor, SerializeOptions,
 };
 use serde_json::Value;
+use tokio::sync::oneshot;
 
 const PROTO_FILES: [&str; 5] = [
     "etcd/rpc.proto",
@@ -51,6 +52,8 @@ pub(crate) struct Call {
     request: Request<Body>,
     /// The type of the response of a gRPC call.
     output: Option<MessageDescriptor>,
+    /// An endless stream of requests ends when this is dropped. It would keep the call open.
+    _open: Option<oneshot::Sender<()>>,
 }
 
 /// The start of a successful response.
@@ -99,9 +102,12 @@ impl Caller {
         let method = self.method(method)?;
         let encoded = DynamicMessage::deserialize(method.input(), message)?.encode_to_vec();
         let framed = [&[0][..], &(encoded.len() as u32).to_be_bytes(), &encoded].concat();
+        let (open, closed) = oneshot::channel();
         let body = if is_endless && method.is_client_streaming() {
             let first = stream::iter([Ok(Frame::data(framed.into()))]);
-            BodyExt::boxed(StreamBody::new(first.chain(stream::pending())))
+            BodyExt::boxed(StreamBody::new(
+                first.chain(stream::pending().take_until(closed)),
+            ))
         } else {
             Full::from(framed).boxed()
         };
@@ -113,6 +119,7 @@ impl Caller {
             client: self.http2.clone(),
             request: request.body(body)?,
             output: Some(method.output()),
+            _open: Some(open),
         })
     }
 
@@ -146,6 +153,7 @@ impl Caller {
             client: self.http1.clone(),
             request: request.body(Full::from(body).boxed())?,
             output: None,
+            _open: None,
         })
     }
 
@@ -160,7 +168,9 @@ impl Caller {
 impl Call {
     pub(crate) fn authorize(&mut self, token: &Value) -> Result<()> {
         let token = token.as_str().context("no token was kept")?.parse()?;
-        self.request.headers_mut().insert("authorization", token);
+        let is_grpc = self.output.is_some();
+        let name = if is_grpc { "token" } else { "authorization" };
+        self.request.headers_mut().insert(name, token);
         Ok(())
     }
 

@@ -152,8 +152,8 @@ impl Group {
             return vec![Interface::V2];
         }
         if has_calls && is_own {
-            // Our own services have no JSON.
-            return vec![Interface::Grpc, Interface::GrpcProxy, Interface::Gateway];
+            // Our own services have no JSON, and `grpc-proxy` does not forward them.
+            return vec![Interface::Grpc, Interface::Gateway];
         }
         if has_calls {
             use Interface::{Gateway, Grpc, GrpcProxy, Json};

@@ -51,11 +51,14 @@ pub(crate) async fn measure_all(
                 if runs.is_empty() || programs.server(side, servers).is_none() {
                     continue;
                 }
-                let setup = Setup::start(programs, side, servers, keys).await?;
+                let mut setup = Setup::start(programs, side, servers, keys).await?;
                 for run in runs {
                     eprintln!("{side:?}, {keys} keys: {}", run.title());
                     if let Err(error) = measure_run(programs, &setup, run, size, report).await {
                         report.add_failure(run, side, &error);
+                        // The group has not undone its changes.
+                        drop(setup);
+                        setup = Setup::start(programs, side, servers, keys).await?;
                     }
                 }
             }

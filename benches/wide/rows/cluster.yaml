@@ -50,6 +50,8 @@
 
 - name: commands on members
   on: cluster
+  # With the other formats of etcdctl, some of these refuse to change anything.
+  formats: [-w json, -w protobuf, -o table, -o json, -o ndjson, -o yaml, -o csv, -o plain]
   steps:
     - sh: *lead
     - {run: move-leader $HEX1, name: move-leader}

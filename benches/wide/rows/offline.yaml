@@ -4,15 +4,24 @@
   baseline: snapshot restore saved.db --data-dir restored
   steps:
     - sh: |
-        rm -rf restored exported imported recovered salvaged.db
+        rm -rf restored exported imported recovered
         test -e saved.db || quorate snapshot save saved.db
         quorate snapshot restore saved.db --data-dir restored
     - run: migrate export saved.db --data-dir exported
     - run: migrate import exported --data-dir imported
-    - {run: recover salvage --data-dir restored salvaged.db, name: recover salvage}
     - {run: recover plan restored, name: recover plan that finds a quorum, refused: true}
     - run: recover apply --from restored --data-dir recovered
     - {run: recover in-place restored, name: recover in-place that is refused, refused: true}
+
+- name: salvage
+  baseline: snapshot restore saved.db --data-dir restored
+  formats: []
+  steps:
+    - sh: |
+        rm -rf restored salvaged.db
+        test -e saved.db || quorate snapshot save saved.db
+        quorate snapshot restore saved.db --data-dir restored
+    - {run: recover salvage --data-dir restored salvaged.db, name: recover salvage}
 
 - name: certificates
   baseline: get /text/1
@@ -60,6 +69,7 @@
   steps:
     - {run: bench put --total 100 --endpoints $URL0, name: bench put}
     - {run: bench load --total 100 --endpoints $URL0, name: bench load}
+    - sh: quorate del --prefix /quorate-bench/
     - {run: bench range /text/1 --total 100 --endpoints $URL0, name: bench range}
     - {run: bench txn --total 100 --endpoints $URL0, name: bench txn}
     - {run: bench txn-mixed --total 100 --endpoints $URL0, name: bench txn-mixed}
@@ -79,6 +89,6 @@
   baseline: get /text/1
   formats: []
   steps:
-    - {run: bench suite --only put-1 --duration 200ms, name: bench suite}
+    - {run: 'bench suite --only put-1 --duration 200ms --rounds 1 --vs "quorate serve"', name: bench suite}
     - run: check perf --duration 1s
     - run: check datascale --total 1000

@@ -19,10 +19,10 @@
   shapes: true
   steps:
     - {call: KV/Range, name: "Range of /{shape}/", with: &all {key: "/{shape}/", range_end: "/{shape}0"}}
-    - {call: KV/RangeStream, name: "RangeStream of /{shape}/", with: *all}
     - call: KV/Range
       name: "Range of /{shape}/, sorted by value"
       with: {key: "/{shape}/", range_end: "/{shape}0", sort_target: VALUE, sort_order: ASCEND, limit: 100}
+    - {call: KV/RangeStream, name: "RangeStream of /{shape}/", with: *all}
 
 - name: parts of lists
   calls: 5
@@ -106,9 +106,16 @@
   baseline: get --prefix /{shape}/
   steps:
     - run: find -i LAST /{shape}/
-    - run: export /{shape}/
     - run: log --prefix /{shape}/
     - run: diff --from-rev 1 /{shape}/
+
+- name: exports
+  shapes: true
+  baseline: get --prefix /{shape}/
+  formats: []
+  steps:
+    - run: export /{shape}/
+    - run: apply --export --keys /{shape}/
 
 - name: own commands on folders
   baseline: get --prefix /json/
@@ -133,7 +140,6 @@
     - run: client locks
     - {run: client close --name nobody, refused: true}
     - run: quota list
-    - run: apply --export
 
 - name: console
   baseline: get /text/1

@@ -26,8 +26,8 @@
   calls: 200
   steps:
     - {call: Lease/LeaseGrant, with: {TTL: 600}, keep: /ID}
-    - {call: Lease/LeaseKeepAlive, with: {ID: $kept}}
     - {call: Lease/LeaseRevoke, with: {ID: $kept}}
+    - {call: Lease/LeaseKeepAlive, with: {ID: 1}}
 
 - name: locks
   calls: 100
@@ -170,8 +170,8 @@
     - {run: 'backup list "$PWD/backup"', name: backup list}
     - {run: 'backup verify "$PWD/backup"', name: backup verify}
     - {run: 'backup restore "$PWD/backup" --data-dir restored', name: backup restore}
-    - sh: quorate backup list "$PWD/backup" -o json | grep -Eo '[0-9a-f]{16}' | head -n 1 > timeline
-    - {run: 'backup remove "$PWD/backup" --timeline $(cat timeline) --yes', name: backup remove}
+    - sh: quorate backup list "$PWD/backup" -o json | grep -Po '"timeline":"\K\w+' | head -n 1 > timeline
+    - {run: 'backup remove "$PWD/backup" --timeline $(cat timeline) --yes', name: backup remove that is refused, refused: true}
 
 - name: compactions
   steps:
