@@ -118,14 +118,12 @@ async fn requests_cost_what_is_committed() {
             [total, allocations(&dump)].map(|count| count / f64::from(REQUESTS)),
         ));
     }
+    println!("now: {found:.1?}");
     let mut pairs = found
         .iter()
         .zip(COSTS)
         .flat_map(|((_, now), (_, before))| now.iter().zip(before));
-    assert!(
-        pairs.all(|(now, before)| (now / before - 1.0).abs() <= TOLERANCE),
-        "now: {found:.1?}"
-    );
+    assert!(pairs.all(|(now, before)| (now / before - 1.0).abs() <= TOLERANCE));
 }
 
 /// Counts the allocations in a file of callgrind: how often the first instruction of each allocating
