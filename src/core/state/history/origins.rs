@@ -1,6 +1,6 @@
 //! The origins of the revisions from the compact one on, in [`Table::Origin`].
 //!
-//! Each [block](super::block) has two rows:
+//! Each [block] has two rows:
 //!
 //! | key | value |
 //! |---|---|
