@@ -53,6 +53,7 @@
   # With the other formats of etcdctl, some of these refuse to change anything.
   formats: [-w json, -w protobuf, -o table, -o json, -o ndjson, -o yaml, -o csv, -o plain]
   steps:
+    - sh: sleep 1
     - sh: *lead
     - {run: move-leader $HEX1, name: move-leader}
     - {run: member add new --learner --peer-urls $FREE_URL, name: member add}
