@@ -30,7 +30,7 @@ pub(crate) struct Cost {
 /// Runs a command, and writes its cost to [`COST_FILE`]. The first word is `true` for a command
 /// that is to be interrupted when it rests.
 ///
-/// This needs a small process of its own, because a child inherits its parent's peak of memory.
+/// This needs a separate, small process, because a child inherits its parent's peak of memory.
 pub(crate) fn measure(words: &[String]) -> Result<ExitCode> {
     let [is_endless, program, arguments @ ..] = words else {
         bail!("usage: wide {MEASURE} true|false PROGRAM [ARGUMENT]...");

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! [`Decode`] shows the bytes of keys and values. This code runs for each byte of a list, so it is a
-//! crate of its own, which is optimised for speed.
+//! separate crate, which is optimised for speed.
 
 mod cell;
 mod decode;

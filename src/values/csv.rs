@@ -11,7 +11,7 @@ use csv::{QuoteStyle, WriterBuilder};
 use memchr::memchr2;
 use quorate_escape::is_safe;
 
-/// Each row has a writer of its own, which clears its buffer.
+/// Each row gets a new writer, which fills its buffer with zeros. So the buffer is small.
 const BUFFER_BYTES: usize = 1024;
 /// The characters with which a spreadsheet begins a formula. Some accept the wide forms.
 const FORMULA_SIGNS: [char; 9] = ['=', '+', '-', '@', '\t', '＝', '＋', '－', '＠'];

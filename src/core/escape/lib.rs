@@ -75,7 +75,7 @@ pub fn shell_word(bytes: &(impl AsRef<[u8]> + ?Sized)) -> String {
 /// Whether the text has the first byte of an unsafe character.
 #[expect(
     clippy::needless_bitwise_bool,
-    reason = "branches would make it ten times as slow"
+    reason = "with branches, the compiler checks one byte at a time"
 )]
 fn may_be_unsafe(text: &[u8]) -> bool {
     has_byte(text, |byte| {
